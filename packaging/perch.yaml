@@ -5,7 +5,8 @@
 apiVersion: perch/v1alpha1
 kind: AgentConfiguration
 source:
-  # url: https://git.example.com/fleet.git # An https, http or ssh URL, or a local path.
+  # url: https://git.example.com/fleet.git # An https, http or ssh URL, or the local path of a repository or a Git bundle.
+  # path: ""                               # The directory of the fleet file in the repository. Defaults to the root.
   # ref: main                              # The branch to track. Alternatively, set one of the next three fields.
   # tag: ""                                # The tag to track.
   # semver: ">=1.4 <2"                     # A version range. The highest matching tag is used.
@@ -79,7 +80,22 @@ source:
 #   clientKey: /etc/kubernetes/pki/etcd/healthcheck-client.key
 #   snapshots: /var/lib/perch/etcd
 #   keep: 3                                # The number of snapshots to keep per member.
+#   etcdutl: /usr/local/bin/etcdutl        # The program that restores snapshots. By default, it is taken from the etcd image.
+#   defragment: false                      # Set to true to restart the member when much of its database is unused. `perch check` names the flag that etcd needs.
 #   allowBootstrap: true                   # Set to false, as `perch setup` does, to refuse an etcd that has no data and could create a new cluster.
+# backup:                                  # Backups of etcd, the CAs and the manifests, in /var/lib/perch/backups. See `perch etcd --help`.
+#   schedule: "0 */6 * * *"                # There is no default. The first `perch setup` on a node with etcd sets this value.
+#   retention: {count: 8, age: 720h}       # A backup is removed when it exceeds either limit. The default is a count of 8.
+#   recipients: [age1...]                  # Your age or SSH public keys, to which all copies are encrypted.
+#   destinations:
+#   - directory: /mnt/backups              # The unit needs ReadWritePaths= for it.
+#     retention: {count: 28, age: 720h}    # This replaces the retention above.
+#   - s3:
+#       url: https://s3.example.com/bucket/prefix
+#       region: us-east-1
+#       accessKeyIDFile: /etc/perch/s3-access-key-id
+#       secretAccessKeyFile: /etc/perch/s3-secret-access-key
+#       caFile: /etc/perch/s3-ca.crt
 # health:
 #   mode: full                             # Set to "none" to disable health checks, for image builds and experiments.
 #   deadline: 5m                           # How long a Pod may take to become healthy.

@@ -68,7 +68,7 @@ func fields(typ reflect.Type, path string) (all []string) {
 func usages(c *cobra.Command) (all []string) {
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) { all = append(all, "--"+f.Name) })
 	for _, sub := range c.Commands() {
-		if !slices.Contains([]string{"api", "fleet", "config"}, sub.Name()) { // a topic of help, and two that only have others below them
+		if !slices.Contains([]string{"api", "fleet", "config", "etcd"}, sub.Name()) { // a topic of help, and three that only have others below them
 			all = append(all, sub.CommandPath())
 		}
 		all = append(all, usages(sub)...)

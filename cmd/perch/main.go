@@ -14,6 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/configcmd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/etcdcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/nodecmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/repocmd"
@@ -106,32 +107,37 @@ Exit codes:
 	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "enable debug logging, including every poll")
 	cli.AddLogFormatFlag(o, root)
 
-	addCommandGroup(root, "node", "Node Commands:",
-		setupcmd.NewSetupCommand(o),
-		setupcmd.NewCheckCommand(o),
-		nodecmd.NewRunCommand(o),
-		nodecmd.NewOnceCommand(o),
-		nodecmd.NewSyncCommand(o),
-		nodecmd.NewPlanCommand(o),
-		nodecmd.NewStatusCommand(o),
-		nodecmd.NewHistoryCommand(o),
-		nodecmd.NewRollbackCommand(o),
-		nodecmd.NewRestartCommand(o),
-		setupcmd.NewRenewCommand(o),
-		nodecmd.NewHoldCommand(o),
-		nodecmd.NewReleaseCommand(o),
-		nodecmd.NewRetryCommand(o),
-	)
-	addCommandGroup(root, "repository", "Repository Commands:",
-		repocmd.NewInit(o, nodecmd.FindPod),
-		repocmd.NewRender(o),
-		repocmd.NewPrepareJoin(o),
+	addCommandGroup(root, "daily-repository", "Daily commands in a clone of the repository:",
 		repocmd.NewValidate(o),
 		repocmd.NewDiff(o),
 		repocmd.NewUpgrade(o),
+		fleetcmd.NewFleetCommand(o),
 	)
-	addCommandGroup(root, "fleet", "Fleet Commands:", fleetcmd.NewFleetCommand(o))
-	addCommandGroup(root, "configuration", "Configuration Commands:", configcmd.NewConfig(o))
+	addCommandGroup(root, "daily-node", "Daily commands on a node:",
+		nodecmd.NewStatusCommand(o),
+		nodecmd.NewPlanCommand(o),
+		nodecmd.NewSyncCommand(o),
+		nodecmd.NewRollbackCommand(o),
+		nodecmd.NewHoldCommand(o),
+		nodecmd.NewReleaseCommand(o),
+		etcdcmd.NewEtcdCommand(o),
+	)
+	addCommandGroup(root, "setup", "Setting up:",
+		repocmd.NewInit(o, nodecmd.FindPod),
+		setupcmd.NewSetupCommand(o),
+		setupcmd.NewCheckCommand(o),
+		repocmd.NewPrepareJoin(o),
+		configcmd.NewConfig(o),
+	)
+	addCommandGroup(root, "occasional", "Occasional commands:",
+		nodecmd.NewHistoryCommand(o),
+		nodecmd.NewRetryCommand(o),
+		nodecmd.NewRestartCommand(o),
+		setupcmd.NewRenewCommand(o),
+		repocmd.NewRender(o),
+		nodecmd.NewRunCommand(o),
+		nodecmd.NewOnceCommand(o),
+	)
 	root.AddCommand(cli.NewVersionCommand(o), newAPIHelpTopic())
 	for _, newCommand := range packagingCommands {
 		root.AddCommand(newCommand())

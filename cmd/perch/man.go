@@ -114,7 +114,7 @@ func writeFleetFilePage(path string, day time.Time) error {
 	if err != nil {
 		return err
 	}
-	title := fmt.Sprintf("%% PERCH-FLEET.YAML 5 %q %q perch\n\n# NAME\n\nperch-fleet.yaml - the fleet file, which defines what each node runs and when it is updated\n\n# SYNOPSIS\n\n**perch.yaml** at the root of the repository\n\n# DESCRIPTION\n\n", day.Format("Jan 2006"), "perch "+cli.Version)
+	title := fmt.Sprintf("%% PERCH-FLEET.YAML 5 %q %q perch\n\n# NAME\n\nperch-fleet.yaml - the fleet file, which defines what each node runs and when it is updated\n\n# SYNOPSIS\n\n**perch.yaml** at the root of the repository, or in source.path\n\n# DESCRIPTION\n\n", day.Format("Jan 2006"), "perch "+cli.Version)
 	// The title replaces the heading on the first line.
 	_, page, _ := strings.Cut(string(text), "\n")
 	return os.WriteFile(path, md2man.Render([]byte(title+simplifyMarkdown(page))), 0o644) //nolint:gosec // Man pages are world-readable.

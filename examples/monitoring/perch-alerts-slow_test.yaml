@@ -67,3 +67,68 @@ tests:
   - expr: ALERTS{alertname="PerchWindowWaiting", alertstate="firing"}
     eval_time: 9d
     exp_samples: []
+- name: "PerchBackupOld: none follows the first one"
+  interval: 5m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '1000x1000'}
+  - {series: 'perch_backup_timestamp_seconds{instance="cp-1", job="perch"}', values: '1x1000'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchBackupOld", alertstate="firing"}
+    eval_time: 26h
+    exp_samples: []
+  - expr: ALERTS{alertname="PerchBackupOld", alertstate="firing"}
+    eval_time: 28h
+    exp_samples: [{labels: 'ALERTS{alertname="PerchBackupOld", alertstate="firing", instance="cp-1", job="perch", severity="warning"}', value: 1}]
+- name: "PerchBackupOld: the node has never had one"
+  interval: 5m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '1000x1000'}
+  - {series: 'perch_backup_timestamp_seconds{instance="cp-1", job="perch"}', values: '0x1000'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchBackupOld", alertstate="firing"}
+    eval_time: 28h
+    exp_samples: []
+- name: "PerchBackupCopyOld: none follows the first one"
+  interval: 5m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '1000x1000'}
+  - {series: 'perch_backup_copy_timestamp_seconds{instance="cp-1", job="perch"}', values: '1x1000'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchBackupCopyOld", alertstate="firing"}
+    eval_time: 26h
+    exp_samples: []
+  - expr: ALERTS{alertname="PerchBackupCopyOld", alertstate="firing"}
+    eval_time: 28h
+    exp_samples: [{labels: 'ALERTS{alertname="PerchBackupCopyOld", alertstate="firing", instance="cp-1", job="perch", severity="warning"}', value: 1}]
+- name: "PerchBackupCopyOld: the node has never had one"
+  interval: 5m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '1000x1000'}
+  - {series: 'perch_backup_copy_timestamp_seconds{instance="cp-1", job="perch"}', values: '0x1000'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchBackupCopyOld", alertstate="firing"}
+    eval_time: 28h
+    exp_samples: []
+- name: "PerchBackupUnproven: no drill follows the first one"
+  interval: 5m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '1000x1000'}
+  - {series: 'perch_backup_timestamp_seconds{instance="cp-1", job="perch"}', values: '1x1000'}
+  - {series: 'perch_backup_drill_timestamp_seconds{instance="cp-1", job="perch"}', values: '1x1000'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchBackupUnproven", alertstate="firing"}
+    eval_time: 73h
+    exp_samples: []
+  - expr: ALERTS{alertname="PerchBackupUnproven", alertstate="firing"}
+    eval_time: 75h
+    exp_samples: [{labels: 'ALERTS{alertname="PerchBackupUnproven", alertstate="firing", instance="cp-1", job="perch", severity="warning"}', value: 1}]
+- name: "PerchBackupUnproven: the node takes no backups"
+  interval: 5m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '1000x1000'}
+  - {series: 'perch_backup_timestamp_seconds{instance="cp-1", job="perch"}', values: '0x1000'}
+  - {series: 'perch_backup_drill_timestamp_seconds{instance="cp-1", job="perch"}', values: '0x1000'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchBackupUnproven", alertstate="firing"}
+    eval_time: 75h
+    exp_samples: []

@@ -103,6 +103,61 @@ groups:
         {{ $labels.used_by }} uses {{ $labels.file }}, which peers now reject. Run `perch status` on the node for
         renewal instructions. Renew kubeadm certificates with `kubeadm certs renew all`. Then run `perch restart`, with
         `--alone` if the API server is down.
+- name: perch-etcd
+  rules:
+  - alert: PerchBackupOld
+    expr: time() - (perch_backup_timestamp_seconds > 0) > 26 * 3600 and perch_etcd_size_bytes > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The newest backup on {{ $labels.instance }} is {{ $value | humanizeDuration }} old
+      description: >-
+        Run `perch status` on the node for the cause, and check backup.schedule in the agent configuration. Then run
+        `perch etcd backup`.
+  - alert: PerchBackupCopyOld
+    expr: time() - (perch_backup_copy_timestamp_seconds > 0) > 26 * 3600 and perch_etcd_size_bytes > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The newest off-node backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old
+      description: >-
+        Newer backups would be lost with the node's disk. Run `perch status` on the node for the cause, and then
+        `perch etcd backup`.
+  - alert: PerchBackupUnproven
+    expr: time() - perch_backup_drill_timestamp_seconds > 72 * 3600 and perch_backup_timestamp_seconds > 0 and perch_etcd_size_bytes > 0
+    for: 2h
+    labels: {severity: warning}
+    annotations:
+      summary: No restore drill has passed on {{ $labels.instance }} for three days
+      description: >-
+        The node's backups may not restore. Run `perch etcd verify` on the node for the cause.
+  - alert: PerchEtcdNearQuota
+    expr: perch_etcd_size_bytes / (perch_etcd_quota_bytes > 0) >= 0.8
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: etcd on {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its quota
+      description: >-
+        At the quota, the cluster rejects all writes. Run `perch etcd status` on the node to see how much is in use, and
+        how to make room.
+  - alert: PerchEtcdAlarm
+    expr: perch_etcd_alarms > 0
+    for: 0m
+    labels: {severity: critical}
+    annotations:
+      summary: etcd on {{ $labels.instance }} has an alarm
+      description: >-
+        The cluster rejects writes, although its probes succeed. Run `perch etcd status` on the node for the alarm and
+        its remedy.
+  - alert: PerchEtcdSplit
+    expr: perch_etcd_foreign_members > 0
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: The etcd members that {{ $labels.instance }} knows belong to two clusters
+      description: >-
+        API servers may serve different data. This is expected only while a restore is under way. Run `perch status` on
+        the node to see which control plane to stop.
 - name: perch-source
   rules:
   - alert: PerchRefusedBySignature

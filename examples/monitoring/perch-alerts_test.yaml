@@ -337,3 +337,54 @@ tests:
   - expr: ALERTS{alertname="PerchCertificateEnded", alertstate="firing"}
     eval_time: 55m
     exp_samples: []
+- name: "PerchEtcdNearQuota: the database grows"
+  interval: 1m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '79x20 80x20'}
+  - {series: 'perch_etcd_quota_bytes{instance="cp-1", job="perch"}', values: '100x41'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchEtcdNearQuota", alertstate="firing"}
+    eval_time: 20m
+    exp_samples: []
+  - expr: ALERTS{alertname="PerchEtcdNearQuota", alertstate="firing"}
+    eval_time: 30m
+    exp_samples: [{labels: 'ALERTS{alertname="PerchEtcdNearQuota", alertstate="firing", instance="cp-1", job="perch", severity="warning"}', value: 1}]
+- name: "PerchEtcdNearQuota: there is no quota"
+  interval: 1m
+  input_series:
+  - {series: 'perch_etcd_size_bytes{instance="cp-1", job="perch"}', values: '80x20'}
+  - {series: 'perch_etcd_quota_bytes{instance="cp-1", job="perch"}', values: '0x20'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchEtcdNearQuota", alertstate="firing"}
+    eval_time: 20m
+    exp_samples: []
+- name: "PerchEtcdAlarm: an alarm is raised"
+  interval: 1m
+  input_series:
+  - {series: 'perch_etcd_alarms{instance="cp-1", job="perch"}', values: '0x10 1x10'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchEtcdAlarm", alertstate="firing"}
+    eval_time: 12m
+    exp_samples: [{labels: 'ALERTS{alertname="PerchEtcdAlarm", alertstate="firing", instance="cp-1", job="perch", severity="critical"}', value: 1}]
+- name: "PerchEtcdAlarm: an alarm is disarmed"
+  interval: 1m
+  input_series:
+  - {series: 'perch_etcd_alarms{instance="cp-1", job="perch"}', values: '1x10 0x10'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchEtcdAlarm", alertstate="firing"}
+    eval_time: 12m
+    exp_samples: []
+- name: "PerchEtcdSplit: a member stays in another cluster"
+  interval: 1m
+  input_series:
+  - {series: 'perch_etcd_foreign_members{instance="cp-1", job="perch"}', values: '0x10 1x10'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchEtcdSplit", alertstate="firing"}
+    eval_time: 15m
+    exp_samples: [{labels: 'ALERTS{alertname="PerchEtcdSplit", alertstate="firing", instance="cp-1", job="perch", severity="critical"}', value: 1}]
+- name: "PerchEtcdSplit: a restore passes by"
+  interval: 1m
+  input_series:
+  - {series: 'perch_etcd_foreign_members{instance="cp-1", job="perch"}', values: '0x10 1 0x10'}
+  promql_expr_test:
+  - {expr: 'ALERTS{alertname="PerchEtcdSplit", alertstate="firing"}', eval_time: 13m, exp_samples: []}

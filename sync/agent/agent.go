@@ -29,6 +29,8 @@ type Agent struct {
 	// PodStartTimes returns when Pods started; see health.Node.StartTimes. If it is nil, Pods with outdated certificates
 	// are not detected.
 	PodStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
+	// ReadDataStatus, if not nil, returns the state of etcd's database and its backups. It must not block.
+	ReadDataStatus func() DataStatus
 
 	Settings
 	Hooks
@@ -42,12 +44,15 @@ type Agent struct {
 	fix       fixAttempt
 	logged    logState
 	barrier   barrierState
+	merged    mergedSteps
 
 	restart      restartState
 	certificates certificateState
+	data         DataStatus
 
 	ignoredFailure   ignoredFailure
-	hasNextStep      bool      // hasNextStep is true if the last sync has reached a barrier's parent.
+	hasNextStep      bool      // hasNextStep is true if the last sync has reached a step before the newest commit.
+	outageFix        string    // outageFix is the last commit that arrived while the only API server was down.
 	handledRetries   []string  // handledRetries are retried digests that could not be removed from retries.json.
 	nextFleetReport  time.Time // nextFleetReport is zero if the fleet has the current status.
 	nextStandInCheck time.Time // nextStandInCheck is zero if the node has no stand-ins.

@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -24,15 +23,17 @@ const (
 	maxBarrierInterval = 30 * time.Second
 	// openBarrierTTL is how long an open barrier is not checked again while the node waits for a rollout slot.
 	openBarrierTTL = time.Minute
+	// barrierWarningTTL is how long a node warns after it has passed a barrier out of order.
+	barrierWarningTTL = time.Hour
 )
 
-// barrierState holds what the agent remembers about the last barrier that it has checked.
+// barrierState holds what the agent remembers about the last barriers that it has checked.
 type barrierState struct {
 	commit         string
 	firstCheckedAt time.Time
-	// openAt is when the barrier was last found open. It is zero if it was closed at the last check.
+	// openAt is when the barriers were last found open. It is zero if one was closed at the last check.
 	openAt time.Time
-	// ignored lists nodes with a released agent that had not reached the barrier when it opened.
+	// ignored lists nodes with a released agent that had not reached a barrier when it opened.
 	ignored []string
 }
 
@@ -40,16 +41,10 @@ type barrierState struct {
 // which may be what needs the fix.
 func (a *Agent) currentPosition(req *request) position {
 	stored := a.Store.State()
-	at := newPosition(stored)
+	at := a.Poller.readPosition(stored)
 	at.mustProceed = req.skipSlot
-	if !req.skipSlot && stored.InProgress == nil {
+	if a.Fleet != nil && stored.InProgress == nil {
 		at.cluster = a.Fleet
-	}
-	if stored.Confirmed == nil {
-		scan, err := a.Rollout.Dir.Scan()
-		at.mayBootstrap = err == nil && !slices.ContainsFunc(scan.Pods(), func(m render.Manifest) bool {
-			return controlplane.HasComponent(m.Pod, controlplane.APIServer)
-		})
 	}
 	return at
 }
@@ -59,57 +54,78 @@ func (a *Agent) applyStep(ctx context.Context, req *request, commit PollResult) 
 	if err := a.checkStep(ctx, req, commit, openBarrierTTL); err != nil {
 		return a.fallBackToConfirmed(ctx, req, Result{Outcome: lifecycle.Held, Err: err})
 	}
+	a.merged.add(commit.Warnings())
 	before := newPosition(a.Store.State()).running
 	result := a.applyCommit(ctx, req, commit)
-	if commit.step.next == "" {
+	if len(commit.step.Steps) == 0 {
 		return result
 	}
 	after := newPosition(a.Store.State()).running
-	switch hasArrived := after == commit.Revision.Commit && after != before; {
+	barrier := commit.step.Steps[0].Barrier
+	advice := fmt.Sprintf("newer commits wait behind the barrier %.12s; %s", barrier, route.AdviseCancellation(barrier))
+	switch hasArrived, wait := after == commit.Revision.Commit && after != before, result.waitReason(); {
 	case hasArrived && result.Outcome == lifecycle.Unchanged:
 		result.Err = errors.Join(result.Err, errSuperseded) // There is no change to report before the next step.
 	case hasArrived:
 		a.hasNextStep = true
 	case result.Outcome == lifecycle.Refused, result.Outcome == lifecycle.RolledBack:
-		result.Err = fmt.Errorf("%w\n%s", result.Err, commit.step.cancelHint())
+		result.Err = fmt.Errorf("%w\n%s", result.Err, advice)
+	case wait != nil && wait.Check == lifecycle.CheckVersion: // A commit with the node's version cannot get past the step.
+		wait.Reason += "; " + advice
 	}
 	return result
 }
 
 // checkStep returns a *rollout.PreflightError if the revision of a poll must wait because of a barrier. It trusts an
-// earlier check that found the barrier open within maxAge. Nodes without rollout slots cannot see each other, so they
+// earlier check that found the barriers open within maxAge. Nodes without rollout slots cannot see each other, so they
 // apply the steps in order without waiting.
 func (a *Agent) checkStep(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) error {
-	entry := commit.step.entry
+	barriers := commit.step.Barriers
 	switch {
 	case commit.step.undecided != nil:
 		return newUndecidedError(commit.Revision, commit.step.undecided)
-	case entry == nil, a.Fleet == nil, req.skipSlot:
+	case len(barriers) == 0, a.Fleet == nil, req.skipSlot:
 		return nil
-	case a.barrier.commit != entry.Commit:
-		a.barrier = barrierState{commit: entry.Commit, firstCheckedAt: time.Now()}
+	case a.barrier.commit != barriers[len(barriers)-1].Commit:
+		a.barrier = barrierState{commit: barriers[len(barriers)-1].Commit, firstCheckedAt: time.Now()}
 	}
 	if age := time.Since(a.barrier.openAt); age >= 0 && age < maxAge {
 		return nil
 	}
 	a.barrier.openAt = time.Time{}
-	holder, ignored, err := a.Fleet.CheckBarrier(ctx, *entry)
-	if err != nil {
-		return newUndecidedError(commit.Revision, &unreachableError{err})
-	}
-	if holder != nil {
-		interval := min(max(time.Since(a.barrier.firstCheckedAt)/4, minBarrierInterval), maxBarrierInterval)
-		reason := entry.DescribeWait(commit.Revision.Commit, *holder)
-		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckBarrier, Reason: reason, RetryAt: time.Now().Add(interval)}}
+	var allIgnored []string
+	for _, barrier := range barriers {
+		holder, ignored, err := a.Fleet.CheckBarrier(ctx, barrier)
+		if err != nil {
+			return newUndecidedError(commit.Revision, &unreachableError{err})
+		}
+		if holder != nil {
+			interval := min(max(time.Since(a.barrier.firstCheckedAt)/4, minBarrierInterval), maxBarrierInterval)
+			reason := barrier.DescribeWait(commit.Revision.Commit, *holder)
+			return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckBarrier, Reason: reason, RetryAt: time.Now().Add(interval)}}
+		}
+		allIgnored = append(allIgnored, slices.DeleteFunc(ignored, containedIn(allIgnored))...)
 	}
 	a.barrier.openAt = time.Now()
-	a.barrier.ignored = ignored
+	a.barrier.ignored = allIgnored
 	return nil
+}
+
+// checkNotOvertaken returns errSuperseded if the other nodes have finished the step of a poll while it was waiting.
+func (a *Agent) checkNotOvertaken(ctx context.Context, req *request, commit PollResult) error {
+	if len(commit.step.Steps) == 0 || req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil {
+		return nil
+	}
+	peers, err := a.Fleet.SamplePeers(ctx, nil)
+	if err == nil && commit.step.IsOvertaken(peers) {
+		return errSuperseded
+	}
+	return nil // A change that depends on the cluster has just been granted a rollout slot.
 }
 
 // newUndecidedError returns the wait for a node that cannot tell whether a barrier applies to it.
 func newUndecidedError(revision state.Revision, cause error) error {
-	wait := state.Wait{Check: rollout.CheckBarrier, RetryAt: time.Now().Add(maxBarrierInterval)}
+	wait := state.Wait{Check: lifecycle.CheckBarrier, RetryAt: time.Now().Add(maxBarrierInterval)}
 	advice := "run `perch sync --alone` to proceed anyway"
 	if errors.Is(cause, gitsrc.ErrShallowHistory) {
 		wait.RetryAt = time.Time{}
@@ -119,19 +135,34 @@ func newUndecidedError(revision state.Revision, cause error) error {
 	return &rollout.PreflightError{Wait: wait}
 }
 
-// barrierWarnings warns for an hour about the nodes that a barrier has not waited for.
-func (a *Agent) barrierWarnings() []state.Warning {
-	if len(a.barrier.ignored) == 0 || time.Since(a.barrier.openAt) > time.Hour {
-		return nil
+// mergedSteps holds the warnings about the steps that the node has merged or is about to merge. They outlast the route,
+// which is empty once the node has arrived.
+type mergedSteps struct {
+	warnings []state.Warning
+	addedAt  time.Time
+}
+
+func (m *mergedSteps) add(warnings []state.Warning) {
+	if len(warnings) > 0 {
+		*m = mergedSteps{warnings: warnings, addedAt: time.Now()}
 	}
-	return []state.Warning{{Kind: state.WarningCoordination, Message: fmt.Sprintf("the barrier %.12s does not wait for nodes whose perch predates barriers, "+
-		"such as %s; upgrade perch on them", a.barrier.commit, strings.Join(a.barrier.ignored, ", "))}}
+}
+
+// barrierWarnings warns about merged steps, and about the nodes that a barrier has not waited for.
+func (a *Agent) barrierWarnings() (warnings []state.Warning) {
+	if time.Since(a.merged.addedAt) <= barrierWarningTTL {
+		warnings = slices.Clone(a.merged.warnings)
+	}
+	if len(a.barrier.ignored) == 0 || time.Since(a.barrier.openAt) > barrierWarningTTL {
+		return warnings
+	}
+	problem := fmt.Sprintf("the barrier %.12s does not wait for nodes whose perch does not recognize it, such as %s", a.barrier.commit, strings.Join(a.barrier.ignored, ", "))
+	return append(warnings, state.NewWarnings(state.WarningCoordination, lifecycle.Advice{Problem: problem, Fix: "upgrade perch on them"})...)
 }
 
 // Neighbors reports what the other nodes of the cluster run. It is implemented by fleet.Cluster.
 type Neighbors interface {
 	CheckBarrier(ctx context.Context, barrier rule.Barrier) (holder *rule.Node, ignored []string, err error)
-	IsAnyRunning(ctx context.Context, commits []string) (bool, error)
-	SampleCommits(ctx context.Context) ([]string, error)
+	SamplePeers(ctx context.Context, commits []string) ([]rule.Node, error)
 	ReadVersions(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error)
 }

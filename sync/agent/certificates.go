@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -80,9 +81,7 @@ func (a *Agent) restartsAutomatically(pod string) bool {
 // restart.
 func (a *Agent) certificateWarnings() (warnings []state.Warning) {
 	if a.RenewalDir != "" {
-		for _, message := range certificates.ReadRenewalProblems(a.RenewalDir, time.Now()).Messages() {
-			warnings = append(warnings, state.Warning{Kind: state.WarningCertificates, Message: message})
-		}
+		warnings = state.NewWarnings(state.WarningCertificates, certificates.ReadRenewalProblems(a.RenewalDir, time.Now()).Advice()...)
 	}
 	for _, outdated := range a.certificates.outdated {
 		if a.restartsAutomatically(outdated.Pod) {
@@ -92,10 +91,8 @@ func (a *Agent) certificateWarnings() (warnings []state.Warning) {
 		if a.Rollout.OwnsPod(outdated.Pod) {
 			remedy = "run `perch restart --pod " + outdated.Pod + "`, or set certificates.restart in the agent configuration"
 		}
-		warnings = append(warnings, state.Warning{
-			Kind:    state.WarningCertificates,
-			Message: fmt.Sprintf("Pod %s started with an older version of %s; %s", outdated.Pod, strings.Join(outdated.Files, ", "), remedy),
-		})
+		problem := fmt.Sprintf("Pod %s started with an older version of %s", outdated.Pod, strings.Join(outdated.Files, ", "))
+		warnings = append(warnings, state.NewWarnings(state.WarningCertificates, lifecycle.Advice{Problem: problem, Fix: remedy})...)
 	}
 	return warnings
 }

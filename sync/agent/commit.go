@@ -15,11 +15,14 @@ const maxPollAge = 30 * time.Second
 func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 	commit, isAccepted := a.Poller.latest()
 	if at := a.currentPosition(req); req.trigger != TriggerRequeue || !isAccepted || commit.isOutdated(at) {
-		a.pollWithStandIns(ctx, func() { commit = a.Poller.pollFrom(ctx, at) })
+		a.pollWithStandIns(ctx, func(extendDeadline func()) {
+			at.onRender = extendDeadline
+			commit = a.Poller.pollFrom(ctx, at)
+		})
 		a.record.fetch = commit.fetch
 	}
 	if commit.Revision.Commit != "" {
-		a.Rollout.SetDesired(commit.Revision)
+		a.Rollout.ImageManager().SetDesired(commit.Revision)
 	}
 	// The block must end before the commit is recorded as desired. Otherwise a crash would publish that commit as blocked.
 	if commit.Err == nil {
@@ -27,6 +30,7 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 			return commit
 		}
 	}
+	a.noteOutageFix(ctx, a.record.last.Newest, commit)
 	a.recordCommit(ctx, commit)
 	commit.Err = errors.Join(commit.Err, a.Poller.accept(commit.fetch))
 	return commit
@@ -41,6 +45,9 @@ func (a *Agent) verifyCommitIsCurrent(ctx context.Context, req *request, commit 
 	if err := a.checkStep(ctx, req, commit, minBarrierInterval); err != nil { // Another node may have been rolled back.
 		return err
 	}
+	if err := a.checkNotOvertaken(ctx, req, commit); err != nil {
+		return err
+	}
 	if last := a.record.fetch; last.commit != nil && time.Since(last.fetchedAt) < maxPollAge {
 		return nil
 	}
@@ -49,7 +56,7 @@ func (a *Agent) verifyCommitIsCurrent(ctx context.Context, req *request, commit 
 	fetch, err := a.Poller.fetchHead(ctx)
 	a.record.fetch = fetch
 	switch {
-	case err == nil && fetch.commit.hash == commit.newest.Commit:
+	case err == nil && fetch.commit.lastChange == commit.newest.Commit:
 		return a.Poller.accept(fetch)
 	case err != nil && !isRefusedBySource(err):
 		return nil

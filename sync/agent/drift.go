@@ -28,6 +28,7 @@ type driftState struct {
 	unmanaged map[string]string // unmanaged describes the files that perch does not own. It is nil before the first scan.
 
 	nextRepair time.Time
+	checkedAt  time.Time // checkedAt is the start of the last reconciliation.
 	backoff    *backoff.ExponentialBackOff
 }
 
@@ -35,6 +36,14 @@ type driftState struct {
 func (d *driftState) all() []string { return slices.Concat(d.manifests, d.volumes) }
 
 func (d *driftState) isRepairDue() bool { return len(d.all()) > 0 && time.Now().After(d.nextRepair) }
+
+// repairBackoffEnd returns when a repair that is waiting for its backoff becomes due, or zero if there is none.
+func (a *Agent) repairBackoffEnd() time.Time {
+	if d := &a.drift; !a.ReportDrift && len(d.manifests) > 0 && d.nextRepair.After(d.checkedAt) {
+		return d.nextRepair
+	}
+	return time.Time{}
+}
 
 // reconcileDrift repairs drift between two syncs. If the repair is superseded, the event that caused that also triggers
 // the next reconciliation.

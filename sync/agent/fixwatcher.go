@@ -87,7 +87,7 @@ func (w *fixWatcher) loadCandidate(ctx context.Context, failing *rollout.Rollbac
 		return loadPinnedRevision(w.store, digest)
 	}
 	commit := w.poller.pollFrom(ctx, newPosition(failing.State))
-	if commit.step.entry != nil || commit.step.undecided != nil {
+	if commit.step.mayWait() {
 		return state.Revision{}, errors.New("a barrier may delay the commit")
 	}
 	return commit.Revision, commit.Err

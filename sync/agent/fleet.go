@@ -30,16 +30,17 @@ func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
 	current.Desired = &desired.Origin
 	current.Place = &desired.Place
 	current.LaterCommits = desired.LaterCommits
+	current.HasOwnRoute = desired.HasOwnRoute
 	return current
 }
 
 // acquireSlot requests a rollout slot for a revision.
 func (a *Agent) acquireSlot(ctx context.Context, desired state.Revision, changesEtcd bool) error {
 	current := a.statusWithDesired(desired)
-	current.Wait = &state.Wait{Check: rollout.CheckSlot}
+	current.Wait = &state.Wait{Check: lifecycle.CheckSlot}
 	err := a.Fleet.Acquire(ctx, current, changesEtcd)
 	if retry, ok := errors.AsType[*rule.RetryAfterError](err); ok {
-		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
+		return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
 	}
 	return err
 }
@@ -65,6 +66,18 @@ func (a *Agent) reportToFleet(ctx context.Context) {
 	a.nextFleetReport = time.Time{}
 	if retryAfter := a.Fleet.SyncStatus(ctx, a.fleetStatus()); retryAfter > 0 {
 		a.nextFleetReport = time.Now().Add(retryAfter)
+	}
+}
+
+// retryFleetReport repeats a report that has failed, once that is due.
+func (a *Agent) retryFleetReport(ctx context.Context) {
+	dueAt := a.nextFleetReport
+	if !isDue(dueAt) {
+		return
+	}
+	a.reportToFleet(ctx)
+	if ctx.Err() != nil {
+		a.nextFleetReport = dueAt
 	}
 }
 

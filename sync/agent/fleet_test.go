@@ -15,7 +15,6 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -100,7 +99,7 @@ func TestOthersAreToldAfterEachSyncWhereTheNodeStands(t *testing.T) {
 	s.push("etcd:2")
 	o.answer = waitFor(time.Hour)
 	s.sync(lifecycle.Held)
-	if got := last(); !got.IsIdle() || wants(got.Desired, first) || got.Wait == nil || got.Wait.Check != rollout.CheckSlot || got.NeedsFix() {
+	if got := last(); !got.IsIdle() || wants(got.Desired, first) || got.Wait == nil || got.Wait.Check != lifecycle.CheckSlot || got.NeedsFix() {
 		t.Errorf("it waits: %+v", got)
 	}
 	o.answer = errors.New("node b has blocked it")

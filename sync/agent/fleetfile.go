@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 
@@ -28,8 +29,11 @@ type Renderer func(ctx context.Context, tree fs.FS, overlays []string, node stri
 // renderManifests reads the fleet file of a tree, and renders the overlays that it selects for a node.
 func (f *fleetFile) renderManifests(ctx context.Context, tree fs.FS, node nodeselect.Node, renderer Renderer) (render.Manifests, error) {
 	data, err := fs.ReadFile(tree, nodeselect.File)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, &missingFleetFileError{err}
+	}
 	if err != nil {
-		return nil, fmt.Errorf("read the fleet file at the root of the repository: %w", err)
+		return nil, fmt.Errorf("read the fleet file: %w", err)
 	}
 	if f.data == nil || !bytes.Equal(data, f.data) {
 		fleet, err := nodeselect.Parse(data)
@@ -44,3 +48,9 @@ func (f *fleetFile) renderManifests(ctx context.Context, tree fs.FS, node nodese
 	}
 	return renderer(ctx, tree, overlays, node.Name, f.fleet.Variables(node))
 }
+
+// missingFleetFileError reports that a tree has no fleet file.
+type missingFleetFileError struct{ err error }
+
+func (e *missingFleetFileError) Error() string { return "read the fleet file: " + e.err.Error() }
+func (e *missingFleetFileError) Unwrap() error { return e.err }

@@ -40,7 +40,7 @@ func (a *Agent) updateFreshness() {
 		}
 		a.freshness.newest = fetch.commit
 	}
-	if newest := a.freshness.newest; newest != nil && newest.hash == last.Commit {
+	if newest := a.freshness.newest; newest != nil && newest.lastChange == last.Commit {
 		last.Signer = newest.signer
 	}
 	last.MissedPolls = countMissedPolls(a.Store.LastSync().MissedPolls, fetch)

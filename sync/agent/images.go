@@ -9,17 +9,15 @@ import (
 )
 
 // maintainImages keeps the images of the stand-ins on the node, and publishes changes of the image warnings without
-// waiting for the next sync. A pull can take minutes, so `perch rollback` interrupts it.
+// waiting for the next sync.
 func (a *Agent) maintainImages(ctx context.Context) {
-	pullCtx, cancel := a.Requests.withCancel(ctx)
-	defer cancel(nil)
-	if hasPulled := a.Rollout.MaintainImages(pullCtx, rollout.Options{CheckStandIns: a.checkStandIns}); hasPulled {
+	if hasPulled := a.Rollout.ImageManager().MaintainImages(ctx, rollout.Options{CheckStandIns: a.checkStandIns}); hasPulled {
 		a.clearProgress()
 	}
-	if pullCtx.Err() != nil {
+	if ctx.Err() != nil {
 		return
 	}
-	current := a.Rollout.ImageWarnings()
+	current := a.Rollout.ImageManager().ImageWarnings()
 	warnings := slices.DeleteFunc(slices.Clone(a.record.last.Warnings), isImageWarning)
 	warnings = append(warnings, current...)
 	if slices.Equal(warnings, a.record.last.Warnings) {

@@ -12,7 +12,7 @@ func (a *Agent) fleetStatus() status.Node {
 	if scan, err := a.Rollout.Dir.Scan(); err == nil {
 		current.Kubernetes = guard.DescribeKubernetes(scan.Pods())
 		commit, _ := a.Poller.latest()
-		current.Versions = a.Rollout.PublishedVersions(scan.Pods(), commit.Revision.Manifests)
+		current.Versions = a.Rollout.SkewChecker().PublishedVersions(scan.Pods(), commit.Revision.Manifests)
 	}
 	return current
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 )
 
 // fleet publishes a fleet file with a window that opens in five hours.
@@ -42,7 +41,7 @@ func TestAnUrgentCommitPassesAWindowIfItsFleetFileAllowsIt(t *testing.T) {
 			s.git(s.tree, "push", "-q", "origin", "HEAD:main")
 			s.sync(c.want)
 			last := s.Store.LastSync()
-			if waits := last.Wait; (waits != nil) != (c.want == lifecycle.Held) || waits != nil && (waits.Check != rollout.CheckWindow || time.Until(waits.Until) < 4*time.Hour) {
+			if waits := last.Wait; (waits != nil) != (c.want == lifecycle.Held) || waits != nil && (waits.Check != lifecycle.CheckWindow || time.Until(waits.Until) < 4*time.Hour) {
 				t.Errorf("it waits for %+v", waits)
 			}
 			if log := s.sync(map[lifecycle.Outcome]lifecycle.Outcome{lifecycle.Confirmed: lifecycle.Unchanged, lifecycle.Held: lifecycle.Held}[c.want]); log != "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -33,20 +34,23 @@ type Source interface {
 // hands out only rendered revisions. It is safe for concurrent use.
 type Poller struct {
 	Source Source
-	Node   nodeselect.Node
-	Store  *state.Store
-	Log    logrus.FieldLogger
-	// ManifestDir is the kubelet's staticPodPath. The Poller reads it only to warn about unrecognized control planes.
+	// Path is the directory of the fleet file in the repository, as clusterdir.Clean returns it.
+	Path  string
+	Node  nodeselect.Node
+	Store *state.Store
+	Log   logrus.FieldLogger
+	// ManifestDir is the kubelet's staticPodPath. The Poller reads it to find the place of a new node in the history, and
+	// to warn about unrecognized control planes.
 	ManifestDir string
 	// Render replaces render.OverlaysWithVariables if it is not nil.
 	Render Renderer
 
 	mutex     sync.Mutex
+	scope     *gitsrc.Scope
 	fleetFile fleetFile
 	cache     renderCache
-	// stepCache holds the barrier's parent that was rendered last.
-	stepCache renderCache
-	lineage   lineageCache
+	ancestors ancestorCache
+	graphs    graphCache
 	// selected is the result of the last poll in which the newest commit could be rendered.
 	selected PollResult
 }
@@ -78,13 +82,15 @@ type fetchResult struct {
 
 // commitInfo holds the metadata of a gitsrc.Commit, which stay valid after the next fetch.
 type commitInfo struct {
-	hash     string
-	subject  string
-	signer   string
-	warning  string
-	time     time.Time
-	accepted gitsrc.Accepted
-	fallback error // fallback is the error of source.url if the commit came from a mirror.
+	hash string
+	// lastChange is the commit that the node treats as the newest. Without a path, it is equal to hash.
+	lastChange string
+	subject    string
+	signer     string
+	warning    string
+	time       time.Time
+	accepted   gitsrc.Accepted
+	fallback   error // fallback is the error of source.url if the commit came from a mirror.
 }
 
 // renderCache holds the result of rendering the last commit, so that an idle poll costs only one request to Git.
@@ -102,7 +108,7 @@ func (c renderCache) isValidFor(commit string) bool {
 // Poll fetches the newest commit, and selects, renders and validates this node's manifests. It writes only to the
 // cache of the repository.
 func (p *Poller) Poll(ctx context.Context) PollResult {
-	return p.pollFrom(ctx, newPosition(p.Store.State()))
+	return p.pollFrom(ctx, p.readPosition(p.Store.State()))
 }
 
 // pollFrom is like Poll, but does not read the state, so it may run while the node is changing.
@@ -124,10 +130,8 @@ func (p *Poller) Invalidate() {
 	if !p.cache.expiresAt.IsZero() {
 		p.cache = renderCache{}
 	}
-	if !p.stepCache.expiresAt.IsZero() {
-		p.stepCache = renderCache{}
-	}
-	p.lineage = lineageCache{}
+	p.ancestors = ancestorCache{}
+	p.graphs = graphCache{}
 }
 
 // latest returns the commit that was rendered last, and reports whether it is recorded as accepted.
@@ -166,7 +170,7 @@ func (p *Poller) accept(fetch fetchResult) error {
 			return err
 		}
 	}
-	if commit.hash == p.cache.revision.Commit {
+	if commit.lastChange == p.cache.revision.Commit {
 		p.cache.isAccepted = true
 	}
 	return nil
@@ -198,6 +202,9 @@ func (p *Poller) renderCached(ctx context.Context, commit *gitsrc.Commit, cache 
 		return cache.revision, cache.err
 	}
 	revision, err := p.renderCommit(ctx, commit)
+	if isNewest := cache == &p.cache; isNewest && err == nil {
+		p.warnIfUnrecognized(revision.Manifests)
+	}
 	if ctx.Err() == nil && !errors.Is(err, gitsrc.ErrDamagedCache) {
 		*cache = renderCache{revision: revision, err: err}
 		if err != nil && !isContentError(err) {
@@ -213,20 +220,25 @@ func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error)
 	if err != nil {
 		return nil, fetchResult{}, err
 	}
-	commit, err := p.Source.Fetch(ctx, previous)
+	head, err := p.Source.Fetch(ctx, previous)
 	if err != nil {
 		result := fetchResult{isComplete: ctx.Err() == nil, isRefused: isRefusedBySource(err)}
 		result.isUnreachable = result.isComplete && !result.isRefused && !isRefUnusable(err)
 		return nil, result, err
 	}
+	commit, err := p.skipUnrelatedCommits(ctx, head, previous)
+	if err != nil {
+		return nil, fetchResult{isComplete: ctx.Err() == nil}, err
+	}
 	info := &commitInfo{
-		hash:     commit.Hash,
-		subject:  commit.Subject,
-		signer:   commit.Signer,
-		warning:  commit.Warning,
-		time:     commit.Time,
-		accepted: commit.Accepted,
-		fallback: commit.Fallback,
+		hash:       head.Hash,
+		lastChange: commit.Hash,
+		subject:    head.Subject,
+		signer:     commit.Signer,
+		warning:    commit.Warning,
+		time:       head.Time,
+		accepted:   commit.Accepted,
+		fallback:   commit.Fallback,
 	}
 	return commit, fetchResult{commit: info, fetchedAt: time.Now(), isNew: commit.Accepted != previous, isComplete: true}, nil
 }
@@ -237,7 +249,12 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 	if renderer == nil {
 		renderer = render.OverlaysWithVariables
 	}
-	manifests, renderErr := p.fleetFile.renderManifests(ctx, commit.FS(), p.Node, renderer)
+	manifests, renderErr := p.fleetFile.renderManifests(ctx, clusterdir.Open(commit.FS(), p.Path), p.Node, renderer)
+	if errors.As(renderErr, new(*missingFleetFileError)) {
+		renderErr = fmt.Errorf("%w; if it is elsewhere, set source.path in the agent configuration to its directory", renderErr)
+	} else if renderErr != nil && p.Path != clusterdir.Root {
+		renderErr = fmt.Errorf("in %s: %w", p.Path, renderErr)
+	}
 	if fileErr, ok := errors.AsType[strictyaml.FileError](renderErr); ok && fileErr.File == nodeselect.File {
 		renderErr = fmt.Errorf("invalid fleet file: %w", renderErr) // The agent configuration has the same file name.
 	}
@@ -255,12 +272,11 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 	}
 	err := errors.Join(renderErr, windowErr, placeErr)
 	if err == nil {
-		revision.ContentID, err = contentID(commit, p.fleetFile.fleet)
+		revision.ContentID, err = p.contentID(ctx, commit)
 	}
 	if err != nil {
 		return revision, &renderError{commit: commit.String(), cause: err}
 	}
-	p.warnIfUnrecognized(manifests)
 	return revision, nil
 }
 

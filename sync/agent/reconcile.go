@@ -26,21 +26,35 @@ const (
 
 // Reconcile moves the node to its desired target, and records and publishes the result.
 func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
+	a.drift.checkedAt = time.Now()
 	var result Result
 	if trigger == TriggerDrift {
 		result = a.reconcileDrift(ctx)
 	} else {
 		a.startRecord()
 		a.restart.retryAt = time.Now().Add(restartRetryInterval) // This applies if the sync ends before it gets to restarts.
-		a.hasNextStep = false
 		req := request{trigger: trigger}
-		result = a.reconcileOnce(ctx, &req)
-		for result.isSuperseded() && ctx.Err() == nil {
-			result = a.reconcileOnce(ctx, &req)
+		result = a.reconcileStep(ctx, &req)
+		// An operator's request to proceed alone is for the newest commit, which may be the fix that the cluster needs.
+		for req.skipSlot && a.hasNextStep && ctx.Err() == nil {
+			a.publishStatus(nil)
+			if next := a.reconcileStep(ctx, &req); next.Outcome != lifecycle.Unchanged {
+				result = next
+			}
 		}
 		result = a.finishRecord(ctx, trigger, result)
 	}
 	result.RequeueAfter = a.requeueAfter()
+	return result
+}
+
+// reconcileStep repeats reconcileOnce until an attempt is not superseded.
+func (a *Agent) reconcileStep(ctx context.Context, req *request) Result {
+	a.hasNextStep = false
+	result := a.reconcileOnce(ctx, req)
+	for result.isSuperseded() && ctx.Err() == nil {
+		result = a.reconcileOnce(ctx, req)
+	}
 	return result
 }
 
@@ -87,7 +101,9 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 		}
 		return pinned
 	case targetCommit:
-		result = a.applyStep(ctx, req, commit)
+		stepRequest := *req
+		stepRequest.skipSlot = req.skipSlot || a.canFixOutage(ctx, commit)
+		result = a.applyStep(ctx, &stepRequest, commit)
 	case targetConfirmed:
 		result = Result{Outcome: OutcomeOf(commit.Err), Err: commit.Err}
 	}
@@ -106,8 +122,19 @@ func (a *Agent) Sync(ctx context.Context) (lifecycle.Outcome, error) {
 			result = next
 		}
 	}
+	// Without Run, no periodic task follows. These take long, so `perch rollback` interrupts them.
+	ctx, cancel := a.Requests.withCancel(ctx)
+	defer cancel(nil)
+	a.renewMirrorPods(ctx)
 	a.maintainImages(ctx)
 	return result.Outcome, result.Err
+}
+
+// SyncPinned applies the revision that an operator has pinned, on a node without a running agent.
+func (a *Agent) SyncPinned(ctx context.Context) Result {
+	result := a.Reconcile(ctx, TriggerRollback)
+	a.renewMirrorPods(ctx)
+	return result
 }
 
 // startAttempt merges the pending operator requests into req.

@@ -43,8 +43,8 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 	last := &a.record.last
 	last.Commit = commit.Revision.Commit
 	newest := state.NewestCommit{Commit: commit.Revision.Commit, Subject: commit.Revision.Subject, UnusableReason: errorText(commit.Err)}
-	if commit.Err == nil && commit.step.next != "" {
-		newest = state.NewestCommit{Commit: commit.newest.Commit, Subject: commit.newest.Subject, Barrier: commit.step.next}
+	if commit.Err == nil && len(commit.step.Steps) > 0 {
+		newest = state.NewestCommit{Commit: commit.newest.Commit, Subject: commit.newest.Subject, Barrier: commit.step.Steps[0].Barrier, Steps: commit.Steps()}
 	}
 	if refusal, ok := errors.AsType[*gitsrc.Refusal](primaryError(commit.Err)); ok {
 		newest.Commit = refusal.Commit
@@ -96,6 +96,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	if last.Refusal != nil {
 		last.RefusalCause = describeRefusalCause(result.Err)
 	}
+	a.refreshDataStatus()
 	a.updateWarnings(ctx)
 
 	published := *last
@@ -105,7 +106,6 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	a.saveRecord()
 	a.publishStatus(&published)
 	a.reportToFleet(ctx)
-	a.renewMirrorPods(ctx)
 	return result
 }
 

@@ -12,16 +12,20 @@ import (
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // OutcomeOf returns the outcome of a sync whose poll failed with err.
 func OutcomeOf(err error) lifecycle.Outcome {
-	if isRefusedBySource(err) {
+	if isRefusedByPoll(err) {
 		return lifecycle.Refused
 	}
 	return lifecycle.Failed
 }
+
+// isRefusedByPoll reports whether the node refuses a commit, or a hop on its route, before the preflight checks.
+func isRefusedByPoll(err error) bool { return isRefusedBySource(err) || errors.As(err, new(*hopError)) }
 
 // isRefusedBySource reports whether source.url offered a commit that this node does not accept.
 func isRefusedBySource(err error) bool { return errors.As(primaryError(err), new(*gitsrc.Refusal)) }
@@ -90,13 +94,13 @@ func refusalOfError(err error) *state.Refusal {
 		reason = state.ReasonImage
 	case !errors.As(err, &preflight):
 		return nil
-	case preflight.Check == rollout.CheckImages:
+	case preflight.Check == lifecycle.CheckImages:
 		reason = state.ReasonImage
-	case preflight.Check == rollout.CheckRehearsal:
+	case preflight.Check == lifecycle.CheckRehearsal:
 		reason = state.ReasonRehearsal
-	case preflight.Check == rollout.CheckSecrets:
+	case preflight.Check == lifecycle.CheckSecrets:
 		reason = state.ReasonSecret
-	case preflight.Check == rollout.CheckStandIn && preflight.Refusal != nil:
+	case preflight.Check == lifecycle.CheckStandIn && preflight.Refusal != nil:
 		reason = state.ReasonContent
 	default:
 		return nil
@@ -122,7 +126,9 @@ const maxRefusalCauseBytes = 200
 // describeRefusalCause returns the first cause of a refusal in one line, without the commit and the advice.
 func describeRefusalCause(err error) string {
 	cause := err.Error()
-	if failure, ok := errors.AsType[*renderError](err); ok {
+	if failure, ok := errors.AsType[*route.BlockedError](err); ok {
+		cause = failure.Summary()
+	} else if failure, ok := errors.AsType[*renderError](err); ok {
 		cause = failure.cause.Error()
 	} else if failure, ok := errors.AsType[*gitsrc.Refusal](err); ok {
 		cause = failure.Text

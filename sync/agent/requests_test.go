@@ -13,7 +13,6 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -61,7 +60,7 @@ func TestARollbackHoldsUntilItIsReleased(t *testing.T) {
 	}
 	s.push("etcd:3") // what is pushed meanwhile is known, and waits
 	s.sync(lifecycle.Held)
-	if last := s.Store.LastSync(); last.Desired == nil || last.Desired.Subject != "etcd:3" || last.Wait == nil || last.Wait.Check != rollout.CheckHold {
+	if last := s.Store.LastSync(); last.Desired == nil || last.Desired.Subject != "etcd:3" || last.Wait == nil || last.Wait.Check != lifecycle.CheckHold {
 		t.Errorf("the last sync is %+v", last)
 	}
 	s.hold(release)

@@ -27,8 +27,8 @@ type restartState struct {
 	loggedReason string
 }
 
-// restartPods ends a sync with the restart that an operator has requested, or that renewed certificates need. It returns
-// the result of the sync, which a restart that is only waiting does not affect.
+// restartPods ends a sync with the restart that an operator has requested, or that renewed certificates or a
+// defragmentation need. It returns the result of the sync, which a restart that is only waiting does not affect.
 func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Result {
 	if ctx.Err() != nil || synced.isSuperseded() || req.trigger == TriggerRollback {
 		return synced
@@ -43,8 +43,12 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 	case requested != nil:
 		result = a.restartOnRequest(ctx, req, *requested)
 	case len(renewedPods) == 0:
-		a.restart.loggedReason = ""
-		return synced
+		restart := a.planDefragmentation(synced)
+		if restart == nil {
+			a.restart.loggedReason = ""
+			return synced
+		}
+		result = a.runRestart(ctx, req, *restart, false)
 	case obstacle != "":
 		result = a.delayRestart(renewedPods, state.Wait{Reason: obstacle})
 	case a.Store.State().InProgress != nil: // Only an operator repeats a restart that has failed.
@@ -96,7 +100,7 @@ func (a *Agent) restartOnRequest(ctx context.Context, req *request, requested st
 
 // runRestart makes one attempt at a restart, and schedules the next one if it has to wait.
 func (a *Agent) runRestart(ctx context.Context, req *request, restart rollout.Restart, isAlone bool) Result {
-	isAutomatic := restart.Trigger.Kind == state.TriggerCertificates
+	isAutomatic := restart.Trigger.Kind != state.TriggerRestart
 	options := a.rolloutOptions(req)
 	options.IsAlone = func() bool { return isAlone }
 	options.AcquireSlot = nil
@@ -139,7 +143,7 @@ func (a *Agent) delayRestart(pods []string, wait state.Wait) Result {
 func (a *Agent) acquireRestartSlot(ctx context.Context, restartsEtcd, honorsPause bool) error {
 	err := a.Fleet.AcquireForRestart(ctx, a.Status(), restartsEtcd, honorsPause)
 	if retry, ok := errors.AsType[*rule.RetryAfterError](err); ok {
-		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
+		return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
 	}
 	return err
 }

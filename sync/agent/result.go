@@ -41,7 +41,7 @@ func (r Result) hasChangedNode() bool {
 
 // isCommitUnusable reports whether an error kept the newest commit from reaching or completing the preflight checks.
 func (r Result) isCommitUnusable() bool {
-	return r.Outcome == lifecycle.Failed || r.Outcome == lifecycle.Refused && isRefusedBySource(r.Err)
+	return r.Outcome == lifecycle.Failed || r.Outcome == lifecycle.Refused && isRefusedByPoll(r.Err)
 }
 
 // waitReason returns what the revision is waiting for, or nil if it is not waiting.

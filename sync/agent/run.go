@@ -40,6 +40,7 @@ func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-c
 // the polls of a fleet. An unfinished change or a pinned revision does not wait.
 func (a *Agent) startUp(ctx context.Context, events *eventQueue, schedule *PollSchedule) {
 	a.clearProgress()
+	a.refreshDataStatus()
 	a.publishStatus(nil)
 	a.record.last = a.Store.LastSync()
 	stored := a.Store.State()
@@ -55,6 +56,8 @@ func (a *Agent) startUp(ctx context.Context, events *eventQueue, schedule *PollS
 type eventQueue struct {
 	syncRequests <-chan struct{}
 	dirChanges   <-chan struct{}
+	// hasSyncRequest and hasDirChange are true if such an event has been received, but not handled.
+	hasSyncRequest, hasDirChange bool
 
 	pollAt    time.Time
 	pollDelay time.Duration // pollDelay was the time until pollAt when the poll was scheduled.
@@ -80,7 +83,50 @@ func (q *eventQueue) requeue(after time.Duration) {
 	}
 }
 
-// nextTrigger waits for the next reason to reconcile, and does the periodic tasks meanwhile. It returns false once ctx
+// hasEvent reports whether a sync request or a change of the manifest directory is waiting.
+func (q *eventQueue) hasEvent() bool {
+	return q.hasSyncRequest || q.hasDirChange || len(q.syncRequests) > 0 || len(q.dirChanges) > 0
+}
+
+// awaitUrgentEvent receives events until ctx is done, the timeout expires, a sync is requested, or the manifest directory
+// changes and isUrgent confirms that. The events remain pending.
+func (q *eventQueue) awaitUrgentEvent(ctx context.Context, timeout <-chan time.Time, isUrgent func() bool) {
+	for {
+		select {
+		case <-ctx.Done():
+		case <-timeout:
+		case <-q.syncRequests:
+			q.hasSyncRequest = true
+		case <-q.dirChanges:
+			q.hasDirChange = true
+			if !isUrgent() {
+				continue
+			}
+		}
+		return
+	}
+}
+
+// takeEvent removes the most urgent pending event and returns its trigger. A sync comes first, since it also repairs drift.
+func (q *eventQueue) takeEvent() (Trigger, bool) {
+	select {
+	case <-q.syncRequests:
+		q.hasSyncRequest = true
+	default:
+	}
+	switch {
+	case q.hasSyncRequest:
+		q.hasSyncRequest = false
+		return TriggerPoll, true
+	case q.hasDirChange:
+		q.hasDirChange = false
+		return TriggerDrift, true
+	default:
+		return 0, false
+	}
+}
+
+// nextTrigger waits for the next reason to reconcile, and runs the periodic tasks meanwhile. It returns false once ctx
 // is done.
 func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, bool) {
 	for ctx.Err() == nil {
@@ -88,48 +134,43 @@ func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, b
 			return TriggerPoll, true
 		}
 		a.feedWatchdog(0)
-		a.checkStandIns(ctx)
-		if len(events.syncRequests) == 0 && len(events.dirChanges) == 0 { // A pull must not delay a pending event.
-			a.maintainImages(ctx)
+		a.runTasks(ctx, events, true)
+		if !events.hasSyncRequest && !events.hasDirChange && len(events.syncRequests) == 0 {
+			a.sleep(ctx, events, min(time.Until(events.pollAt), a.timeUntilNextTask(events)))
 		}
-		untilPoll := time.Until(events.pollAt)
-		dirChanges := events.dirChanges
-		if len(events.syncRequests) > 0 { // A sync also repairs drift, and select would choose at random.
-			dirChanges = nil
+		if ctx.Err() != nil {
+			break
 		}
-		select {
-		case <-ctx.Done():
-		case <-events.syncRequests:
-			if ctx.Err() == nil {
-				a.Poller.Invalidate()
-				a.Log.Info("sync requested")
-				return TriggerPoll, true
-			}
-		case <-dirChanges:
-			return TriggerDrift, true
-		case <-time.After(min(untilPoll, timeUntilFirst(events.requeueAt, a.restart.retryAt, a.nextFleetReport, a.nextStandInCheck))):
-			if trigger, ok := a.runHousekeeping(ctx, events); ok {
-				return trigger, true
-			}
+		trigger, ok := events.takeEvent()
+		if ok && trigger == TriggerPoll {
+			a.Poller.Invalidate()
+			a.Log.Info("sync requested")
+		}
+		if !ok {
+			trigger, ok = a.runTasks(ctx, events, false)
+		}
+		if ok {
+			return trigger, true
 		}
 	}
 	return 0, false
 }
 
-// runHousekeeping does the periodic tasks, and returns a trigger if one of them needs a reconciliation.
-func (a *Agent) runHousekeeping(ctx context.Context, events *eventQueue) (Trigger, bool) {
-	if a.Rollout.HasPendingWork() || len(a.pendingRetries()) > 0 {
-		return TriggerPoll, true // These must not wait for the schedule, which may poll only once a day.
+// sleep waits for a duration or an event. Like a blocking step of a change, it keeps probing the peers that are unready,
+// because one may be ready for less than a round of tasks before it restarts again.
+func (a *Agent) sleep(ctx context.Context, events *eventQueue, duration time.Duration) {
+	for end := time.Now().Add(duration); ; {
+		delay, hasUnreadyPeer := a.Rollout.Cluster.RecoveryProbeDelay()
+		isProbeNext := hasUnreadyPeer && delay < time.Until(end)
+		if !isProbeNext {
+			delay = time.Until(end)
+		}
+		events.awaitUrgentEvent(ctx, time.After(delay), func() bool { return true })
+		if !isProbeNext || events.hasEvent() || ctx.Err() != nil {
+			return
+		}
+		a.Rollout.Cluster.Peers.DetectRecoveries(ctx)
 	}
-	a.Rollout.ObservePeers(ctx)
-	if isDue(events.requeueAt) || a.hasWaitExpired() || a.isRestartDue(ctx) {
-		return TriggerRequeue, true
-	}
-	if isDue(a.nextFleetReport) {
-		a.reportToFleet(ctx)
-	}
-	a.renewMirrorPods(ctx)
-	return TriggerDrift, !a.ReportDrift && a.drift.isRepairDue()
 }
 
 // requeueAfter returns the delay until the target should be retried, or zero.
@@ -155,24 +196,5 @@ func (a *Agent) hasWaitExpired() bool {
 	})
 }
 
-// renewMirrorPods recreates outdated mirror Pods. That can take half a minute, so `perch rollback` interrupts it.
-func (a *Agent) renewMirrorPods(ctx context.Context) {
-	ctx, cancel := a.Requests.withCancel(ctx)
-	defer cancel(nil)
-	a.Rollout.RenewMirrors(ctx)
-}
-
 // isDue reports whether a deadline is set and has been reached.
 func isDue(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
-
-// timeUntilFirst returns the time until the first deadline that is set, between minRequeueDelay and
-// housekeepingInterval.
-func timeUntilFirst(deadlines ...time.Time) time.Duration {
-	delay := housekeepingInterval
-	for _, deadline := range deadlines {
-		if !deadline.IsZero() {
-			delay = min(delay, time.Until(deadline))
-		}
-	}
-	return max(delay, minRequeueDelay)
-}

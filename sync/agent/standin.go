@@ -17,7 +17,7 @@ func (a *Agent) checkStandIns(ctx context.Context) time.Time {
 	if time.Now().Before(a.nextStandInCheck) || ctx.Err() != nil {
 		return a.nextStandInCheck
 	}
-	standIns := a.Rollout.SyncStandIns(ctx)
+	standIns := a.Rollout.StandInManager().SyncStandIns(ctx)
 	a.nextStandInCheck = time.Time{}
 	if len(standIns) > 0 {
 		a.nextStandInCheck = time.Now().Add(standInInterval)
@@ -48,27 +48,34 @@ func (a *Agent) recordStandIns(standIns []state.StandIn) {
 }
 
 // pollWithStandIns runs poll, and keeps checking the stand-ins meanwhile, because Git may be down together with the
-// API server. On a node with stand-ins, poll runs on another goroutine and must use nothing but the Poller.
-func (a *Agent) pollWithStandIns(ctx context.Context, poll func()) {
+// API server. On a node with stand-ins, poll runs on another goroutine and must use nothing but the Poller. A poll
+// that renders several commits calls extendDeadline for each of them.
+func (a *Agent) pollWithStandIns(ctx context.Context, poll func(extendDeadline func())) {
 	nextCheck := a.checkStandIns(ctx)
 	deadline := time.Now().Add(a.MaxPollDuration)
 	a.feedWatchdog(a.MaxPollDuration)
 	defer a.feedWatchdog(0)
 	if nextCheck.IsZero() {
-		poll()
+		poll(func() { a.feedWatchdog(a.MaxPollDuration) })
 		return
 	}
 	done := make(chan struct{})
+	extended := make(chan struct{})
 	go func() {
 		defer close(done)
-		poll()
+		poll(func() { extended <- struct{}{} })
 	}()
+	checkDue := time.After(max(time.Until(nextCheck), time.Second))
 	for {
 		select {
 		case <-done:
 			return
-		case <-time.After(max(time.Until(nextCheck), time.Second)):
+		case <-extended:
+			deadline = time.Now().Add(a.MaxPollDuration)
+			a.feedWatchdog(a.MaxPollDuration)
+		case <-checkDue:
 			nextCheck = a.checkStandIns(ctx)
+			checkDue = time.After(max(time.Until(nextCheck), time.Second))
 			if remaining := time.Until(deadline); remaining > 0 { // An image pull resets the watchdog's timeout.
 				a.feedWatchdog(remaining)
 			}

@@ -10,6 +10,8 @@ func (a *Agent) Status() status.Node {
 	current := status.New(a.Store.State(), a.Store.Holds(), new(a.Store.LastSync()))
 	current.Name = a.Poller.Node.Name
 	current.AgentRunning = true
+	current.Backups = a.data.Backups
+	current.Etcd = a.data.Etcd
 	current.Place = a.record.place
 	current.UpdateHealth(a.ChecksHealth)
 	return current

@@ -10,8 +10,8 @@ import (
 // degraded node.
 func (a *Agent) restoreVolumes(ctx context.Context) {
 	a.Rollout.Volumes.ReportDrift = a.ReportDrift
-	a.Rollout.RestoreVolumes()
-	err := a.Rollout.PruneVolumes(ctx)
+	a.Rollout.VolumeManager().RestoreVolumes()
+	err := a.Rollout.VolumeManager().PruneVolumes(ctx)
 	message := normalizeMessage(errorText(err))
 	if err != nil && message != a.logged.pruneError {
 		a.Log.WithError(err).Error("failed to remove the files of unused ConfigMaps and Secrets")
@@ -25,7 +25,7 @@ func (a *Agent) restoreVolumes(ctx context.Context) {
 func (a *Agent) repairVolumes(force bool) error {
 	var kept []string
 	var err error
-	for _, drift := range a.Rollout.RepairVolumes(force) {
+	for _, drift := range a.Rollout.VolumeManager().RepairVolumes(force) {
 		kept = append(kept, drift.String())
 		if !slices.Contains(a.drift.volumes, drift.String()) {
 			a.Log.WithField("drift", drift.String()).Warn("drift in mounted files is left in place because " + drift.KeepReason)

@@ -161,12 +161,12 @@ func TestNothingIsDueOnceTheCommitWithAMissingImageIsGone(t *testing.T) {
 			s.node.pull = func(context.Context, render.Manifests) error { return errors.New("no such image") }
 			s.push("etcd:absent")
 			s.sync(lifecycle.Refused)
-			if wanted := s.Rollout.PendingPullDigest(); wanted == "" {
+			if wanted := s.Rollout.ImageManager().PendingPullDigest(); wanted == "" {
 				t.Error("a missing image is not asked for again")
 			}
 			push(s)
 			s.Sync(t.Context()) //nolint:errcheck // one of them is an error
-			if wanted := s.Rollout.PendingPullDigest(); wanted != "" {
+			if wanted := s.Rollout.ImageManager().PendingPullDigest(); wanted != "" {
 				t.Errorf("images of revision %.12s are asked for still", wanted)
 			}
 		})

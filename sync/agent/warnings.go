@@ -17,7 +17,7 @@ func (a *Agent) updateWarnings(ctx context.Context) bool {
 	if commit, _ := a.Poller.latest(); commit.Err == nil {
 		desired = commit.Revision
 	}
-	warnings := slices.Concat(a.Rollout.Warnings(ctx, desired), a.certificateWarnings(), a.barrierWarnings())
+	warnings := slices.Concat(a.Rollout.Warnings(ctx, desired), a.certificateWarnings(), a.barrierWarnings(), a.scopeWarnings(), a.data.Warnings)
 	for i, warning := range warnings {
 		// An error within a message may name another temporary file each time. The first message is kept, so that
 		// the warning is reported only once.
@@ -25,7 +25,7 @@ func (a *Agent) updateWarnings(ctx context.Context) bool {
 			return known.Kind == warning.Kind && normalizeMessage(known.Message) == normalizeMessage(warning.Message)
 		}
 		if j := slices.IndexFunc(a.record.last.Warnings, isSame); j >= 0 && !slices.ContainsFunc(warnings[:i], isSame) {
-			warning = a.record.last.Warnings[j]
+			warning.Message = a.record.last.Warnings[j].Message
 			warnings[i] = warning
 		}
 		if !slices.Contains(a.logged.warnings, warning) {

@@ -13,8 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"sigs.k8s.io/yaml"
-
+	"github.com/perch-gitops/perch/internal/kubeconfig"
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
@@ -145,25 +144,6 @@ func renewalDeadline(c *x509.Certificate) time.Time {
 	return c.NotAfter.Add(-min(maxRenewalLeadTime, c.NotAfter.Sub(c.NotBefore)/10))
 }
 
-// kubeconfig is the subset of a kubeconfig that identifies the client certificate
-// (k8s.io/client-go/tools/clientcmd/api/v1).
-type kubeconfig struct {
-	CurrentContext string `json:"current-context"`
-	Contexts       []struct {
-		Name    string `json:"name"`
-		Context struct {
-			User string `json:"user"`
-		} `json:"context"`
-	} `json:"contexts"`
-	Users []struct {
-		Name string `json:"name"`
-		User struct {
-			File string `json:"client-certificate"`
-			Data []byte `json:"client-certificate-data"`
-		} `json:"user"`
-	} `json:"users"`
-}
-
 func isKubeconfig(data []byte) bool {
 	return bytes.Contains(data, []byte("clusters")) && !bytes.Contains(data, []byte("-----BEGIN"))
 }
@@ -171,21 +151,13 @@ func isKubeconfig(data []byte) bool {
 // currentUserCertificate returns either the embedded client certificate of a kubeconfig's current user or the path of
 // its file. Both are empty if the user authenticates with a token.
 func currentUserCertificate(data []byte) (certificate []byte, file string, err error) {
-	var config kubeconfig
-	// The parser's error is dropped, because it may quote a private key.
-	if yaml.Unmarshal(data, &config) != nil {
-		return nil, "", errors.New("file is not a valid kubeconfig")
+	config, err := kubeconfig.Parse(data)
+	if err != nil {
+		return nil, "", fmt.Errorf("file is %w", err)
 	}
-	for _, entry := range config.Contexts {
-		for _, user := range config.Users {
-			switch {
-			case entry.Name != config.CurrentContext || user.Name != entry.Context.User:
-			case user.User.Data != nil:
-				return user.User.Data, "", nil
-			default:
-				return nil, user.User.File, nil
-			}
-		}
+	_, user, _ := config.Current() //nolint:errcheck // The certificate expires even if the context has no cluster.
+	if len(user.ClientCertificateData) > 0 {
+		return user.ClientCertificateData, "", nil
 	}
-	return nil, "", nil
+	return nil, user.ClientCertificate, nil
 }

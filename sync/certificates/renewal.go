@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // RenewalDir holds the backup and the problems of perch renew-certificates. It does not follow state.dir, so that a broken
@@ -92,33 +93,41 @@ func (problems RenewalProblems) Save(dir string) error {
 	return durable.WriteJSON(path, problems)
 }
 
-// Messages describes the problems and their remedies. A message does not change while its problem persists.
-func (problems RenewalProblems) Messages() []string {
+// Messages returns the text of each Advice.
+func (problems RenewalProblems) Messages() []string { return lifecycle.FormatAdvice(problems.Advice()) }
+
+// Advice describes the problems and their remedies. A text does not change while its problem persists.
+func (problems RenewalProblems) Advice() []lifecycle.Advice {
 	filesByCause := map[RenewalProblem][]string{}
 	for _, p := range problems {
 		cause := RenewalProblem{Outcome: p.Outcome, Reason: p.Reason}
 		filesByCause[cause] = append(filesByCause[cause], p.File)
 	}
-	var messages []string
+	var list []lifecycle.Advice
 	for cause, files := range filesByCause {
 		slices.Sort(files)
-		messages = append(messages, cause.describe(strings.Join(files, ", ")))
+		list = append(list, cause.describe(strings.Join(files, ", ")))
 	}
-	slices.Sort(messages)
-	return messages
+	slices.SortFunc(list, func(a, b lifecycle.Advice) int { return strings.Compare(a.String(), b.String()) })
+	return list
 }
 
-func (p RenewalProblem) describe(files string) string {
+func (p RenewalProblem) describe(files string) lifecycle.Advice {
 	const retryAdvice = "fix the cause, then run `perch renew-certificates --force`"
 	switch {
 	case files == "":
-		return fmt.Sprintf("failed to renew the certificates: %s; %s", p.Reason, retryAdvice)
+		return lifecycle.Advice{Problem: "failed to renew the certificates: " + p.Reason, Fix: retryAdvice}
 	case p.Outcome == RenewalAccepted:
-		return fmt.Sprintf("renewed %s, but %s; if that is not intended, correct kubeadm's configuration and renew the files with "+
-			"`kubeadm certs renew NAME`, and otherwise delete %s to end this warning", files, p.Reason, filepath.Join(RenewalDir, renewalProblemsFile))
+		return lifecycle.Advice{
+			Problem: fmt.Sprintf("renewed %s, but %s", files, p.Reason),
+			Fix: "if that is not intended, correct kubeadm's configuration and renew the files with `kubeadm certs renew NAME`, " +
+				"and otherwise delete " + filepath.Join(RenewalDir, renewalProblemsFile) + " to end this warning",
+		}
 	case p.Outcome == RenewalRejected:
-		return fmt.Sprintf("after a renewal, failed to verify %s: %s, so the previous files were restored; %s, "+
-			"or accept the change with `kubeadm certs renew NAME`", files, p.Reason, retryAdvice)
+		return lifecycle.Advice{
+			Problem: fmt.Sprintf("after a renewal, failed to verify %s: %s, so the previous files were restored", files, p.Reason),
+			Fix:     retryAdvice + ", or accept the change with `kubeadm certs renew NAME`",
+		}
 	}
-	return fmt.Sprintf("failed to renew %s: %s; %s", files, p.Reason, retryAdvice)
+	return lifecycle.Advice{Problem: fmt.Sprintf("failed to renew %s: %s", files, p.Reason), Fix: retryAdvice}
 }

@@ -94,10 +94,13 @@ func (n Node) holdNode(reason string) (CommandResult, error) {
 		hold.Overrides = previous.Overrides
 		h.Node = &hold
 	}, "held: no new changes will start on this node until you run `perch release`; a change in progress will still finish or roll back")
+	if err != nil {
+		return result, fmt.Errorf("%w; to hold the node anyway, run: touch %s", err, n.HoldFile)
+	}
 	if canceled != "" {
 		result.Message += fmt.Sprintf("; canceled the pending rollback to %s", canceled)
 	}
-	return result, err
+	return result, nil
 }
 
 // newHold returns a new hold. If reason is empty, it keeps the reason, operator and time of the previous hold.
@@ -262,7 +265,7 @@ func (n Node) Retry(prefix string) (CommandResult, error) {
 
 func (n Node) updateHolds(update func(*state.Holds), message string) (CommandResult, error) {
 	if err := state.UpdateHolds(n.Dir, update); err != nil {
-		return CommandResult{}, fmt.Errorf("%w; nothing was changed; to hold the node anyway, run: touch %s", err, n.HoldFile)
+		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}
 	return CommandResult{Message: message, Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
 }

@@ -210,3 +210,20 @@ func TestRollbackWithoutHistoryIsRefused(t *testing.T) {
 		t.Errorf("%+v, %v", done, err)
 	}
 }
+
+func TestNode_SuggestsTheHoldFileOnlyForAHold(t *testing.T) {
+	n, _ := site(t)
+	if _, err := n.Hold("", "maintenance"); err != nil {
+		t.Fatal(err)
+	}
+	lock := filepath.Join(n.Dir, "holds.lock")
+	if err := errors.Join(os.Remove(lock), os.Symlink("missing/lock", lock)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Hold("", "maintenance"); err == nil || !strings.Contains(err.Error(), "touch "+n.HoldFile) {
+		t.Errorf("Hold() = %v, want an error that suggests the hold file", err)
+	}
+	if _, err := n.Release(""); err == nil || strings.Contains(err.Error(), "touch") {
+		t.Errorf("Release() = %v, want an error without that suggestion", err)
+	}
+}

@@ -24,6 +24,9 @@ type member struct {
 	name       string
 	hasStarted bool
 	isLearner  bool
+	peerURLs   []string
+	clientURLs []string
+	endpoint   string                       // endpoint is the client URL at which a remote member has responded.
 	status     *etcdserverpb.StatusResponse // status is nil if the member did not respond.
 	err        error                        // err explains why status is nil.
 }
@@ -83,6 +86,8 @@ func (e *Client) queryLocalMember(ctx context.Context, a localMember) (status *e
 // inspectMember requests the status of one member. For the local member, it reuses localStatus.
 func (e *Client) inspectMember(ctx context.Context, a localMember, m *etcdserverpb.Member, localStatus *etcdserverpb.StatusResponse) member {
 	result := member{id: m.ID, name: m.Name, isLearner: m.IsLearner, hasStarted: m.Name != "" && len(m.ClientURLs) > 0}
+	result.peerURLs = m.PeerURLs
+	result.clientURLs = m.ClientURLs
 	if result.name == "" {
 		result.name = fmt.Sprintf("%x (%s)", m.ID, strings.Join(m.PeerURLs, ", "))
 	}
@@ -107,7 +112,10 @@ func (e *Client) inspectMember(ctx context.Context, a localMember, m *etcdserver
 			}
 			errs[i] = err
 			if err == nil {
-				first.Do(func() { result.status = status })
+				first.Do(func() {
+					result.status = status
+					result.endpoint = endpoint
+				})
 				cancel() // The remaining requests are no longer needed.
 			}
 		})

@@ -127,7 +127,7 @@ func (d Data) CheckMove(next Data) error {
 	if d.IsEmpty() { // The files were moved rather than copied, so there is nothing to compare them with.
 		return next.checkOwner()
 	}
-	if _, err := readKey(d.databaseFile(), "cluster", "clusterVersion"); errors.Is(err, errDatabaseInUse) {
+	if d.CheckStopped() != nil {
 		return errors.New("etcd is still running")
 	}
 	if err := compareDirs(d.DatabaseDir, next.DatabaseDir); err != nil {

@@ -46,11 +46,21 @@ func readClusterVersion(pod *corev1.Pod) (*version.Version, error) {
 
 // readKey returns a value from a bbolt database, or "" if the key does not exist.
 func readKey(file, bucket, key string) (value string, err error) {
+	err = viewDatabase(file, func(tx *bbolt.Tx) {
+		if b := tx.Bucket([]byte(bucket)); b != nil {
+			value = string(b.Get([]byte(key)))
+		}
+	})
+	return value, err
+}
+
+// viewDatabase calls read with a read-only transaction on a bbolt database.
+func viewDatabase(file string, read func(*bbolt.Tx)) (err error) {
 	// bbolt maps the file into memory, and panics or faults if the file is damaged.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	opened, err := os.Open(file)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer func() {
 		if recover() != nil {
@@ -63,17 +73,14 @@ func readKey(file, bucket, key string) (value string, err error) {
 	db, err := bbolt.Open(file, 0, &bbolt.Options{ReadOnly: true, Timeout: dataLockTimeout,
 		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return opened, nil }})
 	if errors.Is(err, bbolterrors.ErrTimeout) {
-		return "", fmt.Errorf("%s %w", file, errDatabaseInUse)
+		return fmt.Errorf("%s %w", file, errDatabaseInUse)
 	}
 	if err != nil {
-		return "", fmt.Errorf("open %s: %w", file, err)
+		return fmt.Errorf("open %s: %w", file, err)
 	}
 	defer db.Close() //nolint:errcheck // The database is read-only.
-	err = db.View(func(tx *bbolt.Tx) error {
-		if b := tx.Bucket([]byte(bucket)); b != nil {
-			value = string(b.Get([]byte(key)))
-		}
+	return db.View(func(tx *bbolt.Tx) error {
+		read(tx)
 		return nil
 	})
-	return value, err
 }

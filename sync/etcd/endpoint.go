@@ -94,7 +94,7 @@ func (e *Client) clientEndpoint(pod *corev1.Pod, member controlplane.Component, 
 		switch {
 		case err != nil:
 			lastErr = err
-		case u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback():
+		case isLoopbackHost(u.Hostname()):
 			return u.String(), nil
 		case first == "":
 			first = u.String()
@@ -105,6 +105,8 @@ func (e *Client) clientEndpoint(pod *corev1.Pod, member controlplane.Component, 
 	}
 	return first, nil
 }
+
+func isLoopbackHost(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 // toDialableURL converts one of etcd's listen URLs into a URL that this node can connect to.
 func toDialableURL(text string) (*url.URL, error) {

@@ -5,8 +5,8 @@
 // configuration. Each request is sent once, to a single member, with a timeout. A client that retries or switches
 // endpoints could return another member's response.
 //
-// This package changes only the leadership and the leases of the restart lock. It never writes a key, and never restores
-// data. Snapshots are for manual disaster recovery.
+// The agent changes only the leadership and the leases of the restart lock. The requests in maintenance.go are for an
+// operator's commands. Nothing here writes a key to the cluster.
 package etcd
 
 import (

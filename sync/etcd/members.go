@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Membership is the local member's view of its cluster's members.
@@ -26,6 +28,14 @@ type Member struct {
 	Name       string   `json:"name,omitempty"`
 	ClientURLs []string `json:"clientURLs,omitempty"`
 	PeerURLs   []string `json:"peerURLs,omitempty"`
+}
+
+// ToMembers converts stored members.
+func ToMembers(stored []state.EtcdMember) (members []Member) {
+	for _, m := range stored {
+		members = append(members, Member{ID: m.ID, Name: m.Name, ClientURLs: m.ClientURLs, PeerURLs: m.PeerURLs})
+	}
+	return members
 }
 
 // Membership requests the member list from the member of a Pod. It does not require a quorum. The error wraps

@@ -51,10 +51,10 @@ func (c cluster) checkHealth() (objections []guard.Objection) {
 			reason = fmt.Sprintf("member %s is still a learner; wait until it is promoted (etcdctl member promote %x)", m, m.id)
 		case m.id == c.localID:
 		case !m.hasStarted:
-			reason = fmt.Sprintf("member %s was added but has not started; start it, or remove it (etcdctl member remove %x)", m, m.id)
+			reason = fmt.Sprintf("member %s was added but has not started; start it, or remove it (perch etcd remove-member %x)", m, m.id)
 		case m.err != nil:
 			reason = fmt.Sprintf("member %s is not healthy (%v); wait if it is being updated or restarted, otherwise repair it; if its node "+
-				"is permanently gone, remove it (etcdctl member remove %x)", m, m.err, m.id)
+				"is permanently gone, remove it (perch etcd remove-member %x)", m, m.err, m.id)
 		case m.status.GetLeader() == 0:
 			reason = fmt.Sprintf("member %s has no leader; check its connectivity to the other members", m)
 		case m.status.RaftAppliedIndex+maxLagEntries < committed:
@@ -96,20 +96,11 @@ var alarmPattern = regexp.MustCompile(`alarm:\s*([A-Z_]+)`)
 
 // checkAlarms returns an objection for each active alarm. An alarm is raised by one member and reported by all.
 func (c cluster) checkAlarms() (objections []guard.Objection) {
-	var active []string
-	for _, m := range c.members {
-		for _, message := range m.status.GetErrors() {
-			if match := alarmPattern.FindStringSubmatch(message); match != nil && !slices.Contains(active, match[1]) {
-				active = append(active, match[1])
-			}
-		}
-	}
-	slices.Sort(active)
-	for _, name := range active {
+	for _, name := range c.listAlarms() {
 		if name == "NOSPACE" {
 			// The Of text is a released identifier. Do not change it.
-			objections = append(objections, newObjection("alarm NOSPACE", "alarm NOSPACE is active: the database has reached its quota and rejects writes; compact and defragment "+
-				"it, then disarm the alarm (etcdctl alarm disarm); if this change raises --quota-backend-bytes, override "+
+			objections = append(objections, newObjection("alarm NOSPACE", "alarm NOSPACE is active: the database has reached its quota and rejects writes; run "+
+				"`perch etcd defrag`; if this change raises --quota-backend-bytes, override "+
 				"this guard")...)
 		} else {
 			objections = append(objections, newObjection("", "alarm %s is active: the members' data may be inconsistent; identify the affected member before making changes (etcdctl alarm list)", name)...)

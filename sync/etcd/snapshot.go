@@ -74,6 +74,23 @@ func (e *Client) Snapshot(ctx context.Context, old *corev1.Pod, progress func(st
 	return path, nil
 }
 
+// StreamSnapshot writes a snapshot of a Pod's member to w, checks it against its trailing hash, and returns that hash. An
+// open stream blocks a defragmentation, and with it the member, so w must be a local file.
+func (e *Client) StreamSnapshot(ctx context.Context, pod *corev1.Pod, w io.Writer) (string, error) {
+	local, err := e.locateMember(pod)
+	if err != nil {
+		return "", err
+	}
+	verifier := newSnapshotVerifier()
+	err = local.dialer.call(ctx, local.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return downloadSnapshot(ctx, conn, io.MultiWriter(w, verifier), 0, func(string) {})
+	})
+	if err != nil {
+		return "", fmt.Errorf("take etcd snapshot: %w", err)
+	}
+	return verifier.finish()
+}
+
 // checkFreeSpace returns an error if a snapshot could fill the file system, which may also hold etcd's data. It
 // reserves 5% of the file system and allows for the database to grow by 20% in the meantime.
 func (e *Client) checkFreeSpace(size int64) error {
@@ -101,7 +118,7 @@ func (e *Client) saveSnapshot(ctx context.Context, a localMember, path string, s
 	})
 	if err == nil {
 		progress("verifying etcd snapshot")
-		err = verifySnapshot(tempPath)
+		_, err = VerifySnapshot(tempPath)
 	}
 	if err == nil {
 		err = os.Rename(tempPath, path)

@@ -1,13 +1,8 @@
 package etcd
 
 import (
-	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -107,44 +102,6 @@ func (e *Client) pruneSnapshots(pod *corev1.Pod, current string) error {
 		if err := durable.Remove(filepath.Join(e.config.Dir, name)); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// pageAlignmentBytes divides the size of every database, so the remainder of a snapshot file is the hash that etcd
-// appends.
-const pageAlignmentBytes = 512
-
-// verifySnapshot rereads a snapshot and checks it against its trailing hash, as etcdutl does before a restore. It also
-// checks that the file is an etcd database: bbolt's meta page has a 16-byte header followed by the magic number.
-func verifySnapshot(path string) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close() //nolint:errcheck // The file is read-only.
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	size := info.Size() - sha256.Size
-	if size <= 0 || size%pageAlignmentBytes != 0 {
-		return fmt.Errorf("snapshot is incomplete: %d bytes is not a valid size for a database and its hash", info.Size())
-	}
-	hash := sha256.New()
-	if _, err := io.CopyN(hash, file, size); err != nil {
-		return err
-	}
-	trailer, err := io.ReadAll(file)
-	if err != nil {
-		return err
-	}
-	if !bytes.Equal(trailer, hash.Sum(nil)) {
-		return errors.New("snapshot is corrupt: hash mismatch")
-	}
-	var magic [4]byte
-	if _, err := file.ReadAt(magic[:], 16); err != nil || binary.NativeEndian.Uint32(magic[:]) != 0xED0CDAED {
-		return errors.Join(errors.New("snapshot is not an etcd database"), err)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func TestOnlyAWholeSnapshotIsVerified(t *testing.T) {
 			if err := os.WriteFile(path, tt.file, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			err := verifySnapshot(path)
+			_, err := VerifySnapshot(path)
 			if (err != nil) != (tt.fails != "") || err != nil && !strings.Contains(err.Error(), tt.fails) {
 				t.Errorf("got %v", err)
 			}

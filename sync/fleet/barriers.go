@@ -3,11 +3,13 @@ package fleet
 import (
 	"context"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -18,13 +20,18 @@ const (
 	LabelStep = "perch/step"
 	// AnnotationNewest holds the newest commit in Git while a barrier separates it from the desired commit.
 	AnnotationNewest = "perch/newest"
+	// AnnotationRoute lists the abbreviated commits that the node is going to run, from the desired to the newest one,
+	// separated by commas. A released agent leaves it outdated after a downgrade.
+	AnnotationRoute = "perch/route"
 )
 
 const (
 	// maxSelectedCommits limits the commits in a label selector, which is part of the URL.
 	maxSelectedCommits = 40
-	// commitSampleSize is the number of nodes from which a new node learns the step that its cluster has reached.
-	commitSampleSize = 100
+	// peerSampleSize is the number of nodes from which a node learns the step that its cluster has reached.
+	peerSampleSize = 50
+	// maxPublishedSteps limits the steps in AnnotationRoute.
+	maxPublishedSteps = 20
 )
 
 // addStep adds the labels and annotations that describe the node's progress through barriers.
@@ -34,9 +41,31 @@ func addStep(node status.Node, labels, annotations map[string]string) {
 	}
 	labels[LabelStep] = node.Desired.Commit
 	annotations[AnnotationNewest] = ""
+	route := []string{sanitize.ShortHash(node.Desired.Commit)}
 	if node.IsBehindBarrier() {
 		annotations[AnnotationNewest] = node.Newest.Commit
+		for i, step := range node.Newest.Steps {
+			if i > 0 && i < maxPublishedSteps {
+				route = append(route, sanitize.ShortHash(step))
+			}
+		}
+		route = append(route, sanitize.ShortHash(node.Newest.Commit))
 	}
+	annotations[AnnotationRoute] = strings.Join(route, ",")
+}
+
+var routePattern = regexp.MustCompile(`^[0-9a-f]{12}(,[0-9a-f]{12})*$`)
+
+// parseRoute returns the steps in AnnotationRoute, and reports whether the annotation belongs to the desired commit.
+func parseRoute(annotation, desired string) (steps []string, isCurrent bool) {
+	route := strings.Split(annotation, ",")
+	if route[0] != sanitize.ShortHash(desired) {
+		return nil, false
+	}
+	if len(route) > 1 && len(route) <= maxPublishedSteps+1 && routePattern.MatchString(annotation) {
+		steps = route[:len(route)-1]
+	}
+	return steps, true
 }
 
 // CheckBarrier returns another node that holds a barrier, or nil if there is none. In that case, it also returns the names
@@ -44,7 +73,7 @@ func addStep(node status.Node, labels, annotations map[string]string) {
 func (c *Cluster) CheckBarrier(ctx context.Context, barrier rule.Barrier) (holder *rule.Node, ignored []string, err error) {
 	lagging := LabelGroup + "," + excludeCommits(barrier.Reached)
 	collectIgnored := func(m Member) {
-		if m.Name != c.config.Node && !m.KnowsBarriers && !slices.Contains(barrier.Reached, m.Commit) {
+		if m.Name != c.config.Node && !barrier.IsSeenBy(m.Node) && !slices.Contains(barrier.Reached, m.Commit) {
 			ignored = append(ignored, m.Name)
 		}
 	}
@@ -68,42 +97,30 @@ func (c *Cluster) CheckBarrier(ctx context.Context, barrier rule.Barrier) (holde
 	return holder, ignored, err
 }
 
-// IsAnyRunning reports whether an agent that observes barriers runs one of the commits.
-func (c *Cluster) IsAnyRunning(ctx context.Context, commits []string) (isRunning bool, err error) {
+// SamplePeers returns the other nodes of a small fleet. Of a large one, it returns a sample, the control plane, and some
+// nodes that run one of the given commits.
+func (c *Cluster) SamplePeers(ctx context.Context, commits []string) (peers []rule.Node, err error) {
+	selectors := []string{LabelGroup, LabelGroup + "," + labelControlPlane}
+	for batch := range slices.Chunk(commits, maxSelectedCommits) {
+		selectors = append(selectors, LabelGroup+","+LabelStep+","+setSelector(LabelCommit, batch...))
+	}
 	err = c.query(ctx, func(ctx context.Context, client *apiClient) error {
-		for batch := range slices.Chunk(commits, maxSelectedCommits) {
-			selector := LabelGroup + "," + LabelStep + "," + setSelector(LabelCommit, batch...)
-			err := client.visitNodes(ctx, selector, laggingSampleSize, func(m Member) bool {
-				isRunning = m.KnowsBarriers
-				return !isRunning
-			})
-			if err != nil || isRunning {
-				return err
-			}
-		}
-		return nil
-	})
-	return isRunning, err
-}
-
-// SampleCommits returns the commits that a sample of the other nodes run. It uses released agents only if there are no
-// others, because they do not stop at barriers.
-func (c *Cluster) SampleCommits(ctx context.Context) (commits []string, err error) {
-	err = c.query(ctx, func(ctx context.Context, client *apiClient) error {
-		for _, filter := range []string{LabelStep, "!" + LabelStep} {
-			members, _, err := client.listNodesPage(ctx, newPageQuery(LabelGroup+","+LabelCommit+","+filter, commitSampleSize))
+		isListed := map[string]bool{c.config.Node: true}
+		for i, selector := range selectors {
+			members, continueToken, err := client.listNodesPage(ctx, newPageQuery(selector, peerSampleSize))
 			for _, m := range members {
-				if m.Name != c.config.Node && !slices.Contains(commits, m.Commit) {
-					commits = append(commits, m.Commit)
+				if !isListed[m.Name] {
+					isListed[m.Name] = true
+					peers = append(peers, m.Node)
 				}
 			}
-			if err != nil || len(commits) > 0 {
+			if isComplete := i == 0 && continueToken == ""; err != nil || isComplete {
 				return err
 			}
 		}
 		return nil
 	})
-	return commits, err
+	return peers, err
 }
 
 // excludeCommits returns a label selector for the nodes that run none of the commits. If the list is long, only its ends

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -25,7 +26,7 @@ func refuses(t *testing.T, err error) {
 
 // failed is where a node stands on which its commit did not run.
 func (s self) failed() self {
-	s.Blocked, s.Waits = &rule.Block{Commit: s.Wanted, Digest: "d", Reason: "etcd does not start", Time: time.Now().Truncate(time.Second)}, rule.WaitingForFix
+	s.Blocked, s.Waits = &rule.Block{Commit: s.Wanted, Digest: "d", Reason: "etcd does not start", Time: time.Now().Truncate(time.Second)}, lifecycle.WaitingForFix
 	return s
 }
 
@@ -139,7 +140,7 @@ func TestWhatARefusalCosts(t *testing.T) {
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
 	a.Settle(t.Context(), in(cp, c1).failed(), true)
 	waiting := in(cp, c1)
-	waiting.Waits = rule.WaitingForFix
+	waiting.Waits = lifecycle.WaitingForFix
 	for i := range 5 {
 		c.requests()
 		refuses(t, b.Acquire(t.Context(), in(cp, c1)))

@@ -263,7 +263,7 @@ func (s self) node(well bool) status.Node {
 		return &state.Origin{Commit: commit, Digest: "d-" + commit}
 	}
 	now := status.Node{Place: s.Place, Desired: origin(s.Wanted), Confirmed: origin(s.Running)}
-	if s.Waits == rule.WaitingForFix {
+	if s.Waits == lifecycle.WaitingForFix {
 		now.LastSync = &state.LastSync{Outcome: "Refused"}
 	} else if s.Waits != "" {
 		now.Wait = &state.Wait{Check: s.Waits}
@@ -288,7 +288,7 @@ func (s self) node(well bool) status.Node {
 
 // in is where a node stands that wants a commit.
 func in(group nodeselect.Group, commit string, before ...nodeselect.Group) self {
-	return self{Place: &nodeselect.Place{Group: group, Before: before}, Wanted: commit, Running: old, Waits: rule.WaitingForSlot}
+	return self{Place: &nodeselect.Place{Group: group, Before: before}, Wanted: commit, Running: old, Waits: lifecycle.CheckSlot}
 }
 
 var (

@@ -38,6 +38,8 @@ type Config struct {
 	Node string
 	// Namespace is the namespace of the fleet's Leases.
 	Namespace string
+	// Path is the directory of the fleet file in the repository. It is empty for the root.
+	Path string
 	// ReporterID is the value of LabelReporter. It is empty if this node posts no commit statuses.
 	ReporterID string
 	// Version is the version of perch.

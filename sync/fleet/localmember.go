@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
@@ -40,6 +41,9 @@ func NewLocalMember(node status.Node, previous LocalFailures, now time.Time) (Me
 	}}
 	if node.IsBehindBarrier() {
 		m.Newest = node.Newest.Commit
+		for _, step := range node.Newest.Steps {
+			m.Steps = append(m.Steps, sanitize.ShortHash(step))
+		}
 	}
 	if block != nil && !block.Replaced {
 		m.Blocked = block

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -97,10 +98,16 @@ type Member struct {
 	// Versions is nil if the agent has published none.
 	Versions       *guard.NodeVersions
 	KubeletVersion string
+	// Backups is nil if the node has no etcd member.
+	Backups *Backups
 	// AgentVersion is the version of perch. It is empty for the first two releases, which do not publish it.
 	AgentVersion string
 	// Newest is the newest commit in Git if a barrier separates it from DesiredCommit, and otherwise empty.
 	Newest string
+	// Steps lists the abbreviated commits that the node runs before Newest. Released agents do not publish them.
+	Steps []string
+	// Path is the directory of the fleet file that the node follows. It is empty for the root.
+	Path string
 }
 
 // listNodes returns the Nodes that match a label selector.
@@ -167,12 +174,17 @@ func parseMember(n *corev1.Node) Member {
 	_ = json.Unmarshal([]byte(annotations[AnnotationHistory]), &m.History)
 	m.Kubernetes = parseKubernetes(annotations[AnnotationKubernetes])
 	m.Versions = parseVersions(annotations[AnnotationVersions])
+	m.Backups = parseBackups(annotations[AnnotationBackups])
 	m.KubeletVersion = n.Status.NodeInfo.KubeletVersion
 	_, hasRole := n.Labels[labelControlPlane]
 	m.IsControlPlane = hasRole || m.Kubernetes != nil
 	m.KnowsBarriers = m.DesiredCommit != "" && n.Labels[LabelStep] == m.DesiredCommit
 	if m.KnowsBarriers {
 		m.Newest = annotations[AnnotationNewest]
+		m.Steps, m.PlansRoutes = parseRoute(annotations[AnnotationRoute], m.DesiredCommit)
+	}
+	if m.PlansRoutes { // An older agent leaves the annotation outdated after a downgrade.
+		m.Path, _ = clusterdir.Clean(annotations[AnnotationPath])
 	}
 	if !m.runsOlderAgent() {
 		m.AgentVersion = annotations[AnnotationAgentVersion]

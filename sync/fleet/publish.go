@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -32,7 +33,9 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 		AnnotationAPIServer: c.apiServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
 	annotations[AnnotationKubernetes] = encodeOptional(node.Kubernetes)
 	annotations[AnnotationVersions] = encodeOptional(node.Versions)
+	annotations[AnnotationBackups] = encodeBackups(node)
 	annotations[AnnotationAgentVersion] = c.config.Version
+	annotations[AnnotationPath] = c.config.Path
 	addStep(node, labels, annotations)
 	if desired := commitOrEmpty(node.Desired); desired != "" {
 		annotations[AnnotationDesired] = desired
@@ -94,7 +97,7 @@ func waitReason(node status.Node) string {
 	case node.Wait != nil:
 		return node.Wait.Check
 	case node.NeedsFix():
-		return rule.WaitingForFix
+		return lifecycle.WaitingForFix
 	}
 	return ""
 }

@@ -23,7 +23,7 @@ func TestRefusals_Lifetime(t *testing.T) {
 	refusing := newRefusingNode("bad", state.ReasonImage, "first")
 	reverted := status.Node{Confirmed: &state.Origin{Commit: "revert"}, LastSync: &state.LastSync{Outcome: lifecycle.Confirmed}}
 	waiting := refusing
-	waiting.Wait = &state.Wait{Check: rule.WaitingForSlot}
+	waiting.Wait = &state.Wait{Check: lifecycle.CheckSlot}
 	for name, test := range map[string]struct {
 		nodes []status.Node
 		block *rule.Block

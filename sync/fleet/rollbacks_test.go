@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 var pair = nodeselect.Group{Name: "pair", MaxUnavailable: number(2)}
@@ -21,7 +22,7 @@ func (s self) backsOff() self {
 
 // again is where it stands once it may try it again.
 func (s self) again() self {
-	s.Waits = rule.WaitingForSlot
+	s.Waits = lifecycle.CheckSlot
 	return s
 }
 

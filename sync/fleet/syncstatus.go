@@ -9,6 +9,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -50,7 +51,7 @@ func (c *Cluster) SyncStatus(ctx context.Context, node status.Node) (retryDelay 
 		return c.connection.recordFailure(err, time.Now())
 	}
 	// A node that is waiting for a slot keeps the connection for its next request.
-	if waitReason(node) != rule.WaitingForSlot {
+	if waitReason(node) != lifecycle.CheckSlot {
 		c.connection.recordSuccess(0)
 	}
 	c.rejections = 0

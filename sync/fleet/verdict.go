@@ -26,6 +26,8 @@ type Verdict struct {
 	// Uncounted lists the control plane nodes that are in no rollout group, sorted by name. They may run any commit. They
 	// do not affect the outcome, because an operator takes a node out of its group to let rollouts finish without it.
 	Uncounted []string `json:"uncounted,omitempty"`
+	// Steps lists the abbreviated commits that barriers require before this one, on the node that has most of them ahead.
+	Steps []string `json:"steps,omitempty"`
 	// Failure is the first failure of the commit, or nil.
 	Failure *Failure `json:"failure,omitempty"`
 	// Remaining lists the nodes that run neither the commit nor a descendant, sorted by name.
@@ -63,6 +65,11 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 		}
 	}
 	slices.SortFunc(v.Remaining, func(a, b Member) int { return rule.CompareNames(a.Name, b.Name) })
+	for _, m := range v.Remaining {
+		if m.Newest == commit && len(m.Steps) > len(v.Steps) {
+			v.Steps = m.Steps
+		}
+	}
 	failures := listFailures(f, commit)
 	if len(failures) == 0 {
 		failures = listStepFailures(f, commit, v.Remaining, isDescendant)
@@ -78,7 +85,7 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 	return v
 }
 
-// listStepFailures returns the failures of a barrier's parent that nodes must run before they can reach a commit.
+// listStepFailures returns the failures of a step that nodes must run before they can reach a commit.
 func listStepFailures(f Fleet, commit string, remaining []Member, isDescendant func(other string) bool) []Failure {
 	isChecked := map[string]bool{}
 	for _, m := range remaining {
@@ -193,7 +200,7 @@ var firstCommitPattern = regexp.MustCompile(`\bcommit (?:\S+:)?([0-9a-f]{12})`)
 // hasRefusalMessage reports whether the node's message refuses a commit. Released agents publish no list of refusals.
 // Their message names a commit that they cannot use, and otherwise concerns the desired commit.
 func (m Member) hasRefusalMessage(commit string) bool {
-	isRefusing := m.Outcome == lifecycle.Refused && m.WaitingFor == rule.WaitingForFix
+	isRefusing := m.Outcome == lifecycle.Refused && m.WaitingFor == lifecycle.WaitingForFix
 	if !isRefusing || len(m.Refused) > 0 || m.Commit == commit {
 		return false
 	}

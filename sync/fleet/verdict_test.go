@@ -30,7 +30,7 @@ func TestJudgeCommit_Outcome(t *testing.T) {
 	refusing := func(message string) func(*Member) {
 		return func(m *Member) {
 			m.Outcome = lifecycle.Refused
-			m.WaitingFor = rule.WaitingForFix
+			m.WaitingFor = lifecycle.WaitingForFix
 			m.Message = message
 		}
 	}

@@ -20,6 +20,8 @@ const (
 	AnnotationVersions = "perch/versions"
 	// AnnotationAgentVersion holds the version of perch.
 	AnnotationAgentVersion = "perch/agent-version"
+	// AnnotationPath holds source.path, if it is set.
+	AnnotationPath = "perch/path"
 )
 
 // versionsCache holds the result of the last ReadVersions.
@@ -29,7 +31,7 @@ type versionsCache struct {
 }
 
 // ReadVersions returns the versions on all other Nodes, including those without an agent, as they were at most maxAge ago.
-// It is expensive, and is only called for a change to a minor version of the control plane.
+// It is expensive, and is only called for a change to a minor version of the control plane or to the API server's keys.
 func (c *Cluster) ReadVersions(ctx context.Context, maxAge time.Duration) (nodes []guard.ClusterNode, err error) {
 	err = c.query(ctx, func(ctx context.Context, client *apiClient) error {
 		if age := time.Since(c.versions.readAt); age >= 0 && age < maxAge {

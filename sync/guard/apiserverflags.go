@@ -145,7 +145,7 @@ func (f flagChange) newObjection(flag, reason string) Objection {
 		reason += "; the flag was added manually on this node; run `perch init --into CLONE` to import it into the repository"
 	}
 	// The Of text is a released identifier. Do not change it.
-	return Objection{Guard: nodeselect.VersionSkew, Of: f.next.nameAndRelease() + " without " + flag, Reason: reason}
+	return Objection{Guard: nodeselect.VersionSkew, Of: f.next.nameAndRelease() + " without " + flag, Reason: reason, BorrowsGuard: true}
 }
 
 // droppedValues returns the old values that are definitely missing from next. An unresolved variable may have any

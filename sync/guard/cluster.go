@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // maxListedNodes limits how many nodes a message names.
@@ -44,7 +45,7 @@ type ClusterVerdict struct {
 	Refusals []Objection
 	// Delays holds the objections to a change that is only too early.
 	Delays   []Objection
-	Warnings []string
+	Warnings []lifecycle.Advice
 }
 
 // CheckCluster applies the version skew policy between a changing node and the other nodes. Like Check, it objects only to
@@ -72,8 +73,10 @@ func CheckCluster(c ClusterChange) ClusterVerdict {
 	verdict.Refusals = checkHighestVersion(c.Before.APIServer, c.After.APIServer, highest)
 	verdict.Warnings = append(verdict.Warnings, c.warnAboutRevertingAgents()...)
 	if len(unknown) > 0 {
-		verdict.Warnings = append(verdict.Warnings, "the version skew with "+formatNodes(unknown)+" was not checked, because no agent there "+
-			"publishes its versions; install or upgrade perch on all control-plane nodes")
+		verdict.Warnings = append(verdict.Warnings, lifecycle.Advice{
+			Problem: "the version skew with " + formatNodes(unknown) + " was not checked, because no agent there publishes its versions",
+			Fix:     "install or upgrade perch on all control-plane nodes",
+		})
 	}
 	return verdict
 }
@@ -189,11 +192,15 @@ func (l conflictList) toVerdict() ClusterVerdict {
 			// Users copy the Of text into their fleet files. Do not change it.
 			verdict.Delays = append(verdict.Delays, Objection{Guard: nodeselect.VersionSkew, Of: g.own + " with " + g.other + " on another node", Reason: problem})
 		case g.isClientNewer:
-			verdict.Warnings = append(verdict.Warnings, problem+"; it can reach every API server through a load balancer, "+
-				"so change the API servers and their clients in separate commits, with a barrier between them")
+			verdict.Warnings = append(verdict.Warnings, lifecycle.Advice{
+				Problem: problem,
+				Fix:     "it can reach every API server through a load balancer, so change the API servers and their clients in separate commits, with a barrier between them",
+			})
 		default:
-			verdict.Warnings = append(verdict.Warnings, problem+"; nodes that are not ready or in no rollout group do not delay a change, "+
-				"so update them before they return")
+			verdict.Warnings = append(verdict.Warnings, lifecycle.Advice{
+				Problem: problem,
+				Fix:     "nodes that are not ready or in no rollout group do not delay a change, so update them before they return",
+			})
 		}
 	}
 	return verdict

@@ -20,7 +20,7 @@ func describeVerdict(v ClusterVerdict) string {
 		lines = append(lines, "waits: "+o.Reason)
 	}
 	for _, warning := range v.Warnings {
-		lines = append(lines, "warning: "+warning)
+		lines = append(lines, "warning: "+warning.String())
 	}
 	return strings.Join(lines, "\n")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // IsDowngrade reports whether the change lowers the binary version or the effective version of the API server.
@@ -58,7 +59,7 @@ func (c ClusterChange) revertsEmulatedUpgrade(other string) bool {
 
 // warnAboutRevertingAgents warns when a change finalizes an upgrade, and other nodes have yet to do so with an agent that
 // lacks CheckDowngrade.
-func (c ClusterChange) warnAboutRevertingAgents() []string {
+func (c ClusterChange) warnAboutRevertingAgents() []lifecycle.Advice {
 	isFinalizing := isOlderMinor(c.Before.APIServer, c.Before.Binary) && isOlderMinor(c.Before.APIServer, c.After.APIServer)
 	if !isFinalizing {
 		return nil
@@ -72,6 +73,9 @@ func (c ClusterChange) warnAboutRevertingAgents() []string {
 	if len(nodes) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("this change makes the upgrade to %s final, but the older perch on %s would still apply a revert until "+
-		"it has finalized the upgrade too; do not revert the upgrade, and upgrade perch there", c.After.APIServer, formatNodes(nodes))}
+	return []lifecycle.Advice{{
+		Problem: fmt.Sprintf("this change makes the upgrade to %s final, but the older perch on %s would still apply a revert until "+
+			"it has finalized the upgrade too", c.After.APIServer, formatNodes(nodes)),
+		Fix: "do not revert the upgrade, and upgrade perch there",
+	}}
 }

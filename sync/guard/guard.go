@@ -69,10 +69,18 @@ type Objection struct {
 	FormerOf string
 	// IsTransient is true if the objection is expected to clear without intervention, so no override is suggested.
 	IsTransient bool
+	// BorrowsGuard is true if the name of the guard does not describe the objection. Such an objection uses an existing
+	// name, because released agents reject a fleet file with any other.
+	BorrowsGuard bool
 }
 
-// String formats the objection as it appears in a refusal.
-func (o Objection) String() string { return fmt.Sprintf("%s: %s: %s", o.Guard, o.Of, o.Reason) }
+// String formats the objection as it appears in a refusal. A borrowed name appears only in the override.
+func (o Objection) String() string {
+	if o.BorrowsGuard {
+		return o.Of + ": " + o.Reason
+	}
+	return fmt.Sprintf("%s: %s: %s", o.Guard, o.Of, o.Reason)
+}
 
 func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 	matchesFormerOf := o.FormerOf != "" && override.Of == o.FormerOf

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // contentSeparator joins a condition and a content ID in an override. It is a released identifier. Do not change it.
@@ -53,17 +54,21 @@ func ResolveOverrides(overrides []nodeselect.Override, contentID string) []nodes
 
 // OverrideWarnings returns a warning for each override in a fleet file that would also allow later changes on a node
 // with the given Pods.
-func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []string {
-	var warnings []string
+func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []lifecycle.Advice {
+	var warnings []lifecycle.Advice
 	for _, override := range overrides {
 		name := fmt.Sprintf("the override {guard: %s, of: %q} in the fleet file %s", override.Guard, override.Of, nodeselect.File)
 		switch {
 		case isCondition(override.Guard, override.Of):
-			warnings = append(warnings, name+" disables this check for every change; "+
-				"remove it, and the next refusal will print an override that allows only one change")
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: name + " disables this check for every change",
+				Fix:     "remove it, and the next refusal will print an override that allows only one change",
+			})
 		case allowsRemoval(override, set):
-			warnings = append(warnings, name+" also allows a later commit to remove these Pods from the nodes that still run them; "+
-				"remove it once the intended change has been applied")
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: name + " also allows a later commit to remove these Pods from the nodes that still run them",
+				Fix:     "remove it once the intended change has been applied",
+			})
 		}
 	}
 	return warnings

@@ -72,6 +72,7 @@ func checkPodFields(c Change, m render.Manifest) (objections []Objection) {
 			Of:    "kubelet " + v.String() + " with " + m.String() + " " + p.Field,
 			Reason: p.Message + "; the kubelet ignores an invalid manifest and terminates its Pod; remove the field, or first upgrade this " +
 				"node's kubelet to a version that enables it",
+			BorrowsGuard: true,
 		})
 	}
 	return objections

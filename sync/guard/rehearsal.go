@@ -8,3 +8,10 @@ func RehearsalOverride(contentID string) nodeselect.Override {
 	// Users copy the Of text into their fleet files. Do not change it.
 	return nodeselect.Override{Guard: nodeselect.VersionSkew, Of: "rehearsal" + contentSeparator + contentID}
 }
+
+// RehearsalCheckOverride returns the override that skips one check of the control plane for the commit with the given
+// content ID.
+func RehearsalCheckOverride(check, contentID string) nodeselect.Override {
+	// Users copy the Of text into their fleet files. Do not change it.
+	return nodeselect.Override{Guard: nodeselect.VersionSkew, Of: "rehearsal check " + check + contentSeparator + contentID}
+}

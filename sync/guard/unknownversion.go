@@ -7,20 +7,23 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // VersionWarnings returns a warning for each control-plane component whose image has no version tag. The version guards
 // cannot check a change to such an image.
-func VersionWarnings(set render.Manifests) []string {
-	var warnings []string
+func VersionWarnings(set render.Manifests) []lifecycle.Advice {
+	var warnings []lifecycle.Advice
 	for _, manifest := range set {
 		for _, component := range controlplane.Detect(manifest.Pod) {
 			if component.Version() != nil {
 				continue
 			}
-			warnings = append(warnings, fmt.Sprintf("the version of %s in Pod %s is unknown, so upgrades and downgrades to its image are not checked: "+
-				"%q has no version tag; use IMAGE:VERSION@sha256:DIGEST, or set newTag alongside digest in the kustomization's images",
-				component.Name, manifest, component.Container.Image))
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: fmt.Sprintf("the version of %s in Pod %s is unknown, so upgrades and downgrades to its image are not checked: "+
+					"%q has no version tag", component.Name, manifest, component.Container.Image),
+				Fix: "use IMAGE:VERSION@sha256:DIGEST, or set newTag alongside digest in the kustomization's images",
+			})
 		}
 	}
 	return warnings

@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -29,6 +30,8 @@ type NodeVersions struct {
 	Highest string `json:"highest,omitempty"`
 	// HighestMinCompatibility is the highest --min-compatibility-version that the node has confirmed.
 	HighestMinCompatibility string `json:"highestMinCompatibility,omitempty"`
+	// Keys describes the keys of the node's API server. It is nil if they are unknown.
+	Keys *keyring.Summary `json:"keys,omitempty"`
 }
 
 // DescribeVersions returns the versions in a set of manifests. clientServer returns the URL of the API server that a client

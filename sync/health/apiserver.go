@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/version"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -104,24 +105,30 @@ func (n *Node) APIServerVersion(ctx context.Context, manifest render.Manifest) (
 // LocateAPIServer returns the local URL of the API server among the given Pods, or an empty string if there is none. It
 // returns an error if the URL cannot be derived from the manifest.
 func LocateAPIServer(manifests render.Manifests) (string, error) {
-	for _, manifest := range manifests {
-		server, found := controlplane.Find(manifest.Pod, controlplane.APIServer)
+	return LocateAPIServerAmong(manifests.ListPods())
+}
+
+// LocateAPIServerAmong is like LocateAPIServer, but takes Pods.
+func LocateAPIServerAmong(pods []*corev1.Pod) (string, error) {
+	for _, pod := range pods {
+		server, found := controlplane.Find(pod, controlplane.APIServer)
 		if !found {
 			continue
 		}
+		name := cmp.Or(pod.Namespace, corev1.NamespaceDefault) + "/" + pod.Name
 		host := server.Get("bind-address")
 		port := server.Get("secure-port")
 		switch {
 		case port == "" && server.IncompleteReason != "":
-			return "", fmt.Errorf("container %q of Pod %s: %s", server.Container.Name, manifest, server.IncompleteReason)
+			return "", fmt.Errorf("container %q of Pod %s: %s", server.Container.Name, name, server.IncompleteReason)
 		case port == "":
 			// This is the default of kube-apiserver.
 			port = "6443"
 		case !controlplane.IsResolved(port):
-			return "", fmt.Errorf("container %q of Pod %s has --secure-port=%s, which cannot be resolved from the manifest", server.Container.Name, manifest, port)
+			return "", fmt.Errorf("container %q of Pod %s has --secure-port=%s, which cannot be resolved from the manifest", server.Container.Name, name, port)
 		}
 		if host != controlplane.NodeIP && !controlplane.IsResolved(host) {
-			return "", fmt.Errorf("container %q of Pod %s has --bind-address=%s, which cannot be resolved from the manifest", server.Container.Name, manifest, host)
+			return "", fmt.Errorf("container %q of Pod %s has --bind-address=%s, which cannot be resolved from the manifest", server.Container.Name, name, host)
 		}
 		host = controlplane.ResolveHost(host, port)
 		if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {

@@ -7,6 +7,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
@@ -38,6 +40,8 @@ type DesiredState struct {
 	// OnAPIServerReady, if not nil, is called whenever the API server among Running is observed to be ready, even if other
 	// Pods are not.
 	OnAPIServerReady func()
+	// KubeletView, if not nil, is what the kubelet must still get from the API server among Running.
+	KubeletView *kubeapi.KubeletView
 }
 
 // UnhealthyError is returned by Wait if the node was observed and did not reach the desired state. Other errors from
@@ -238,8 +242,17 @@ func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (
 		n.handleStuckSandboxes(ctx, o, desired, sandboxes)
 	}
 	o.heartbeat()
-	if desired.OnAPIServerReady != nil && n.isAPIServerServing(ctx, desired.Running, healthy, sandboxes) {
+	watchesAPIServer := desired.OnAPIServerReady != nil || desired.KubeletView != nil
+	isServing := watchesAPIServer && n.isAPIServerServing(ctx, desired.Running, healthy, sandboxes)
+	if isServing && desired.OnAPIServerReady != nil {
 		desired.OnAPIServerReady()
+	}
+	if isServing && desired.KubeletView != nil {
+		o.heartbeat()
+		// A lockout comes first, because it is also the cause if the controller manager or the scheduler crashes.
+		problem = cmp.Or(n.checkLockout(ctx, desired, &o.lockout), problem)
+	} else {
+		o.lockout = lockoutTracker{}
 	}
 	// Check for a shutdown after the Pods, because it may be the cause of their problems.
 	if err := o.watch.ShutdownError(); err != nil {

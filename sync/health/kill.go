@@ -35,3 +35,16 @@ func (n *Node) KillContainers(ctx context.Context, manifest render.Manifest) err
 	}
 	return nil
 }
+
+// StopPod stops the sandboxes of a Pod through the container runtime, without a grace period. The kubelet must no longer
+// know the Pod, or it starts it again.
+func (n *Node) StopPod(ctx context.Context, manifest render.Manifest) error {
+	sandboxes, err := n.client.ListAllSandboxes(ctx)
+	for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
+		err = errors.Join(err, n.client.StopSandbox(ctx, sandbox.Id))
+	}
+	if err != nil {
+		return fmt.Errorf("stop Pod %s: %w", manifest, err)
+	}
+	return nil
+}

@@ -16,6 +16,7 @@ type observer struct {
 	prober  *probe.Prober
 	stuck   stuckTracker
 	tracker *restartTracker
+	lockout lockoutTracker
 	// heartbeat feeds the watchdog; see Config.Heartbeat.
 	heartbeat func()
 

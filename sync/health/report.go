@@ -23,6 +23,8 @@ type Report struct {
 	Runtime EndpointStatus `json:"runtime"`
 	// APIServer is the status of the API server. It is nil if no API server is known.
 	APIServer *EndpointStatus `json:"apiServer,omitempty"`
+	// Lockout is nil unless the kubelet's API server denies the kubelet, or has a certificate that the kubelet rejects.
+	Lockout *EndpointStatus `json:"lockout,omitempty"`
 	// Evidence describes the least reliable source used for any Pod. It is empty if no source was available.
 	Evidence string `json:"evidence,omitempty"`
 	// Pods has one entry per manifest, in the order of the manifests.
@@ -112,6 +114,9 @@ func (n *Node) Report(ctx context.Context, manifests render.Manifests) (Report, 
 	o.prober.FastMode = true
 	stepCtx, cancelStep := context.WithTimeout(reportCtx, n.limits.reportStepTimeout)
 	defer cancelStep()
+	var lockout *EndpointStatus
+	var lockoutCheck sync.WaitGroup
+	lockoutCheck.Go(func() { lockout = n.reportLockout(stepCtx) })
 	o.beginObservation(stepCtx, n, manifests)
 	healthzErr := n.waitForKubelet(reportCtx, stepCtx, o)
 	current := n.takeSnapshot(reportCtx, o, manifests, healthzErr)
@@ -123,12 +128,14 @@ func (n *Node) Report(ctx context.Context, manifests render.Manifests) (Report, 
 			current = next
 		}
 	}
+	lockoutCheck.Wait()
 	if ctx.Err() != nil {
 		return Report{}, context.Cause(ctx)
 	}
 	report := Report{
 		Kubelet:  newEndpointStatus(n.config.Healthz, healthzErr),
 		Runtime:  newEndpointStatus(n.config.CRI, current.runtimeErr),
+		Lockout:  lockout,
 		Evidence: current.weakestSource.String(),
 		Pods:     current.pods,
 	}

@@ -49,3 +49,16 @@ func (n *Node) ExitedContainers(ctx context.Context, manifest render.Manifest) (
 	}
 	return exits, nil
 }
+
+// HasStarted reports whether a container of a Pod is running or has exited.
+func (n *Node) HasStarted(ctx context.Context, manifest render.Manifest) bool {
+	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{ // The caller asks again after an error.
+		LabelSelector: map[string]string{kubelet.LabelPodNamespace: manifest.Namespace, kubelet.LabelPodName: n.staticPodName(manifest)},
+	})
+	for _, container := range containers {
+		if container.State == criv1.ContainerState_CONTAINER_RUNNING || container.State == criv1.ContainerState_CONTAINER_EXITED {
+			return true
+		}
+	}
+	return false
+}

@@ -4,7 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"sigs.k8s.io/yaml"
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/kubeconfig"
 )
 
 // KubeconfigPath returns the --kubeconfig of the running kubelet, or an empty string if it is unknown. The flag is read
@@ -25,11 +26,9 @@ func (c *Client) KubeconfigPath() string {
 // the last value wins.
 func kubeconfigFlag(instance Instance) string {
 	file := ""
-	for i, arg := range instance.Arguments {
-		if value, ok := strings.CutPrefix(arg, "--kubeconfig="); ok {
-			file = value
-		} else if arg == "--kubeconfig" && i+1 < len(instance.Arguments) {
-			file = instance.Arguments[i+1]
+	for _, flag := range controlplane.ParseFlags(instance.Arguments) {
+		if flag.Name == "kubeconfig" && flag.HasValue {
+			file = flag.Value
 		}
 	}
 	if file != "" && !filepath.IsAbs(file) {
@@ -40,31 +39,14 @@ func kubeconfigFlag(instance Instance) string {
 
 // ServerFromKubeconfig returns the server URL of a kubeconfig's current context, or an empty string if there is none
 // or if the kubelet reaches it through a proxy, so that a direct request would prove nothing.
-func ServerFromKubeconfig(kubeconfig []byte) string {
-	var file struct {
-		CurrentContext string `json:"current-context"`
-		Contexts       []struct {
-			Name    string
-			Context struct{ Cluster string }
-		}
-		Clusters []struct {
-			Name    string
-			Cluster struct {
-				Server   string
-				ProxyURL string `json:"proxy-url"`
-			}
-		}
-	}
-	if yaml.Unmarshal(kubeconfig, &file) != nil {
+func ServerFromKubeconfig(data []byte) string {
+	config, err := kubeconfig.Parse(data)
+	if err != nil {
 		return ""
 	}
-	for _, entry := range file.Contexts {
-		for _, cluster := range file.Clusters {
-			isCurrent := entry.Name == file.CurrentContext && cluster.Name == entry.Context.Cluster
-			if isCurrent && cluster.Cluster.ProxyURL == "" {
-				return strings.TrimSuffix(cluster.Cluster.Server, "/")
-			}
-		}
+	cluster, _, err := config.Current()
+	if err != nil || cluster.ProxyURL != "" {
+		return ""
 	}
-	return ""
+	return strings.TrimSuffix(cluster.Server, "/")
 }

@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
@@ -26,7 +25,7 @@ type registration struct {
 
 // Lock acquires the restart lock before this node stops its etcd member or, if stopsEtcd is false, its API server. It
 // returns the errors of etcd.Client.TryLock, or ErrLockNotNeeded.
-func (t *Tracker) Lock(ctx context.Context, installed render.Manifests, stopsEtcd bool) error {
+func (t *Tracker) Lock(ctx context.Context, installed []*corev1.Pod, stopsEtcd bool) error {
 	member := findPod(installed, controlplane.Etcd)
 	isOnlyMember := len(t.record.Membership.Members) == 1
 	if t.config.Etcd == nil || member == nil || isOnlyMember {
@@ -51,7 +50,7 @@ var ErrLockNotNeeded = errors.New("the restart lock is not needed")
 
 // AllUseLock reports whether the agents of all other etcd members acquire the restart lock before every stop. The holder
 // of the lock then does not need to wait for its time slice.
-func (t *Tracker) AllUseLock(ctx context.Context, installed render.Manifests) bool {
+func (t *Tracker) AllUseLock(ctx context.Context, installed []*corev1.Pod) bool {
 	member := findPod(installed, controlplane.Etcd)
 	if t.config.Etcd == nil || member == nil || len(t.record.Membership.Members) < 2 {
 		return false

@@ -22,7 +22,6 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/wait"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/health"
 )
@@ -75,6 +74,9 @@ type Tracker struct {
 	localUnreadySince time.Time
 	localCheckedAt    time.Time
 
+	soleDownSince time.Time // soleDownSince is zero unless the only API server of the cluster is down.
+	soleCheckedAt time.Time
+
 	registration registration
 	etcdRank     atomic.Int64
 }
@@ -100,10 +102,10 @@ type Verdict struct {
 	OverlapRisk string
 }
 
-// Check determines whether this node may stop its API server or etcd now. installed holds the manifests in the manifest
+// Check determines whether this node may stop its API server or etcd now. installed holds the Pods in the manifest
 // directory, and next holds their replacements. A node whose API server is absent or down cannot reduce availability,
 // so it may always proceed.
-func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) Verdict {
+func (t *Tracker) Check(ctx context.Context, installed, next []*corev1.Pod) Verdict {
 	if findPod(installed, controlplane.APIServer) == nil {
 		t.observeEtcdOnly(ctx, installed)
 		return Verdict{}
@@ -144,7 +146,7 @@ func (t *Tracker) Check(ctx context.Context, installed, next render.Manifests) V
 
 // Observe probes the peers unless they were probed within observeInterval. Calling it regularly lets a change skip the
 // wait for a peer that has been down for a long time, and keeps this agent registered for the restart lock.
-func (t *Tracker) Observe(ctx context.Context, installed render.Manifests) {
+func (t *Tracker) Observe(ctx context.Context, installed []*corev1.Pod) {
 	if time.Since(t.observedAt).Abs() < observeInterval {
 		return
 	}
@@ -154,16 +156,19 @@ func (t *Tracker) Observe(ctx context.Context, installed render.Manifests) {
 	}
 	t.observe(ctx, installed, nil)
 	t.save()
+	if t.config.HasSlots {
+		t.ObserveSoleAPIServer(ctx, installed)
+	}
 }
 
 // observeEtcdOnly updates the membership on a node without an API server.
-func (t *Tracker) observeEtcdOnly(ctx context.Context, installed render.Manifests) {
+func (t *Tracker) observeEtcdOnly(ctx context.Context, installed []*corev1.Pod) {
 	t.observedAt = time.Now()
 	_ = t.updateMembership(ctx, findPod(installed, controlplane.Etcd)) // There are no peers to report the error about.
 }
 
 // observe updates the list of peers and probes each. It returns the URL of the local API server.
-func (t *Tracker) observe(ctx context.Context, installed, next render.Manifests) string {
+func (t *Tracker) observe(ctx context.Context, installed, next []*corev1.Pod) string {
 	t.config.Heartbeat()
 	t.observedAt = time.Now()
 	member := findPod(installed, controlplane.Etcd)
@@ -177,7 +182,7 @@ func (t *Tracker) observe(ctx context.Context, installed, next render.Manifests)
 		return ""
 	}
 	// A peer that is one revision ahead may already listen on the next port.
-	nextURL, _ := health.LocateAPIServer(next)
+	nextURL, _ := health.LocateAPIServerAmong(next)
 	t.lastProbe = probeSettings{localMember: member, ports: uniquePorts(localURL, nextURL)}
 	t.probedAt = time.Now()
 	results := t.probePeers(ctx, t.lastProbe)
@@ -187,8 +192,8 @@ func (t *Tracker) observe(ctx context.Context, installed, next render.Manifests)
 	return localURL
 }
 
-func (t *Tracker) locateAPIServer(installed render.Manifests) (string, error) {
-	url, err := health.LocateAPIServer(installed)
+func (t *Tracker) locateAPIServer(installed []*corev1.Pod) (string, error) {
+	url, err := health.LocateAPIServerAmong(installed)
 	if err == nil {
 		return url, nil
 	}
@@ -268,15 +273,15 @@ func (t *Tracker) isLocalDown(ctx context.Context, url string) bool {
 
 // findPod returns the Pod that runs a component, or nil. A Pod whose script might run it, such as a job that uses the
 // etcd image, is returned only if there is no other candidate.
-func findPod(set render.Manifests, component string) *corev1.Pod {
+func findPod(pods []*corev1.Pod, component string) *corev1.Pod {
 	var scripted *corev1.Pod
-	for _, manifest := range slices.Backward(set) {
-		found, runs := controlplane.Find(manifest.Pod, component)
+	for _, pod := range slices.Backward(pods) {
+		found, runs := controlplane.Find(pod, component)
 		if runs && found.IncompleteReason == "" {
-			return manifest.Pod
+			return pod
 		}
 		if runs {
-			scripted = manifest.Pod
+			scripted = pod
 		}
 	}
 	return scripted

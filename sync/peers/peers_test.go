@@ -96,7 +96,7 @@ func (c *cluster) restart() { c.tracker = peers.New(c.config) }
 // wantUnready checks which peers a change has to wait for.
 func (c *cluster) wantUnready(names ...string) peers.Verdict {
 	c.t.Helper()
-	verdict := c.tracker.Check(c.t.Context(), c.inPlace, nil)
+	verdict := c.tracker.Check(c.t.Context(), c.inPlace.ListPods(), nil)
 	if !slices.EqualFunc(verdict.Unready, names, func(text, name string) bool { return strings.Contains(text, " of "+name+" ") }) {
 		c.t.Fatalf("Unready = %q, want %q", verdict.Unready, names)
 	}
@@ -105,7 +105,7 @@ func (c *cluster) wantUnready(names ...string) peers.Verdict {
 
 func (c *cluster) wantWarnings(kinds ...state.WarningKind) {
 	c.t.Helper()
-	warnings := c.tracker.Warnings(c.t.Context(), c.inPlace)
+	warnings := c.tracker.Warnings(c.t.Context(), c.inPlace.ListPods())
 	if !slices.EqualFunc(warnings, kinds, func(w state.Warning, kind state.WarningKind) bool { return w.Kind == kind }) {
 		c.t.Errorf("Warnings() = %+v, want the kinds %q", warnings, kinds)
 	}
@@ -113,7 +113,7 @@ func (c *cluster) wantWarnings(kinds ...state.WarningKind) {
 
 func (c *cluster) observeFor(duration time.Duration) {
 	for end := time.Now().Add(duration); !time.Now().After(end); time.Sleep(time.Minute) {
-		c.tracker.Observe(c.t.Context(), c.inPlace)
+		c.tracker.Observe(c.t.Context(), c.inPlace.ListPods())
 	}
 }
 
@@ -148,7 +148,7 @@ func TestTracker_WaitsForPeersAndTheTimeSlice(t *testing.T) {
 	runCluster(t, "a peer may already listen on the next port", 3, func(t *testing.T, c *cluster) {
 		c.servers[second] = refuses
 		c.servers["192.0.2.2:7443"] = 200
-		if verdict := c.tracker.Check(t.Context(), c.inPlace, render.Manifests{manifest(t, "kube-apiserver", "--secure-port=7443")}); len(verdict.Unready) > 0 {
+		if verdict := c.tracker.Check(t.Context(), c.inPlace.ListPods(), render.Manifests{manifest(t, "kube-apiserver", "--secure-port=7443")}.ListPods()); len(verdict.Unready) > 0 {
 			t.Errorf("Unready = %q", verdict.Unready)
 		}
 		c.wantUnready()
@@ -214,7 +214,7 @@ func TestTracker_StopsWaitingForAPeerThatIsGone(t *testing.T) {
 	})
 	runCluster(t, "but not for one that was unready at two distant moments", 3, func(t *testing.T, c *cluster) {
 		c.servers[third] = refuses
-		c.tracker.Observe(t.Context(), c.inPlace)
+		c.tracker.Observe(t.Context(), c.inPlace.ListPods())
 		time.Sleep(time.Hour)
 		c.wantUnready("n3")
 	})

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This file detects peers that recover while this node is busy with a change. A peer may start a change of its own as
+// This file detects peers that recover between two observations. A peer may start a change of its own as
 // soon as it has recovered. Had this node missed the recovery, it would count that restart as part of the earlier outage,
 // and might not wait for it.
 

@@ -13,7 +13,7 @@ func TestListAPIServers_UsesStoredObservations(t *testing.T) {
 			t.Errorf("URLs before the first observation = %q, want none", urls)
 		}
 		c.servers[third] = refuses
-		c.tracker.Observe(t.Context(), c.inPlace)
+		c.tracker.Observe(t.Context(), c.inPlace.ListPods())
 		got := peers.ListAPIServers(c.config.File, "8443")
 		slices.Sort(got)
 		if want := []string{"https://" + second, "https://192.0.2.3:8443"}; !slices.Equal(got, want) {

@@ -8,9 +8,8 @@ import (
 	"slices"
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/version"
-
-	"github.com/perch-gitops/perch/render"
 )
 
 // maxVersionBytes limits the response from /version, which has about 400 bytes.
@@ -28,7 +27,7 @@ type ServerVersion struct {
 // ReadVersions asks the API servers of the peers for their versions. It omits those that do not respond, deny anonymous
 // requests, or are older than 1.33 and so do not report their emulated version. Like the probes, it does not verify
 // certificates, so the result must only be used to refuse a change.
-func (t *Tracker) ReadVersions(ctx context.Context, installed render.Manifests) []ServerVersion {
+func (t *Tracker) ReadVersions(ctx context.Context, installed []*corev1.Pod) []ServerVersion {
 	t.Observe(ctx, installed)
 	t.config.Heartbeat()
 	versions := make([]ServerVersion, len(t.record.Peers))
@@ -40,6 +39,12 @@ func (t *Tracker) ReadVersions(ctx context.Context, installed render.Manifests) 
 	}
 	requests.Wait()
 	return slices.DeleteFunc(versions, func(v ServerVersion) bool { return v.Emulated == "" })
+}
+
+// Count returns the number of other control-plane nodes that etcd lists, whether or not their API servers respond.
+func (t *Tracker) Count(ctx context.Context, installed []*corev1.Pod) int {
+	t.Observe(ctx, installed)
+	return len(t.record.Peers)
 }
 
 // readVersion returns the zero value if the version is unknown.

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -15,19 +17,21 @@ const coordinationAdvice = "set kubernetes.identity: kubelet in the agent config
 
 // Warnings returns warnings for a control-plane node that does not use rollout slots, and for peers that have exceeded
 // UnreadyTimeout. It calls Observe first.
-func (t *Tracker) Warnings(ctx context.Context, installed render.Manifests) []state.Warning {
+func (t *Tracker) Warnings(ctx context.Context, installed []*corev1.Pod) []state.Warning {
 	if findPod(installed, controlplane.APIServer) == nil {
 		return nil
 	}
 	t.Observe(ctx, installed)
 	var warnings []state.Warning
 	if problem := t.describeMissingCoordination(installed); problem != "" {
-		warnings = append(warnings, state.Warning{Kind: state.WarningCoordination, Message: problem + "; " + coordinationAdvice})
+		warnings = state.NewWarnings(state.WarningCoordination, lifecycle.Advice{Problem: problem, Fix: coordinationAdvice})
 	}
 	for _, p := range t.record.Peers {
 		if p.isGone() {
-			warnings = append(warnings, state.Warning{Kind: state.WarningPeers,
-				Message: describeGone(p.Name) + ", so this node restarts its own API server without waiting for it; repair that node, or remove its etcd member"})
+			warnings = append(warnings, state.NewWarnings(state.WarningPeers, lifecycle.Advice{
+				Problem: describeGone(p.Name) + ", so this node restarts its own API server without waiting for it",
+				Fix:     "repair that node, or remove its etcd member",
+			})...)
 		}
 	}
 	return warnings
@@ -35,7 +39,7 @@ func (t *Tracker) Warnings(ctx context.Context, installed render.Manifests) []st
 
 // describeMissingCoordination describes the risk of running without rollout slots. It returns "" if there is no sign of
 // other control-plane nodes.
-func (t *Tracker) describeMissingCoordination(installed render.Manifests) string {
+func (t *Tracker) describeMissingCoordination(installed []*corev1.Pod) string {
 	if t.config.HasSlots {
 		return ""
 	}
@@ -54,7 +58,7 @@ func (t *Tracker) describeMissingCoordination(installed render.Manifests) string
 
 // hasOtherMembersInFlags reports whether the flags of the local etcd show that its cluster has other members. The flags
 // of the first member never do.
-func hasOtherMembersInFlags(installed render.Manifests) bool {
+func hasOtherMembersInFlags(installed []*corev1.Pod) bool {
 	member, runs := controlplane.Find(findPod(installed, controlplane.Etcd), controlplane.Etcd)
 	return runs && (len(member.List("initial-cluster")) > 1 || member.Get("initial-cluster-state") == "existing")
 }

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -22,6 +23,8 @@ const (
 	scratchVolume = "perch-rehearsal"
 	scratchDir    = "/perch-rehearsal"
 	etcdContainer = "empty-etcd"
+	// readyzPath excludes KMS, because the same change may add the plugin.
+	readyzPath = "/readyz?exclude=kms-providers"
 
 	// deniedTimeout is how long an API server must deny anonymous requests to /readyz before that counts as ready. Every
 	// API server does so until it has created its RBAC roles, and some are configured to do so always.
@@ -31,11 +34,11 @@ const (
 // addAPIServer adds an API server and an empty etcd to a temporary Pod. It adds nothing if the node has no etcd image.
 func (r *Rehearser) addAPIServer(t *trial, change Change, server controlplane.Component, container corev1.Container) error {
 	invocation, _ := server.Invocation()
-	arguments, err := removeOutwardFlags(server, invocation.Arguments)
+	arguments, err := removeFlags(server, invocation.Arguments, isOutwardFlag)
 	if err != nil {
 		return err
 	}
-	if err := r.checkRemovedFiles(t, server); err != nil {
+	if err := r.checkRemovedFiles(t, server, isOutwardFlag); err != nil {
 		return err
 	}
 	etcd, hasEtcd := newEtcdContainer(slices.Concat(change.Installed, change.Incoming))
@@ -56,12 +59,20 @@ func (r *Rehearser) addAPIServer(t *trial, change Change, server controlplane.Co
 	t.pod.Spec.Volumes = append(t.pod.Spec.Volumes, corev1.Volume{Name: scratchVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	etcd.VolumeMounts = []corev1.VolumeMount{scratch}
 	etcd.SecurityContext = container.SecurityContext // Only the same user can connect to etcd's socket.
+	url := fmt.Sprintf("https://127.0.0.1:%d", port)
+	if r.Cluster != nil {
+		arguments = r.addAccess(t, server, &container, arguments, url)
+	}
+	if t.access != nil && change.loadsSamples {
+		if err := r.addEtcdAccess(t, &etcd); err != nil {
+			return err
+		}
+	}
 	// The kubelet starts containers in order.
 	t.pod.Spec.Containers = slices.Insert(t.pod.Spec.Containers, 0, etcd)
 	container.VolumeMounts = append(slices.Clone(container.VolumeMounts), scratch)
 	t.addStep(step{kind: stepStart, container: server.Name, program: server.Name}, container, slices.Concat(invocation.Program, flags, arguments))
-	// The same change may add the KMS plugin.
-	t.readyzURL = fmt.Sprintf("https://127.0.0.1:%d/readyz?exclude=kms-providers", port)
+	t.readyzURL = url + readyzPath
 	return nil
 }
 
@@ -89,38 +100,33 @@ func isOutwardFlag(name string) bool {
 	return strings.HasPrefix(name, "etcd-") || slices.Contains(exact, name)
 }
 
-// removeOutwardFlags returns the arguments without those for which isOutwardFlag is true. Overriding them is not enough,
-// because a repeated --etcd-servers extends the list.
-func removeOutwardFlags(server controlplane.Component, arguments []string) ([]string, error) {
-	var remaining []string
-	lacksValue := false // The previous word was a removed flag whose value may follow.
-	for _, argument := range arguments {
-		flag, isFlag := strings.CutPrefix(server.Expand(argument), "--")
-		name, _, hasValue := strings.Cut(flag, "=")
-		switch {
-		case isFlag && !controlplane.IsResolved(name):
-			return nil, fmt.Errorf("only the kubelet can resolve the name of the flag %s", argument)
-		case isFlag && isOutwardFlag(strings.ReplaceAll(name, "_", "-")):
-			lacksValue = !hasValue
-		case !isFlag && lacksValue:
-			lacksValue = false
-		default:
-			lacksValue = false
-			remaining = append(remaining, argument)
+// removeFlags returns the arguments without the flags for which isRemoved is true. Overriding them is not enough, because a
+// repeated --etcd-servers extends the list.
+func removeFlags(component controlplane.Component, arguments []string, isRemoved func(name string) bool) ([]string, error) {
+	expanded := make([]string, len(arguments))
+	for i, argument := range arguments {
+		expanded[i] = component.Expand(argument)
+	}
+	remaining := slices.Clone(arguments)
+	for _, flag := range slices.Backward(controlplane.ParseFlags(expanded)) {
+		if !controlplane.IsResolved(flag.Name) {
+			return nil, fmt.Errorf("only the kubelet can resolve the name of the flag %s", arguments[flag.Start])
+		}
+		if isRemoved(flag.Name) {
+			remaining = slices.Delete(remaining, flag.Start, flag.End)
 		}
 	}
 	return remaining, nil
 }
 
-// checkRemovedFiles returns an error if a flag that the temporary API server does not get names a missing host file.
-func (r *Rehearser) checkRemovedFiles(t *trial, server controlplane.Component) error {
-	for _, flag := range server.Flags() {
-		file := server.Get(flag)
-		isUncertain := slices.ContainsFunc(t.uncertainPaths, func(dir string) bool { return isWithin(file, dir) })
-		if !isOutwardFlag(flag) || !strings.HasSuffix(flag, "file") || isUncertain {
+// checkRemovedFiles returns an error if a flag that a temporary component does not get names a missing host file.
+func (r *Rehearser) checkRemovedFiles(t *trial, component controlplane.Component, isRemoved func(name string) bool) error {
+	for _, flag := range component.Flags() {
+		file := component.Get(flag)
+		if !isRemoved(flag) || !strings.HasSuffix(flag, "file") || t.isUncertain(file) {
 			continue
 		}
-		hostFile, err := controlplane.HostFile(t.source.Pod, server.Container, file)
+		hostFile, err := controlplane.HostFile(t.source.Pod, component.Container, file)
 		if err == nil && !isWithin(hostFile, configmap.Root) && r.Host.IsMissing(hostFile) {
 			return &missingFileError{usedBy: "--" + flag, path: hostFile}
 		}
@@ -130,7 +136,7 @@ func (r *Rehearser) checkRemovedFiles(t *trial, server controlplane.Component) e
 
 // newEtcdContainer returns an empty etcd with the image of the first etcd Pod, and false if there is no such Pod.
 //
-// It listens only on Unix sockets in the Pod's own directory. Through a port, any local process could write RBAC rules,
+// It listens only on Unix sockets in the Pod's own directory. Through an open port, any local process could write RBAC rules,
 // and then have the temporary API server sign tokens with the cluster's real key.
 func newEtcdContainer(manifests render.Manifests) (corev1.Container, bool) {
 	for _, m := range manifests {
@@ -147,19 +153,24 @@ func newEtcdContainer(manifests render.Manifests) (corev1.Container, bool) {
 			Image:           member.Container.Image,
 			ImagePullPolicy: corev1.PullIfNotPresent,
 			WorkingDir:      scratchDir,
-			Command: []string{
-				executable, "--data-dir=" + scratchDir + "/etcd", "--unsafe-no-fsync", "--log-level=error",
-				"--listen-client-urls=unix://client:0", "--advertise-client-urls=unix://client:0",
-				"--listen-peer-urls=unix://peer:0", "--initial-advertise-peer-urls=unix://peer:0", "--initial-cluster=default=unix://peer:0",
-			},
+			Command:         newEtcdCommand(executable, scratchDir+"/etcd"),
 		}, true
 	}
 	return corev1.Container{}, false
 }
 
+// newEtcdCommand returns the command of a temporary etcd, which creates its sockets in its working directory.
+func newEtcdCommand(executable, dataDir string) []string {
+	return []string{
+		executable, "--data-dir=" + dataDir, "--unsafe-no-fsync", "--log-level=error",
+		"--listen-client-urls=unix://client:0", "--advertise-client-urls=unix://client:0",
+		"--listen-peer-urls=unix://peer:0", "--initial-advertise-peer-urls=unix://peer:0", "--initial-cluster=default=unix://peer:0",
+	}
+}
+
 // isAPIServerReady probes the API server of a trial.
 func (r *Rehearser) isAPIServerReady(ctx context.Context, t *trial) bool {
-	status, err := r.Host.Get(ctx, t.readyzURL)
+	status, err := r.getReadyz(ctx, t)
 	isDenied := status == http.StatusUnauthorized || status == http.StatusForbidden
 	switch {
 	case err != nil:
@@ -173,4 +184,16 @@ func (r *Rehearser) isAPIServerReady(ctx context.Context, t *trial) bool {
 		return time.Since(t.deniedSince) >= deniedTimeout
 	}
 	return err == nil && status == http.StatusOK
+}
+
+// getReadyz asks as the administrator if there is one, because some API servers deny anonymous requests.
+func (r *Rehearser) getReadyz(ctx context.Context, t *trial) (int, error) {
+	if t.access == nil {
+		return r.Host.Get(ctx, t.readyzURL)
+	}
+	err := t.access.admin.Get(ctx, readyzPath, nil)
+	if status := kubeapi.StatusCode(err); status != 0 {
+		return status, nil
+	}
+	return http.StatusOK, err
 }

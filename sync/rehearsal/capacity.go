@@ -12,6 +12,8 @@ const (
 	sparePods = 2
 	// minAvailableBytes covers an empty API server with its etcd, and the kubelet's default eviction threshold of 100 MiB.
 	minAvailableBytes = 512 << 20
+	// minClientBytes covers a controller manager and a scheduler, and the same threshold.
+	minClientBytes = 320 << 20
 )
 
 // checkCapacity returns an error if the temporary Pods could displace others. The kubelet treats every static Pod as
@@ -24,15 +26,23 @@ func (r *Rehearser) checkCapacity(ctx context.Context, trials []*trial) error {
 	if count+len(trials)+sparePods > r.MaxPods {
 		return fmt.Errorf("the node is full: it runs %d of at most %d Pods", count, r.MaxPods)
 	}
-	if !slices.ContainsFunc(trials, func(t *trial) bool { return t.readyzURL != "" }) {
+	switch {
+	case slices.ContainsFunc(trials, func(t *trial) bool { return t.readyzURL != "" }):
+		return r.checkMemory("a second API server needs", minAvailableBytes)
+	case slices.ContainsFunc(trials, func(t *trial) bool { return t.isClient }):
+		return r.checkMemory("a second controller manager and scheduler need", minClientBytes)
+	default:
 		return nil
 	}
+}
+
+func (r *Rehearser) checkMemory(subject string, neededBytes uint64) error {
 	available, err := r.Host.AvailableMemory()
 	if err != nil {
 		return err
 	}
-	if available < minAvailableBytes {
-		return fmt.Errorf("the node is full: a second API server needs %d MiB of memory, but only %d MiB are available", minAvailableBytes>>20, available>>20)
+	if available < neededBytes {
+		return fmt.Errorf("the node is full: %s %d MiB of memory, but only %d MiB are available", subject, neededBytes>>20, available>>20)
 	}
 	return nil
 }

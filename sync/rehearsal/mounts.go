@@ -47,7 +47,8 @@ func (r *Rehearser) copyMounts(t *trial, change Change, source corev1.Container)
 			if err := checkVolumeType(*volume); err != nil {
 				return nil, err
 			}
-		case !r.Host.IsMissing(filepath.Join(volume.HostPath.Path, mount.SubPath)):
+		// An installed manifest comes without its Volumes, which exist already.
+		case isWithin(volume.HostPath.Path, configmap.Root), !r.Host.IsMissing(filepath.Join(volume.HostPath.Path, mount.SubPath)):
 			t.mountsPrivateFiles = true
 		// A missing path is never mounted, because the kubelet or the container runtime might create it on the host.
 		case mount.SubPath == "" && hasType(volume.HostPath, corev1.HostPathUnset, corev1.HostPathDirectoryOrCreate):

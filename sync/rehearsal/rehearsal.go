@@ -4,8 +4,14 @@
 // server also starts against an empty etcd of its own, and any other Pod runs the command in its perch/check-command
 // annotation. Only a definite failure counts. If anything else prevents a verdict, the result is inconclusive.
 //
+// A control plane can be ready and useless, so it is then checked as a whole: a temporary controller manager and scheduler
+// join the temporary API server, and probes use them as clients would. Only a regression counts, so a failed probe is
+// repeated with the current manifests.
+//
 // A temporary Pod has no labels, ports, probes or resource requests, and mounts host paths read-only. Its namespace does
 // not exist, so the API server rejects its mirror Pod. It ends by its own deadline if the agent is killed.
+//
+// A restore drill tests a backup in the same kind of Pods.
 package rehearsal
 
 import (
@@ -32,12 +38,14 @@ const (
 	Timeout = 30 * time.Second
 	// podDeadline is the activeDeadlineSeconds of a temporary Pod.
 	podDeadline = Timeout + 15*time.Second
-	// lockTimeout limits the wait for the rehearsal of another process.
-	lockTimeout  = Timeout + 10*time.Second
-	pollInterval = 100 * time.Millisecond
+	// lockTimeout limits the wait for the rehearsal of another process, and checksLockTimeout does so if that may include
+	// three temporary control planes.
+	lockTimeout       = Timeout + 10*time.Second
+	checksLockTimeout = 3 * controlPlaneDeadline
+	pollInterval      = 100 * time.Millisecond
 )
 
-// Verdict is the outcome of a Pod's rehearsal. Its values appear in JSON output.
+// Verdict is the outcome of a Pod's rehearsal or of a check. Its values appear in JSON output.
 type Verdict string
 
 // These are the possible verdicts.
@@ -45,6 +53,8 @@ const (
 	Passed       Verdict = "Passed"
 	Failed       Verdict = "Failed"
 	Inconclusive Verdict = "Inconclusive"
+	// Skipped is only the verdict of a check that does not apply to this node or is overridden.
+	Skipped Verdict = "Skipped"
 )
 
 // Result is the result of a Pod's rehearsal.
@@ -56,6 +66,8 @@ type Result struct {
 	Message string `json:"message"`
 	// Output is the program's error message if it may contain secrets. Only root on this node may see it.
 	Output string `json:"output,omitempty"`
+	// Checks lists the checks of the control plane that concern this Pod.
+	Checks []CheckResult `json:"checks,omitempty"`
 	// HasBadArguments is true if a component rejected its arguments, which nothing on the node can have caused.
 	HasBadArguments bool `json:"-"`
 }
@@ -77,6 +89,13 @@ type Change struct {
 	Incoming render.Manifests
 	// Installed holds the content of the manifest directory.
 	Installed render.Manifests
+	// Resulting holds the content of the manifest directory after the change.
+	Resulting render.Manifests
+	// OverriddenChecks lists the checks of the control plane that must not run.
+	OverriddenChecks []string
+
+	// loadsSamples is true if stored objects will be copied to the temporary etcd.
+	loadsSamples bool
 }
 
 // Node provides access to the kubelet and the container runtime. It is implemented by health.Node.
@@ -97,6 +116,8 @@ type Rehearser struct {
 	Node Node
 	Host Host
 	Log  logrus.FieldLogger
+	// Cluster enables the checks of the control plane. If it is nil, each Pod is only rehearsed by itself.
+	Cluster *Cluster
 	// MaxPods is the number of Pods that the kubelet admits.
 	MaxPods int
 	// VolumesDir is the directory for the ConfigMap and Secret files of temporary Pods. It exists only during a rehearsal.
@@ -105,8 +126,13 @@ type Rehearser struct {
 	FormerVolumesDir string
 	// Identities lists the files with the keys that decrypt Secrets.
 	Identities []string
-	// Heartbeat feeds the watchdog while another process rehearses.
+	// Heartbeat feeds the watchdog.
 	Heartbeat func()
+	// OnLockBusy, if not nil, is called repeatedly while another rehearsal or a drill holds the lock.
+	OnLockBusy func()
+
+	// trialCount makes the names of temporary Pods unique.
+	trialCount int
 }
 
 // Run rehearses all incoming Pods that have a test, in parallel, and stops at the first failure. Their images should be
@@ -123,8 +149,10 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 	if err := r.Node.CheckReachable(ctx, change.Installed); err != nil {
 		return inconclusiveResults(change, err), context.Cause(ctx)
 	}
+	checker := r.newChecker(ctx, lock, change)
+	change.loadsSamples = checker != nil && len(checker.listSamples()) > 0
 	trials, results := r.planTrials(change)
-	if len(trials) == 0 || results.Failure() != nil {
+	if results.Failure() != nil {
 		return results, nil
 	}
 	defer r.killTrials(ctx, trials)
@@ -132,9 +160,19 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 		for _, t := range trials {
 			results = append(results, t.newResult(Inconclusive, err.Error()))
 		}
-		return results, context.Cause(ctx)
+		trials = nil
 	}
-	return append(results, r.awaitVerdicts(ctx, trials)...), context.Cause(ctx)
+	if checker == nil {
+		return append(results, r.awaitVerdicts(ctx, trials)...), context.Cause(ctx)
+	}
+	// An API server that does not change starts while the other Pods are rehearsed.
+	next := checker.startControlPlane(ctx, change, trials)
+	if results = append(results, r.awaitVerdicts(ctx, trials)...); results.Failure() != nil {
+		next.stop(ctx)
+	} else {
+		checker.run(ctx, next, results)
+	}
+	return results, context.Cause(ctx)
 }
 
 // RemoveLeftovers removes the files of a rehearsal whose process was killed. It leaves a running rehearsal alone.
@@ -150,12 +188,19 @@ func (r *Rehearser) RemoveLeftovers() {
 }
 
 func (r *Rehearser) waitForLock(ctx context.Context) (*manifestdir.RehearsalLock, error) {
-	for deadline := time.Now().Add(lockTimeout); ; {
+	timeout := lockTimeout
+	if r.Cluster != nil {
+		timeout = checksLockTimeout
+	}
+	for deadline := time.Now().Add(timeout); ; {
 		lock, err := r.Dir.LockRehearsal()
 		if !errors.Is(err, manifestdir.ErrRehearsalRunning) || time.Now().After(deadline) || !wait.Sleep(ctx, pollInterval) {
 			return lock, err
 		}
 		r.Heartbeat()
+		if r.OnLockBusy != nil {
+			r.OnLockBusy()
+		}
 	}
 }
 
@@ -171,6 +216,9 @@ func inconclusiveResults(change Change, cause error) (results Results) {
 
 // startTrials writes the volumes and the manifests of the temporary Pods.
 func (r *Rehearser) startTrials(ctx context.Context, lock *manifestdir.RehearsalLock, trials []*trial) error {
+	if len(trials) == 0 {
+		return nil
+	}
 	if err := r.checkCapacity(ctx, trials); err != nil {
 		return err
 	}
@@ -186,27 +234,32 @@ func (r *Rehearser) startTrials(ctx context.Context, lock *manifestdir.Rehearsal
 		if err := lock.Write(t.manifest); err != nil {
 			return err
 		}
+		t.startedAt = time.Now()
 	}
 	return nil
 }
 
 // awaitVerdicts polls the trials until each has a verdict, one has failed, or the timeout expires.
-func (r *Rehearser) awaitVerdicts(ctx context.Context, trials []*trial) (results Results) {
+func (r *Rehearser) awaitVerdicts(ctx context.Context, trials []*trial) Results {
+	return r.awaitVerdictsWithin(ctx, trials, Timeout)
+}
+
+func (r *Rehearser) awaitVerdictsWithin(ctx context.Context, trials []*trial, timeout time.Duration) (results Results) {
 	pending := slices.Clone(trials)
-	for deadline := time.Now().Add(Timeout); time.Now().Before(deadline) && wait.Sleep(ctx, pollInterval); {
+	for deadline := time.Now().Add(timeout); len(pending) > 0 && time.Now().Before(deadline) && wait.Sleep(ctx, pollInterval); {
 		pending = slices.DeleteFunc(pending, func(t *trial) bool {
 			result, isDone := r.observe(ctx, t)
 			if isDone {
-				results = append(results, result)
+				results = append(results, t.finish(result))
 			}
 			return isDone
 		})
-		if len(pending) == 0 || results.Failure() != nil {
+		if results.Failure() != nil {
 			return results
 		}
 	}
 	for _, t := range pending {
-		results = append(results, t.newResult(Inconclusive, fmt.Sprintf("no result after %s: %s", Timeout, t.waitingFor)))
+		results = append(results, t.finish(t.newResult(Inconclusive, fmt.Sprintf("no result after %s: %s", timeout, t.waitingFor))))
 	}
 	return results
 }

@@ -35,6 +35,8 @@ type machine struct {
 	// exits holds the result of each container by name. Other containers exit with 0, except for the servers.
 	exits  map[string]kubelet.Exit
 	readyz int
+	// running lists further containers that do not exit.
+	running []string
 
 	// started holds the Pods that the kubelet has read from the manifest directory.
 	started map[string]*corev1.Pod
@@ -65,7 +67,7 @@ func (m *machine) ExitedContainers(_ context.Context, manifest render.Manifest) 
 	m.started[manifest.Name] = pod
 	exits := map[string]kubelet.Exit{}
 	for _, c := range pod.Spec.Containers {
-		if exit, isScripted := m.exits[c.Name]; isScripted || (c.Name != "kube-apiserver" && c.Name != etcdContainer) {
+		if exit, isScripted := m.exits[c.Name]; isScripted || !slices.Contains(slices.Concat(m.running, []string{"kube-apiserver", etcdContainer}), c.Name) {
 			exits[c.Name] = exit
 		}
 	}
@@ -249,6 +251,8 @@ func TestRehearser_Verdicts(t *testing.T) {
 			want: Inconclusive, message: "possibly only", output: "open /pki/plugin/a: no such file or directory"},
 		{name: "a write to a read-only mount", prepare: exits("kube-apiserver", 1, "Error: open /pki/a: read-only file system\n"),
 			want: Inconclusive, message: "possibly only", output: "open /pki/a: read-only file system"},
+		{name: "an unreadable generated file", prepare: exits("kube-apiserver", 1, "Error: open /perch-rehearsal-files/tokens.csv: permission denied\n"),
+			want: Inconclusive, message: "possibly only", output: "open /perch-rehearsal-files/tokens.csv: permission denied"},
 		{name: "a crash", prepare: exits("kube-apiserver", 2, ""), want: Inconclusive, message: "code 2"},
 		{name: "a termination", prepare: exits("kube-apiserver-version", 2, ""), want: Inconclusive, message: "code 2"},
 		{name: "a kill", prepare: exits("kube-apiserver-version", 137, ""), want: Inconclusive, message: "code 137"},

@@ -34,7 +34,7 @@ type stepKind int
 
 const (
 	stepArguments stepKind = iota // A component parses its arguments and prints its version.
-	stepStart                     // An API server starts and becomes ready.
+	stepStart                     // A component starts, and an API server also becomes ready.
 	stepCommand                   // A check command exits with 0.
 )
 
@@ -73,6 +73,15 @@ type trial struct {
 	deniedSince time.Time
 	// waitingFor describes why there is no verdict yet.
 	waitingFor string
+	// access is not nil if the checks can use that API server.
+	access *access
+	// isClient is true if the Pod runs a controller manager or a scheduler against a temporary API server.
+	isClient bool
+
+	// result is set once the Pod has a verdict, and duration is the time from startedAt until then.
+	result    *Result
+	startedAt time.Time
+	duration  time.Duration
 }
 
 // missingFileError is a definite failure that is known before a temporary Pod starts.
@@ -98,16 +107,12 @@ func findComponents(pod *corev1.Pod) []controlplane.Component {
 
 // planTrials returns the temporary Pods for a change, and the results of the Pods that cannot have one.
 func (r *Rehearser) planTrials(change Change) (trials []*trial, results Results) {
-	// Each Pod gets a new name. Otherwise the kubelet would wait for its predecessor, whose containers would also be
-	// mistaken for its own.
-	id := strconv.FormatInt(time.Now().UnixMilli(), 36)
-	for i, m := range change.Incoming {
+	for _, m := range change.Incoming {
 		if !HasTest(m) {
 			continue
 		}
-		name := fmt.Sprintf("%s-%s%d", strings.TrimRight(m.Name[:min(len(m.Name), maxNameBytes)], ".-"), id, i)
-		t := &trial{source: m, pod: newTemporaryPod(name, m.Pod), waitingFor: "the kubelet has not started the temporary Pod"}
-		switch err := r.planTrial(t, change); {
+		t := r.newTrial(m)
+		switch err := t.build(func() error { return r.addTests(t, change) }); {
 		case errors.As(err, new(*missingFileError)):
 			results = append(results, t.newResult(Failed, err.Error()))
 		case err != nil:
@@ -119,20 +124,35 @@ func (r *Rehearser) planTrials(change Change) (trials []*trial, results Results)
 	return trials, results
 }
 
-// planTrial adds the containers and volumes to a temporary Pod, and encodes it.
-func (r *Rehearser) planTrial(t *trial, change Change) error {
+// newTrial returns a trial whose Pod has no containers yet.
+func (r *Rehearser) newTrial(m render.Manifest) *trial {
+	// Each Pod gets a new name. Otherwise the kubelet would wait for its predecessor, whose containers would also be
+	// mistaken for its own.
+	id := strconv.FormatInt(time.Now().UnixMilli(), 36) + strconv.Itoa(r.trialCount)
+	r.trialCount++
+	name := strings.TrimRight(m.Name[:min(len(m.Name), maxNameBytes)], ".-") + "-" + id
+	return &trial{source: m, pod: newTemporaryPod(name, m.Pod), waitingFor: "the kubelet has not started the temporary Pod"}
+}
+
+func (r *Rehearser) addTests(t *trial, change Change) error {
+	if command, isSet := t.source.Pod.Annotations[podcheck.CheckCommandAnnotation]; isSet {
+		return r.addCheckCommand(t, change, command)
+	}
+	return r.addComponents(t, change)
+}
+
+// build calls addContainers, and encodes the temporary Pod.
+func (t *trial) build(addContainers func() error) error {
 	if len(t.source.Pod.Spec.InitContainers) > 0 {
 		return errors.New("it has init containers, which a rehearsal does not run")
 	}
-	var err error
-	if command, isSet := t.source.Pod.Annotations[podcheck.CheckCommandAnnotation]; isSet {
-		err = r.addCheckCommand(t, change, command)
-	} else {
-		err = r.addComponents(t, change)
-	}
-	if err != nil {
+	if err := addContainers(); err != nil {
 		return err
 	}
+	return t.encode()
+}
+
+func (t *trial) encode() error {
 	data, err := yaml.Marshal(t.pod)
 	if err != nil {
 		return fmt.Errorf("encode the temporary Pod: %w", err)
@@ -158,15 +178,9 @@ func (r *Rehearser) addCheckCommand(t *trial, change Change, text string) error 
 
 func (r *Rehearser) addComponents(t *trial, change Change) error {
 	for _, component := range findComponents(t.source.Pod) {
-		invocation, isDirect := component.Invocation()
-		switch {
-		case !isDirect:
-			return fmt.Errorf("a script or the image's entrypoint starts %s; start it directly, or add the annotation %s",
-				component.Name, podcheck.CheckCommandAnnotation)
-		case component.IncompleteReason != "":
-			return errors.New(component.IncompleteReason)
-		case slices.Contains(component.Flags(), "version"): // --version=false would start the real program.
-			return fmt.Errorf("%s already has the flag --version", component.Name)
+		invocation, err := findInvocation(component)
+		if err != nil {
+			return err
 		}
 		container, err := r.copyContainer(t, change, component.Container)
 		if err != nil {
@@ -186,6 +200,21 @@ func (r *Rehearser) addComponents(t *trial, change Change) error {
 	return nil
 }
 
+// findInvocation returns the command line of a component, or an error if perch cannot edit it safely.
+func findInvocation(component controlplane.Component) (controlplane.Invocation, error) {
+	invocation, isDirect := component.Invocation()
+	switch {
+	case !isDirect:
+		return invocation, fmt.Errorf("a script or the image's entrypoint starts %s; start it directly, or add the annotation %s",
+			component.Name, podcheck.CheckCommandAnnotation)
+	case component.IncompleteReason != "":
+		return invocation, errors.New(component.IncompleteReason)
+	case slices.Contains(component.Flags(), "version"): // --version=false would start the real program.
+		return invocation, fmt.Errorf("%s already has the flag --version", component.Name)
+	}
+	return invocation, nil
+}
+
 func (t *trial) addStep(s step, container corev1.Container, command []string) {
 	container.Name = s.container
 	container.Command = command
@@ -195,6 +224,17 @@ func (t *trial) addStep(s step, container corev1.Container, command []string) {
 
 func (t *trial) newResult(verdict Verdict, message string) Result {
 	return Result{Pod: t.source.String(), Verdict: verdict, Message: message}
+}
+
+// finish records and returns the result of a trial.
+func (t *trial) finish(result Result) Result {
+	t.result = &result
+	t.duration = time.Since(t.startedAt)
+	return result
+}
+
+func (t *trial) isUncertain(file string) bool {
+	return slices.ContainsFunc(t.uncertainPaths, func(dir string) bool { return isWithin(file, dir) })
 }
 
 // newTemporaryPod returns a Pod without containers and volumes. It copies only known fields, so that a field of a future

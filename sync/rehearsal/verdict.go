@@ -22,7 +22,8 @@ const (
 
 // environmentPattern matches errors that the rehearsal itself or the state of the node may have caused.
 var environmentPattern = regexp.MustCompile(`(?i)read-only file system|address already in use|no space left on device|cannot allocate memory|` +
-	`out of memory|too many open files|resource temporarily unavailable|connection refused|deadline exceeded|context canceled|i/o timeout|` + scratchDir + `/`)
+	`out of memory|too many open files|resource temporarily unavailable|connection refused|deadline exceeded|context canceled|i/o timeout|` + scratchDir + `/|` +
+	filesDir + `/\S+: permission denied`) // SELinux may deny access to the volumes directory.
 
 // observe checks a trial once, and reports whether it has a result.
 func (r *Rehearser) observe(ctx context.Context, t *trial) (Result, bool) {

@@ -8,6 +8,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 // This file keeps stand-ins and volumes working while a change is in progress. A change can block for many minutes, and
@@ -20,20 +21,34 @@ var errStandInChanged = errors.New("a stand-in has started or stopped")
 // stand-in that keeps starting and stopping could otherwise postpone a rollback forever.
 const maxInstallRestarts = 8
 
+// waiter runs the steps that may block for a long time.
+type waiter struct {
+	standInState *standInState
+	ledger       ledger
+	volumes      VolumeManager
+	node         Node
+	cluster      stopgate.Cluster
+	progress     func(step string)
+}
+
+func (r *Rollout) waiter() waiter {
+	return waiter{standInState: &r.standInState, ledger: r.ledger(), volumes: r.VolumeManager(), node: r.Node, cluster: r.Cluster, progress: r.Progress}
+}
+
 // useStandInCheck makes blocking steps call the stand-in check of the options. The returned function restores the
 // previous check.
-func (r *Rollout) useStandInCheck(o Options) (restore func()) {
-	previous := r.standInState.check
-	r.standInState.check = o.CheckStandIns
-	return func() { r.standInState.check = previous }
+func (w waiter) useStandInCheck(o Options) (restore func()) {
+	previous := w.standInState.check
+	w.standInState.check = o.CheckStandIns
+	return func() { w.standInState.check = previous }
 }
 
 // runBlocking runs a step that may block for a long time. In the meantime, it maintains stand-ins and volumes, and probes
 // the peers if one of them is unready. If there is any such work, the step runs on another goroutine. It must hold
-// r.writeLock while it uses the manifest directory or the state, and must not use r.Peers.
-func (r *Rollout) runBlocking(ctx context.Context, step func()) {
-	nextMaintenance := r.runMaintenance(ctx)
-	if _, probesPeers := r.recoveryProbeDelay(); nextMaintenance.IsZero() && !probesPeers {
+// the writeLock while it uses the manifest directory or the state, and must not use the peers.
+func (w waiter) runBlocking(ctx context.Context, step func()) {
+	nextMaintenance := w.runMaintenance(ctx)
+	if _, probesPeers := w.cluster.RecoveryProbeDelay(); nextMaintenance.IsZero() && !probesPeers {
 		step()
 		return
 	}
@@ -50,7 +65,7 @@ func (r *Rollout) runBlocking(ctx context.Context, step func()) {
 		if !nextMaintenance.IsZero() {
 			maintenanceDue = time.After(max(time.Until(nextMaintenance), time.Second))
 		}
-		if delay, ok := r.recoveryProbeDelay(); ok {
+		if delay, ok := w.cluster.RecoveryProbeDelay(); ok {
 			probeDue = time.After(max(delay, time.Second))
 		}
 		select {
@@ -59,20 +74,20 @@ func (r *Rollout) runBlocking(ctx context.Context, step func()) {
 		case <-maintenanceDue:
 		case <-probeDue:
 		}
-		nextMaintenance = r.runMaintenance(ctx)
-		if delay, ok := r.recoveryProbeDelay(); ok && delay == 0 {
-			r.Peers.DetectRecoveries(probeCtx)
+		nextMaintenance = w.runMaintenance(ctx)
+		if delay, ok := w.cluster.RecoveryProbeDelay(); ok && delay == 0 {
+			w.cluster.Peers.DetectRecoveries(probeCtx)
 		}
 	}
 }
 
 // runMaintenance runs the volume check and the stand-in check if they are due. It returns the time of the next check, or
 // zero if the node has neither volumes nor stand-ins.
-func (r *Rollout) runMaintenance(ctx context.Context) time.Time {
-	r.writeLock.Lock()
-	defer r.writeLock.Unlock()
-	nextVolumeCheck := r.volumes().restoreIfDue(r.changeManifests)
-	nextStandInCheck := r.standInState.runCheck(ctx)
+func (w waiter) runMaintenance(ctx context.Context) time.Time {
+	w.ledger.writeLock.Lock()
+	defer w.ledger.writeLock.Unlock()
+	nextVolumeCheck := w.volumes.restoreIfDue(w.ledger.changeManifests)
+	nextStandInCheck := w.standInState.runCheck(ctx)
 	if nextVolumeCheck.IsZero() {
 		return nextStandInCheck
 	}
@@ -82,35 +97,30 @@ func (r *Rollout) runMaintenance(ctx context.Context) time.Time {
 	return nextStandInCheck
 }
 
-// changeManifests returns the manifests at both ends of the change in progress, or nil if there is none.
-func (r *Rollout) changeManifests() []render.Manifests {
-	change := r.openChange()
-	if change == nil {
-		return nil
+func (w waiter) reportProgress(step string) {
+	if w.progress != nil {
+		w.progress(step)
 	}
-	from, _ := r.loadRevision(change.From.Digest) // The change itself reports a lost revision.
-	to, _ := r.loadRevision(change.To.Digest)
-	return []render.Manifests{from, to}
 }
 
 // sleep calls wait.Sleep as a blocking step.
-func (r *Rollout) sleep(ctx context.Context, duration time.Duration) {
+func (w waiter) sleep(ctx context.Context, duration time.Duration) {
 	end := time.Now().Add(duration)
-	r.runBlocking(ctx, func() { wait.Sleep(ctx, time.Until(end)) })
+	w.runBlocking(ctx, func() { wait.Sleep(ctx, time.Until(end)) })
 }
 
 // waitForHealth calls Node.Wait as a blocking step.
-func (r *Rollout) waitForHealth(ctx context.Context, want health.DesiredState) (err error) {
-	r.runBlocking(ctx, func() { err = r.Node.Wait(ctx, want) })
+func (w waiter) waitForHealth(ctx context.Context, want health.DesiredState) (err error) {
+	w.runBlocking(ctx, func() { err = w.node.Wait(ctx, want) })
 	return err
 }
 
 // waitForTermination calls Node.ReplaceAndAwaitTermination as a blocking step.
-func (r *Rollout) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
-	r.runBlocking(ctx, func() {
-		terminated, err = r.Node.ReplaceAndAwaitTermination(ctx, old, func() error {
-			r.writeLock.Lock()
-			defer r.writeLock.Unlock()
+func (w waiter) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
+	w.runBlocking(ctx, func() {
+		terminated, err = w.node.ReplaceAndAwaitTermination(ctx, old, func() error {
+			w.ledger.writeLock.Lock()
+			defer w.ledger.writeLock.Unlock()
 			if ctx.Err() != nil && errors.Is(context.Cause(ctx), errStandInChanged) {
 				return errStandInChanged
 			}
@@ -118,12 +128,6 @@ func (r *Rollout) waitForTermination(ctx context.Context, old render.Manifest, w
 		})
 	})
 	return terminated, err
-}
-
-// takeSnapshot calls Etcd.Snapshot as a blocking step.
-func (r *Rollout) takeSnapshot(ctx context.Context, member render.Manifest) (err error) {
-	r.runBlocking(ctx, func() { err = r.Etcd.Snapshot(ctx, member) })
-	return err
 }
 
 // installWithStandIns runs an installation and restarts it whenever a stand-in starts or stops. An installation is

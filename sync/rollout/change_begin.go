@@ -9,8 +9,10 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -22,13 +24,14 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 			return nil, err
 		}
 	}
-	if err := r.volumes().writeVolumes(p.incomingManifests()); err != nil { // finishChange writes the other volumes.
+	if err := r.VolumeManager().writeVolumes(p.incomingManifests()); err != nil { // finishChange writes the other volumes.
 		return nil, fmt.Errorf("%w; nothing was changed on this node", err)
 	}
 	var baseline state.UnhealthyPods
 	if p.policy().needsBaseline {
 		baseline = r.takeBaseline(ctx, p)
 	}
+	view := r.readKubeletView(ctx, p)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -51,6 +54,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 		Trigger:   r.findTrigger(p),
 
 		WaitingDigest: r.findWaitingDigest(p),
+		KubeletView:   view,
 	}}
 	if p.replaces != nil {
 		r.replaceChange(&stored, *p.replaces, t)
@@ -63,15 +67,27 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 		}
 	}
 	stored.Facts.MarkFound(r.unownedFiles(p))
-	stored.HighestKubernetes = r.highestKubernetes(p)
-	stored.HighestMinCompatibility = r.highestMinCompatibility(p)
+	stored.HighestKubernetes = r.SkewChecker().highestKubernetes(p)
+	stored.HighestMinCompatibility = r.SkewChecker().highestMinCompatibility(p)
 	stored.InProgress = new(t.Clone())
 	if err := r.Store.Save(stored); err != nil {
 		return nil, err
 	}
-	r.change = new(t.Clone())
+	r.ledgerState.change = new(t.Clone())
 	r.logChangeStart(p)
 	return t, nil
+}
+
+// readKubeletView returns what the kubelet must still get from the API server after a change, or nil.
+func (r *Rollout) readKubeletView(ctx context.Context, p *plan) *kubeapi.KubeletView {
+	switch {
+	case r.ReadKubeletView == nil, slices.Contains(listOverriddenChecks(p.next), rehearsal.CheckKubeletCredential):
+		return nil
+	case p.replaces != nil: // The change that is being replaced may have locked the kubelet out already.
+		return p.replaces.KubeletView
+	default:
+		return r.ReadKubeletView(ctx, p.inPlace)
+	}
 }
 
 // findTrigger returns the cause of a change, for the history.
@@ -124,11 +140,11 @@ func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction,
 	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {
 		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Rollback.Reason, Output: replaced.Rollback.Output, RejectedAt: now()})
 	}
-	t.ReplacedDigests = r.filterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
+	t.ReplacedDigests = r.ledger().filterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
 	t.PendingBlocks = replaced.PendingBlocks
 	old := &transaction{Transaction: replaced}
 	isRollbackAborted := t.Source == state.SourceOperator && replaced.IsRollingBack()
-	if isRollbackAborted && r.loadManifests(old) == nil && old.isToBlame(stored.Confirmed) {
+	if isRollbackAborted && r.ledger().loadManifests(old) == nil && old.isToBlame(stored.Confirmed) {
 		t.PendingBlocks = append(t.PendingBlocks, replaced.To.Digest)
 	}
 	stored.AddRecord(old.newRecord(lifecycle.Replaced))
@@ -168,12 +184,12 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 			return nil
 		}
 	}
-	isDriftRepair := !isFromGit && !r.isHeldAtTarget(p)
+	isDriftRepair := !isFromGit && !p.isHeldAtTarget(r.Store)
 	if isDriftRepair && len(p.adopted) == 0 { // The edit was undone manually in the meantime.
 		return nil
 	}
 	// The volumes are missing if only the manifests were restored.
-	if err := errors.Join(r.Store.Stage(next), r.volumes().writeVolumes(next.Manifests)); err != nil {
+	if err := errors.Join(r.Store.Stage(next), r.VolumeManager().writeVolumes(next.Manifests)); err != nil {
 		return err
 	}
 	found := r.unownedFiles(p)

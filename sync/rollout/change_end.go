@@ -29,7 +29,7 @@ func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
 	stored.Unblock(t.To.Digest)
 	blockRevisions(&stored, t.PendingBlocks)
 	stored.AddRecord(t.newRecord(lifecycle.Confirmed))
-	if err := r.closeChange(stored, ownership); err != nil {
+	if err := r.ledger().closeChange(stored, ownership); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)
 	}
 	r.logFor(t.To).Info("confirmed: the node runs this revision")
@@ -40,7 +40,7 @@ func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
 // merely backs off if the old revision was also unhealthy, before the change or for a while after the rollback, or if no
 // Pod was restored and there was nothing to compare.
 func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
-	if err := r.stageRollbackTarget(t); err != nil {
+	if err := r.ledger().stageRollbackTarget(t); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but storing its revision failed; the next sync will retry: %w", err)
 	}
 	stored := r.Store.State()
@@ -66,7 +66,7 @@ func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
 	record := t.newRecord(lifecycle.RolledBack)
 	record.Blamed = isBlocked
 	stored.AddRecord(record)
-	if err := r.closeChange(stored, r.Store.Ownership()); err != nil {
+	if err := r.ledger().closeChange(stored, r.Store.Ownership()); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but saving the state failed; the next sync will retry: %w", err)
 	}
 	r.logFor(t.From).WithField("blocked", isBlocked).Info("rolled back: the node runs its confirmed revision again")
@@ -118,7 +118,7 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 	}
 	t.Downtime = t.measureDowntime()
 	t.Rollback.DegradedReason = healthErr.Error()
-	r.change = new(t.Clone())
+	r.ledgerState.change = new(t.Clone())
 	stored := r.Store.State()
 	stored.InProgress = new(t.Clone())
 	if isFirstFailure || !stored.Deferred.Has(t.To.Digest) {
@@ -145,7 +145,7 @@ func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome,
 		degradedErr = fmt.Errorf("degraded: the node is unhealthy after a restart, and perch keeps checking it; inspect the files that the Pod reads, "+
 			"then run `perch restart` again unless it recovers. Cause: %w", healthErr)
 	}
-	return lifecycle.Degraded, errors.Join(degradedErr, r.saveChange(t))
+	return lifecycle.Degraded, errors.Join(degradedErr, r.ledger().saveChange(t))
 }
 
 // abandonChange ends a change that has no rollback target, because the node is being upgraded manually, etcd cannot
@@ -154,7 +154,29 @@ func (r *Rollout) abandonChange(t *transaction, cause error) (lifecycle.Outcome,
 	stored := r.Store.State()
 	stored.InProgress = nil
 	stored.AddRecord(t.newRecord(lifecycle.Replaced))
-	return lifecycle.Held, errors.Join(cause, r.closeChange(stored, r.Store.Ownership()))
+	return lifecycle.Held, errors.Join(cause, r.ledger().closeChange(stored, r.Store.Ownership()))
+}
+
+// postponeChange ends a change that etcd or a missing image has stopped halfway. An operator's request for a restart is
+// renewed for the remaining Pods. Drift and outdated certificates are detected again anyway.
+func (r *Rollout) postponeChange(t *transaction, cause error) (lifecycle.Outcome, error) {
+	if t.Trigger.Kind != state.TriggerRestart {
+		return r.abandonChange(t, cause)
+	}
+	scan, err := r.Dir.Scan()
+	if err != nil {
+		return lifecycle.Interrupted, errors.Join(cause, err)
+	}
+	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: now()}
+	for _, m := range selectFiles(t.to, findPendingRestarts(scan, t.Transaction)) {
+		request.Pods = append(request.Pods, m.String())
+	}
+	if len(request.Pods) > 0 {
+		if err := state.RequestRestart(r.Store.Dir(), request); err != nil {
+			return lifecycle.Interrupted, errors.Join(cause, err)
+		}
+	}
+	return r.abandonChange(t, cause)
 }
 
 // suspendChange saves a change for the next process to resume. It resets the crash count, because a shutdown is not a
@@ -163,24 +185,7 @@ func (r *Rollout) suspendChange(t *transaction) (lifecycle.Outcome, error) {
 	t.Starts = 0
 	t.Downtime = t.measureDowntime()
 	stoppedErr := fmt.Errorf("stopped during the change to revision %s; it resumes when the agent next starts", t.To.Short())
-	return lifecycle.Interrupted, errors.Join(stoppedErr, r.saveChange(t))
-}
-
-// saveChange records the change in progress. This process keeps it in memory even if the write fails.
-func (r *Rollout) saveChange(t *transaction) error {
-	r.change = new(t.Clone())
-	stored := r.Store.State()
-	stored.InProgress = new(t.Clone())
-	return r.Store.Save(stored)
-}
-
-// closeChange saves a state that has no change in progress. The change stays open until the write succeeds.
-func (r *Rollout) closeChange(stored state.State, ownership state.Ownership) error {
-	if err := r.Store.Confirm(stored, ownership); err != nil {
-		return err
-	}
-	r.change = nil
-	return nil
+	return lifecycle.Interrupted, errors.Join(stoppedErr, r.ledger().saveChange(t))
 }
 
 // newRecord returns the history record for a change that has ended.

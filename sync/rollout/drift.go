@@ -20,10 +20,10 @@ type Drift struct {
 
 // DetectDrift compares the manifest directory with the confirmed revision. It reports no drift during a change.
 func (r *Rollout) DetectDrift(ctx context.Context) (Drift, error) {
-	if r.openChange() != nil {
+	if r.ledger().openChange() != nil {
 		return Drift{}, nil
 	}
-	revision, err := r.ownedRevision()
+	revision, err := r.ledger().ownedRevision()
 	if err != nil {
 		return Drift{}, err
 	}

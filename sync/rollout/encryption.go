@@ -26,20 +26,20 @@ const readinessTimeout = 2 * time.Second
 
 // watchEncryption returns the callback that records that the new API server of a change is ready. It returns nil if the
 // change keeps the encryption configuration, or if that fact is already recorded.
-func (r *Rollout) watchEncryption(t *transaction) func() {
+func (l ledger) watchEncryption(t *transaction) func() {
 	server := findAPIServer(t.to)
 	if t.IsRollingBack() || t.ServedDigest == t.To.Digest || !changesEncryption(findAPIServer(t.from), server) {
 		return nil
 	}
 	return func() {
-		r.writeLock.Lock()
-		defer r.writeLock.Unlock()
+		l.writeLock.Lock()
+		defer l.writeLock.Unlock()
 		if t.ServedDigest == t.To.Digest {
 			return
 		}
 		t.ServedDigest = t.To.Digest
-		if err := r.saveChange(t); err != nil { // This process still knows it.
-			r.Log.WithError(err).Error("failed to record that the API server has served with its new encryption configuration")
+		if err := l.saveChange(t); err != nil { // This process still knows it.
+			l.log.WithError(err).Error("failed to record that the API server has served with its new encryption configuration")
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (r *Rollout) pinServedEncryption(ctx context.Context, t *transaction, chang
 	if isNewInstalled && t.ServedDigest != t.To.Digest && r.isAPIServerReady(ctx, *installed) {
 		t.ServedDigest = t.To.Digest
 	}
-	served := r.loadServedRevision(t.Transaction)
+	served := r.ledger().loadServedRevision(t.Transaction)
 	server := findAPIServer(served)
 	if !changesEncryption(old, server) {
 		if isNewInstalled && change.File == installed.File && ctx.Err() == nil {
@@ -83,7 +83,7 @@ func (r *Rollout) pinServedEncryption(ctx context.Context, t *transaction, chang
 		}
 	}
 	t.ServedDigest = ""
-	r.keepInRollback(t, kept, explanation+", because it has been ready and may have written objects with it")
+	r.ledger().keepInRollback(t, kept, explanation+", because it has been ready and may have written objects with it")
 	return true
 }
 
@@ -91,7 +91,7 @@ func (r *Rollout) pinServedEncryption(ctx context.Context, t *transaction, chang
 func (r *Rollout) isAPIServerReady(ctx context.Context, server render.Manifest) (isReady bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	err := r.waitForHealth(ctx, health.DesiredState{Running: render.Manifests{server}, Timeout: readinessTimeout, OnAPIServerReady: func() {
+	err := r.waiter().waitForHealth(ctx, health.DesiredState{Running: render.Manifests{server}, Timeout: readinessTimeout, OnAPIServerReady: func() {
 		isReady = true
 		cancel()
 	}})
@@ -109,23 +109,23 @@ func (r *Rollout) reportDroppedEncryption(t *transaction, server render.Manifest
 	}
 	r.logFor(t.To).Warn(note)
 	t.Rollback.Reason += "; " + note
-	if err := r.saveChange(t); err != nil {
+	if err := r.ledger().saveChange(t); err != nil {
 		r.Log.WithError(err).Error("failed to record the location of the encryption key; continuing the rollback")
 	}
 }
 
 // loadServedRevision returns the revision whose API server has served with new encryption during a change, or nil.
-func (r *Rollout) loadServedRevision(change state.Transaction) render.Manifests {
+func (l ledger) loadServedRevision(change state.Transaction) render.Manifests {
 	if change.ServedDigest == "" {
 		return nil
 	}
-	served, _ := r.loadRevision(change.ServedDigest) // A lost revision must not prevent a rollback or a fix.
+	served, _ := l.loadRevision(change.ServedDigest) // A lost revision must not prevent a rollback or a fix.
 	return served
 }
 
 // findServedAPIServer returns the API server of loadServedRevision. The guards protect its flags from a fix.
-func (r *Rollout) findServedAPIServer(change state.Transaction) render.Manifests {
-	served := r.loadServedRevision(change)
+func (l ledger) findServedAPIServer(change state.Transaction) render.Manifests {
+	served := l.loadServedRevision(change)
 	return selectFiles(served, []string{findAPIServerFile(served)})
 }
 

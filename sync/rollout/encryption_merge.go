@@ -77,7 +77,7 @@ func mergeEncryption(old, next render.Manifest, sockets []string) (render.Manife
 
 // setEncryptionFlags replaces the encryption flags in the document of the old container with those of the new one.
 func setEncryptionFlags(container map[string]any, before, after controlplane.Component) {
-	words := withoutEncryptionFlags(slices.Concat(before.Container.Command, before.Container.Args))
+	words := controlplane.RemoveFlags(slices.Concat(before.Container.Command, before.Container.Args), isEncryptionFlag)
 	for _, flag := range after.Flags() {
 		value := after.Get(flag)
 		if flag == controlplane.EncryptionConfigFlag && value != "" {
@@ -95,18 +95,8 @@ func setEncryptionFlags(container map[string]any, before, after controlplane.Com
 	container[field] = words
 }
 
-// withoutEncryptionFlags removes the encryption flags, and their values, from a command line.
-func withoutEncryptionFlags(words []string) []string {
-	var remaining []string
-	expectsValue := false
-	for _, word := range words {
-		name, _, hasValue := strings.Cut(strings.ReplaceAll(word, "_", "-"), "=")
-		if !expectsValue && !strings.HasPrefix(name, "--"+controlplane.EncryptionConfigFlag) {
-			remaining = append(remaining, word)
-		}
-		expectsValue = name == "--"+controlplane.EncryptionConfigFlag && !hasValue
-	}
-	return remaining
+func isEncryptionFlag(flag controlplane.Flag) bool {
+	return strings.HasPrefix(flag.Name, controlplane.EncryptionConfigFlag)
 }
 
 // copyMount returns copies of the mount that provides a file to a component, and of its volume, under a new name.

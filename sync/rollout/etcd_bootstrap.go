@@ -8,20 +8,21 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // checkEtcdBootstrapAllowed enforces ForbidEtcdBootstrap. Unlike checkEtcdBootstrap, it does not depend on reaching the
 // cluster, and the fleet file cannot override it: an override from the day the cluster was created would otherwise also
 // apply to a replacement of its first node.
-func (r *Rollout) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error {
-	if !r.ForbidEtcdBootstrap {
+func (e etcdManager) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error {
+	if !e.forbidsBootstrap {
 		return nil
 	}
 	member := FindBootstrappingMember(p.inPlace, p.incomingManifests())
 	if member == nil {
 		return nil
 	}
-	return newRefusalError(CheckGuard, fmt.Errorf("no etcd data was found for Pod %s on this node, so it could bootstrap a new cluster, and etcd.allowBootstrap is false; "+
+	return newRefusalError(lifecycle.CheckGuard, fmt.Errorf("no etcd data was found for Pod %s on this node, so it could bootstrap a new cluster, and etcd.allowBootstrap is false; "+
 		"nothing was changed on this node; to join an existing cluster, run `perch prepare-join` and `kubeadm join` first, or add the member and set --initial-cluster-state=existing; "+
 		"to create a new cluster, run `perch setup --bootstrap-etcd --start`", member))
 }

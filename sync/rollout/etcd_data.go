@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -19,7 +20,7 @@ import (
 
 // checkEtcdData refuses a change after which a member would start without its current data, or with a quota that its
 // database already exceeds.
-func (r *Rollout) checkEtcdData(ctx context.Context, p *plan) error {
+func (e etcdManager) checkEtcdData(ctx context.Context, p *plan) error {
 	resulting := p.resultingManifests()
 	for _, next := range p.writtenManifests() {
 		old := findEtcdCounterpart(next, resulting, p.inPlace)
@@ -30,14 +31,14 @@ func (r *Rollout) checkEtcdData(ctx context.Context, p *plan) error {
 		if old == nil {
 			continue
 		}
-		from := r.locateEtcdData(*old)
-		to := r.locateEtcdData(next)
+		from := e.locateEtcdData(*old)
+		to := e.locateEtcdData(next)
 		if err := checkEtcdMove(p.kind, from, to, isStopped); err != nil {
-			return newRefusalError(CheckGuard, fmt.Errorf("change refused, nothing was changed: Pod %s would use %s instead of %s for etcd's data, but %w; %s",
+			return newRefusalError(lifecycle.CheckGuard, fmt.Errorf("change refused, nothing was changed: Pod %s would use %s instead of %s for etcd's data, but %w; %s",
 				next, to, from, err, p.etcdMoveAdvice()))
 		}
-		if size := r.findSizeAboveQuota(ctx, *old, from, to); size > 0 {
-			return newRefusalError(CheckGuard, fmt.Errorf("change refused, nothing was changed: Pod %s would have --quota-backend-bytes=%d, but its database already has %d bytes, "+
+		if size := e.findSizeAboveQuota(ctx, *old, from, to); size > 0 {
+			return newRefusalError(lifecycle.CheckGuard, fmt.Errorf("change refused, nothing was changed: Pod %s would have --quota-backend-bytes=%d, but its database already has %d bytes, "+
 				"so the whole cluster would reject writes; choose a higher quota, or compact and defragment the database first", next, to.Quota(), size))
 		}
 	}
@@ -67,7 +68,7 @@ func (p *plan) etcdMoveAdvice() string {
 
 // findSizeAboveQuota returns the size of a member's database if a change of its quota leaves that below the size, and zero
 // otherwise.
-func (r *Rollout) findSizeAboveQuota(ctx context.Context, old render.Manifest, from, to etcd.Data) int64 {
+func (e etcdManager) findSizeAboveQuota(ctx context.Context, old render.Manifest, from, to etcd.Data) int64 {
 	quota := to.Quota()
 	size := to.DatabaseSize()
 	isLowered := quota > 0 && (quota < from.Quota() || from.Quota() <= 0)
@@ -75,8 +76,8 @@ func (r *Rollout) findSizeAboveQuota(ctx context.Context, old render.Manifest, f
 	if !isLowered || !mayExceedQuota {
 		return 0
 	}
-	if r.Etcd != nil && r.Etcd.DatabaseSize != nil {
-		if reported := r.Etcd.DatabaseSize(ctx, old); reported > 0 {
+	if e.hooks != nil && e.hooks.DatabaseSize != nil {
+		if reported := e.hooks.DatabaseSize(ctx, old); reported > 0 {
 			size = reported
 		}
 	}
@@ -88,12 +89,12 @@ func (r *Rollout) findSizeAboveQuota(ctx context.Context, old render.Manifest, f
 
 // checkEtcdDataBeforeWrite returns an error if a write would take a member away from its data. The manifest may have been
 // edited since the preflight checks, for example to restore a snapshot on a degraded node.
-func (r *Rollout) checkEtcdDataBeforeWrite(change manifestdir.Change) error {
+func (e etcdManager) checkEtcdDataBeforeWrite(change manifestdir.Change) error {
 	if !replacesEtcd(change) {
 		return nil
 	}
-	from := r.locateEtcdData(*change.Old)
-	if from.IsEmpty() || from.IsKeptBy(r.locateEtcdData(*change.New)) {
+	from := e.locateEtcdData(*change.Old)
+	if from.IsEmpty() || from.IsKeptBy(e.locateEtcdData(*change.New)) {
 		return nil
 	}
 	return &blamelessError{fmt.Sprintf("Pod %s was not changed, because its etcd now has its data in %s", change.Pod(), from)}
@@ -101,7 +102,7 @@ func (r *Rollout) checkEtcdDataBeforeWrite(change manifestdir.Change) error {
 
 // pinEtcdData makes a rollback keep the new etcd if the old one would start on stale data or force a new cluster. It
 // reports whether the rollback target has changed.
-func (r *Rollout) pinEtcdData(t *transaction, inPlace render.Manifests) bool {
+func (e etcdManager) pinEtcdData(t *transaction, inPlace render.Manifests) bool {
 	for _, old := range t.from {
 		current := findEtcdCounterpart(old, t.from, inPlace)
 		if current == nil { // The member was stopped to move its data, and the change has not started it yet.
@@ -110,13 +111,13 @@ func (r *Rollout) pinEtcdData(t *transaction, inPlace render.Manifests) bool {
 		if current == nil || current.Digest == old.Digest {
 			continue
 		}
-		data := r.locateEtcdData(*current)
-		oldData := r.locateEtcdData(old)
+		data := e.locateEtcdData(*current)
+		oldData := e.locateEtcdData(old)
 		switch {
 		case data.HasWAL() && !data.IsKeptBy(oldData) && !oldData.IsKeptBy(data):
-			r.keepEtcdProgram(t, old, *current, fmt.Sprintf("its data has moved to %s", data))
+			e.keepEtcdProgram(t, old, *current, fmt.Sprintf("its data has moved to %s", data))
 		case oldData.ForcesNewCluster && !data.ForcesNewCluster:
-			r.keepEtcdProgram(t, old, *current, "its previous manifest would force a new cluster")
+			e.keepEtcdProgram(t, old, *current, "its previous manifest would force a new cluster")
 		default:
 			continue
 		}
@@ -126,45 +127,45 @@ func (r *Rollout) pinEtcdData(t *transaction, inPlace render.Manifests) bool {
 }
 
 // recordEtcdCluster records the cluster of a member before a change first replaces it.
-func (r *Rollout) recordEtcdCluster(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	canIdentify := r.Etcd != nil && r.Etcd.IdentifyCluster != nil
+func (e etcdManager) recordEtcdCluster(ctx context.Context, t *transaction, change manifestdir.Change) error {
+	canIdentify := e.hooks != nil && e.hooks.IdentifyCluster != nil
 	if !canIdentify || t.EtcdCluster != nil || !isEtcdStop(change) {
 		return nil
 	}
 	next := findEtcdCounterpart(*change.Old, t.from, t.target())
-	if next == nil || !r.locateEtcdData(*change.Old).IsKeptBy(r.locateEtcdData(*next)) {
+	if next == nil || !e.locateEtcdData(*change.Old).IsKeptBy(e.locateEtcdData(*next)) {
 		return nil // The member is removed, or returns from a place that held no data of this cluster.
 	}
-	cluster := r.Etcd.IdentifyCluster(ctx, r.volumes().withVolumes(*change.Old))
+	cluster := e.hooks.IdentifyCluster(ctx, e.volumes.withVolumes(*change.Old))
 	if cluster == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	cluster.File = next.File
 	t.EtcdCluster = cluster
-	return r.saveChange(t)
+	return e.ledger.saveChange(t)
 }
 
 // checkEtcdCluster verifies that a healthy member is still in the recorded cluster. A rollback cannot bring evicted
 // members back, so it is not checked: it must succeed for the revision to be blocked on all nodes.
-func (r *Rollout) checkEtcdCluster(ctx context.Context, t *transaction, healthy render.Manifests) (err error) {
-	canCheck := r.Etcd != nil && r.Etcd.CheckSameCluster != nil
+func (e etcdManager) checkEtcdCluster(ctx context.Context, t *transaction, healthy render.Manifests) (err error) {
+	canCheck := e.hooks != nil && e.hooks.CheckSameCluster != nil
 	if !canCheck || t.EtcdCluster == nil || t.IsRollingBack() {
 		return nil
 	}
 	if member := healthy.Of(t.EtcdCluster.File); member != nil {
-		r.runBlocking(ctx, func() { err = r.Etcd.CheckSameCluster(ctx, *member, *t.EtcdCluster) })
+		e.waiter.runBlocking(ctx, func() { err = e.hooks.CheckSameCluster(ctx, *member, *t.EtcdCluster) })
 	}
 	return err
 }
 
 // forgetEtcdCluster accepts the member's present cluster if an operator retries the change in progress.
-func (r *Rollout) forgetEtcdCluster(digests []string) error {
-	change := r.openChange()
+func (l ledger) forgetEtcdCluster(digests []string) error {
+	change := l.openChange()
 	if change == nil || !change.IsStuckWithEtcdCluster() || !slices.Contains(digests, change.To.Digest) {
 		return nil
 	}
 	change.EtcdCluster = nil
-	return r.saveChange(&transaction{Transaction: *change})
+	return l.saveChange(&transaction{Transaction: *change})
 }
 
 // findEtcdCounterpart returns the manifest in another set that runs the same etcd member as m, which belongs to the set own.
@@ -190,16 +191,16 @@ func replacesEtcd(change manifestdir.Change) bool {
 	return isEtcdStop(change) && change.New != nil && runsEtcd(*change.New)
 }
 
-func (r *Rollout) locateEtcdData(m render.Manifest) etcd.Data {
-	return etcd.LocateData(r.volumes().withVolumes(m))
+func (e etcdManager) locateEtcdData(m render.Manifest) etcd.Data {
+	return etcd.LocateData(e.volumes.withVolumes(m))
 }
 
 // withEtcdVolumes returns a set in which the Pods that run etcd have their volumes, which may hold its configuration.
-func (r *Rollout) withEtcdVolumes(set render.Manifests) render.Manifests {
+func (e etcdManager) withEtcdVolumes(set render.Manifests) render.Manifests {
 	set = slices.Clone(set)
 	for i, m := range set {
 		if runsEtcd(m) {
-			set[i] = r.volumes().withVolumes(m)
+			set[i] = e.volumes.withVolumes(m)
 		}
 	}
 	return set

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/control"
@@ -17,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 // dataNode is a node whose etcd has its data in oldDir. Each health check appends to the WAL of the installed member, as a
@@ -229,7 +232,7 @@ func TestRepairDrift_KeepsEtcdOnTheDataThatItUses(t *testing.T) {
 	})
 	t.Run("a removed manifest is not restored while its data is gone", func(t *testing.T) {
 		m := newDataNode(t)
-		m.Etcd = quietEtcdHooks()
+		m.useEtcd(quietEtcdHooks())
 		m.stopEtcd()
 		if err := os.Rename(filepath.Join(m.oldDir, "member"), filepath.Join(m.newDir, "member")); err != nil {
 			t.Fatal(err)
@@ -262,7 +265,7 @@ func TestRollout_RefusesAQuotaBelowTheDatabase(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newDataNode(t, "--quota-backend-bytes="+test.before)
-			m.Etcd = quietEtcdHooks()
+			m.useEtcd(quietEtcdHooks())
 			m.Etcd.DatabaseSize = func(context.Context, render.Manifest) int64 { return test.reportedSize }
 			m.apply(m.revision(m.oldDir, "web:1", "--quota-backend-bytes="+test.after), test.want)
 		})
@@ -270,12 +273,14 @@ func TestRollout_RefusesAQuotaBelowTheDatabase(t *testing.T) {
 }
 
 // quietEtcdHooks returns the hooks of a cluster that can always spare its member.
-func quietEtcdHooks() *rollout.EtcdHooks {
-	return &rollout.EtcdHooks{
-		CheckRestart:     func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) { return nil, nil },
+func quietEtcdHooks() (*stopgate.Etcd, *rollout.EtcdHooks) {
+	cluster := &stopgate.Etcd{
+		CheckRestart:   func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) { return nil, nil },
+		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return 0 },
+	}
+	return cluster, &rollout.EtcdHooks{
 		LastSnapshotTime: func(render.Manifest) time.Time { return time.Now() },
 		Snapshot:         func(context.Context, render.Manifest) error { return nil },
-		TimeSliceDelay:   func(context.Context, render.Manifest) time.Duration { return 0 },
 	}
 }
 
@@ -288,7 +293,7 @@ func TestRollout_RequiresEtcdToStayInItsCluster(t *testing.T) {
 			clusterID++
 			return false, write()
 		}
-		m.Etcd = quietEtcdHooks()
+		m.useEtcd(quietEtcdHooks())
 		m.Etcd.IdentifyCluster = func(context.Context, render.Manifest) *state.EtcdCluster { return &state.EtcdCluster{ID: clusterID} }
 		m.Etcd.CheckSameCluster = func(_ context.Context, _ render.Manifest, before state.EtcdCluster) error {
 			if before.ID != clusterID {

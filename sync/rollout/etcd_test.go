@@ -9,12 +9,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 // member is an etcd that notes what it is asked.
@@ -28,19 +31,27 @@ type member struct {
 	notYet    time.Duration // until it is its own time
 }
 
-func (m *member) hooks() *rollout.EtcdHooks {
-	return &rollout.EtcdHooks{
-		CheckRestart: func(_ context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+func (m *machine) useEtcd(cluster *stopgate.Etcd, hooks *rollout.EtcdHooks) {
+	m.Cluster.Etcd = cluster
+	m.Etcd = hooks
+}
+
+func (m *member) hooks() (*stopgate.Etcd, *rollout.EtcdHooks) {
+	cluster := &stopgate.Etcd{
+		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return m.notYet },
+		CheckRestart: func(_ context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 			to := "nothing"
 			if next != nil {
-				to = image(*next)
+				to = next.Spec.Containers[0].Image
 			}
-			m.asked = append(m.asked, "may "+image(old)+" become "+to)
+			m.asked = append(m.asked, "may "+old.Spec.Containers[0].Image+" become "+to)
 			if m.objection != nil {
 				return []guard.Objection{*m.objection}, nil
 			}
 			return nil, m.mute
 		},
+	}
+	return cluster, &rollout.EtcdHooks{
 		Snapshot: func(_ context.Context, old render.Manifest) error {
 			m.asked = append(m.asked, "snapshot of "+image(old))
 			if m.noRoom == nil && !m.down {
@@ -49,7 +60,6 @@ func (m *member) hooks() *rollout.EtcdHooks {
 			return m.noRoom
 		},
 		LastSnapshotTime: func(render.Manifest) time.Time { return m.saved },
-		TimeSliceDelay:   func(context.Context, render.Manifest) time.Duration { return m.notYet },
 	}
 }
 
@@ -65,7 +75,7 @@ func (m *member) said(t *testing.T, want ...string) {
 func withEtcd(t *testing.T) (*machine, *member) {
 	t.Helper()
 	m, etcd := newMachine(t), &member{}
-	m.Etcd = etcd.hooks()
+	m.useEtcd(etcd.hooks())
 	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 	etcd.said(t)                                                                          // nothing ran that could be asked
 	return m, etcd
@@ -156,8 +166,8 @@ func TestAnEditIsNotUndoneAtTheCostOfQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withEtcd(t)
 		m.write("etcd.yaml", pod("etcd", "edited:1"))
-		healthy := m.Etcd.CheckRestart
-		m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+		healthy := m.Cluster.Etcd.CheckRestart
+		m.Cluster.Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 			if m.Store.State().InProgress == nil {
 				return nil, nil
 			}
@@ -165,10 +175,10 @@ func TestAnEditIsNotUndoneAtTheCostOfQuorum(t *testing.T) {
 		}
 		outcome, err := m.Heal(t.Context())
 		no, waits := errors.AsType[*rollout.PreflightError](err)
-		if outcome != lifecycle.Held || !waits || no.Check != rollout.CheckEtcd || image(m.read("etcd.yaml")) != "edited:1" || m.Store.State().InProgress != nil {
+		if outcome != lifecycle.Held || !waits || no.Check != lifecycle.CheckEtcd || image(m.read("etcd.yaml")) != "edited:1" || m.Store.State().InProgress != nil {
 			t.Fatalf("%s with %s: %v", outcome, m.files(), err)
 		}
-		m.Etcd.CheckRestart = healthy
+		m.Cluster.Etcd.CheckRestart = healthy
 		if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
 			t.Errorf("%s with %s: %v", outcome, m.files(), err)
 		}
@@ -225,7 +235,7 @@ func TestAMemberIsNotTakenDownInTheMiddleOfAChangeEither(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, _ := withEtcd(t)
 				asked := 0
-				m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+				m.Cluster.Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 					if asked++; asked > 2 && asked <= 2+c.back {
 						if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.Store.State().InProgress == nil {
 							t.Errorf("etcd is asked about %s", m.files())
@@ -249,7 +259,7 @@ func TestAnOverrideCoversNoObjectionThatCameLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := withEtcd(t)
 		asked := 0
-		m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+		m.Cluster.Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 			if asked++; asked > 2 {
 				return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}}, nil
 			}
@@ -270,9 +280,9 @@ func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 		"what somebody edited is undone": {func(m *machine) { m.AcquireSlot = gives; m.write("etcd.yaml", pod("etcd", "edited:1")) }, revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), true},
 		"it holds a slot":                {func(m *machine) { m.AcquireSlot = gives }, revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), true},
 		"it holds a slot, and has to wait for a member that others may wait for as well": {func(m *machine) {
-			ask, asked := m.Etcd.CheckRestart, 0
+			ask, asked := m.Cluster.Etcd.CheckRestart, 0
 			m.AcquireSlot = gives
-			m.Etcd.CheckRestart = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+			m.Cluster.Etcd.CheckRestart = func(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 				if asked++; asked == 3 { // after the change was begun
 					return nil, errors.New("member cp-2 is not healthy")
 				}
@@ -287,8 +297,8 @@ func TestEtcdIsAskedLastAtAMembersOwnTime(t *testing.T) {
 				c.prepare(m)
 				etcd.notYet = 40 * time.Second
 				told, last := time.Now(), time.Duration(0)
-				ask := m.Etcd.CheckRestart
-				m.Etcd.CheckRestart = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+				ask := m.Cluster.Etcd.CheckRestart
+				m.Cluster.Etcd.CheckRestart = func(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 					last = time.Since(told)
 					return ask(ctx, old, next)
 				}
@@ -323,7 +333,7 @@ func gives(context.Context, state.Revision, bool) error { return nil }
 // A node that is installed anew would serve an empty cluster beside its old one.
 func TestAnEtcdDoesNotFoundAClusterOfItsOwnOnANodeOfAnotherOne(t *testing.T) {
 	m, belongs := newMachine(t), true
-	m.Etcd = (&member{}).hooks()
+	m.useEtcd((&member{}).hooks())
 	m.Etcd.WouldBootstrapCluster = func(_ context.Context, next render.Manifest) bool { return belongs && next.Name == "etcd" }
 	next := revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1")
 	has(t, m.apply(next, lifecycle.Refused), "would bootstrap a new cluster", "--initial-cluster-state=existing", "EtcdQuorum", "a new cluster of kube-system/etcd")

@@ -20,8 +20,8 @@ import (
 
 // recordEtcdBaseline records the state of the etcd member before a change gives it an image that may be a newer
 // minor version.
-func (r *Rollout) recordEtcdBaseline(ctx context.Context, t *transaction, change manifestdir.Change) error {
-	hasBaselineHook := r.Etcd != nil && r.Etcd.Baseline != nil
+func (e etcdManager) recordEtcdBaseline(ctx context.Context, t *transaction, change manifestdir.Change) error {
+	hasBaselineHook := e.hooks != nil && e.hooks.Baseline != nil
 	if !hasBaselineHook || !isEtcdStop(change) {
 		return nil
 	}
@@ -31,23 +31,23 @@ func (r *Rollout) recordEtcdBaseline(ctx context.Context, t *transaction, change
 	if isRecorded || !isUpgrade {
 		return nil
 	}
-	baseline := r.Etcd.Baseline(ctx, old)
+	baseline := e.hooks.Baseline(ctx, old)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	t.Etcd = &baseline
-	return r.saveChange(t)
+	return e.ledger.saveChange(t)
 }
 
 // pinUpgradedEtcd makes a rollback keep the upgraded etcd if the old one may be unable to read the data. It reports
 // whether the rollback target has changed. It is called just before the old manifest is written, and again if
 // the node is unhealthy with that manifest.
-func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
-	scan, err := r.Dir.Scan()
+func (e etcdManager) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
+	scan, err := e.dir.Scan()
 	if err != nil {
 		return false // No manifest can be written either.
 	}
-	if r.pinEtcdData(t, scan.Pods()) {
+	if e.pinEtcdData(t, scan.Pods()) {
 		return true
 	}
 	for _, old := range t.from {
@@ -65,7 +65,7 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 		if isUntouched && len(t.ReplacedDigests) == 0 {
 			continue // The change has not reached etcd.
 		}
-		migration := r.checkMigration(ctx, t, old, upgraded)
+		migration := e.checkMigration(ctx, t, old, upgraded)
 		if ctx.Err() != nil {
 			return false
 		}
@@ -79,18 +79,18 @@ func (r *Rollout) pinUpgradedEtcd(ctx context.Context, t *transaction) bool {
 				t.ReplacedDigests = append(t.ReplacedDigests, t.From.Digest)
 				t.replaced = union(t.replaced, t.from)
 			}
-			r.keepEtcdProgram(t, old, upgraded, migration.Reason)
+			e.keepEtcdProgram(t, old, upgraded, migration.Reason)
 			return true
 		}
 		if !hasOldImage {
-			r.Log.WithField("pod", old.String()).Info("restoring the previous image of etcd: " + migration.Reason)
+			e.log.WithField("pod", old.String()).Info("restoring the previous image of etcd: " + migration.Reason)
 		}
 	}
 	return false
 }
 
 // checkMigration gathers the evidence on whether the old etcd can still read the data.
-func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgraded render.Manifest) (migration etcd.Migration) {
+func (e etcdManager) checkMigration(ctx context.Context, t *transaction, old, upgraded render.Manifest) (migration etcd.Migration) {
 	var baseline state.EtcdBaseline
 	if t.Etcd != nil && t.Etcd.Image == findEtcd(old).Container.Image {
 		baseline = *t.Etcd
@@ -105,27 +105,27 @@ func (r *Rollout) checkMigration(ctx context.Context, t *transaction, old, upgra
 	if next := findEtcd(upgraded).Version(); next != nil && !etcd.IsNewerMinor(next, oldVersion) {
 		return etcd.Migration{State: etcd.NotMigrated, Reason: "the minor version has not increased"}
 	}
-	r.runBlocking(ctx, func() {
-		if r.Etcd == nil || r.Etcd.CheckMigration == nil {
+	e.waiter.runBlocking(ctx, func() {
+		if e.hooks == nil || e.hooks.CheckMigration == nil {
 			migration = etcd.CheckData(old.Pod, oldVersion)
 			return
 		}
-		migration = r.Etcd.CheckMigration(ctx, old.Pod, upgraded.Pod, oldVersion, baseline.Others)
+		migration = e.hooks.CheckMigration(ctx, old.Pod, upgraded.Pod, oldVersion, baseline.Others)
 	})
 	return migration
 }
 
 // keepEtcdProgram changes the target of a rollback, so that it keeps the image, command, environment and files of the
 // upgraded etcd.
-func (r *Rollout) keepEtcdProgram(t *transaction, old, upgraded render.Manifest, reason string) {
-	log := r.logFor(t.To).WithField("pod", old.String())
+func (e etcdManager) keepEtcdProgram(t *transaction, old, upgraded render.Manifest, reason string) {
+	log := withOrigin(e.log, t.To).WithField("pod", old.String())
 	merged, err := mergeEtcdProgram(old, upgraded)
 	if err != nil {
 		log.WithError(err).Error("keeping the whole new manifest of etcd, because it cannot be merged with the old one")
 		merged = upgraded
 		merged.File = old.File
 	}
-	r.keepInRollback(t, render.Manifests{merged},
+	e.ledger.keepInRollback(t, render.Manifests{merged},
 		fmt.Sprintf("etcd keeps the image %s with its command, environment and files, because %s", findEtcd(upgraded).Container.Image, reason))
 }
 

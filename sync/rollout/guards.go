@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -36,7 +37,7 @@ func (r *Rollout) checkKubelet(ctx context.Context, p *plan) error {
 			"connection to it; override this only if the API server cannot recover without this change", err))
 	}
 	if err := p.checkObjections(objection); err != nil {
-		return newRefusalError(CheckGuard, err)
+		return newRefusalError(lifecycle.CheckGuard, err)
 	}
 	return nil
 }
@@ -52,25 +53,25 @@ func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
 		r.Log.WithError(err).Debug("failed to get the kubelet version; skipping the version skew check")
 	}
 	change := guard.Change{
-		Before:          r.withEtcdVolumes(union(p.inPlace, filterStandIns(p.from.Manifests))),
-		Stopped:         r.withEtcdVolumes(withoutFilesOf(p.from.Manifests, p.inPlace)),
-		After:           r.withEtcdVolumes(p.resultingManifests()),
+		Before:          r.etcd().withEtcdVolumes(union(p.inPlace, filterStandIns(p.from.Manifests))),
+		Stopped:         r.etcd().withEtcdVolumes(withoutFilesOf(p.from.Manifests, p.inPlace)),
+		After:           r.etcd().withEtcdVolumes(p.resultingManifests()),
 		KubeletVersion:  kubeletVersion,
-		HighestVersion:  r.highestKubernetes(p),
+		HighestVersion:  r.SkewChecker().highestKubernetes(p),
 		Node:            r.KubeletConfig,
 		IsDriftRepair:   p.kind == state.KindDriftRepair || p.isPutBack(),
 		RevertsUpgrade:  p.ForceRepair,
 		RunningVersions: r.runningVersions(ctx, p.inPlace),
 	}
-	change.HighestMinCompatibility = r.highestMinCompatibility(p)
+	change.HighestMinCompatibility = r.SkewChecker().highestMinCompatibility(p)
 	if p.replaces != nil {
-		untouched := withoutFilesOf(p.inPlace, union(r.loadManifestSets(*p.replaces)...))
-		change.Baseline = new(r.withEtcdVolumes(union(r.findServedAPIServer(*p.replaces), p.from.Manifests, untouched)))
+		untouched := withoutFilesOf(p.inPlace, union(r.ledger().loadManifestSets(*p.replaces)...))
+		change.Baseline = new(r.etcd().withEtcdVolumes(union(r.ledger().findServedAPIServer(*p.replaces), p.from.Manifests, untouched)))
 	}
 	p.preexisting = guard.PreexistingObjections(change)
 	objections := slices.Concat(guard.Check(change), r.findPortConflicts(p), r.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {
-		return newRefusalError(CheckGuard, err)
+		return newRefusalError(lifecycle.CheckGuard, err)
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -21,10 +23,19 @@ const (
 
 // healthChecker runs the health checks of an installation.
 type healthChecker struct {
-	r  *Rollout
-	in installation
+	in     installation
+	dir    *manifestdir.Dir
+	log    logrus.FieldLogger
+	node   Node
+	ledger ledger
+	waiter waiter
+	etcd   etcdManager
 	// skippedFiles holds the exempt files once they have caused a health check to fail. Later checks skip them.
 	skippedFiles []string
+}
+
+func (r *Rollout) newHealthChecker(in installation) *healthChecker {
+	return &healthChecker{in: in, dir: r.Dir, log: r.Log, node: r.Node, ledger: r.ledger(), waiter: r.waiter(), etcd: r.etcd()}
 }
 
 // waitForWave returns nil once all settled Pods are healthy, so that the next change may be applied. After the last
@@ -43,15 +54,15 @@ func (c *healthChecker) waitForWave(ctx context.Context, wave int, changed []str
 		return nil // Only the health of the whole set counts for a rollback, and that set is not in place yet.
 	}
 	if err == nil && !c.in.IsRollingBack() {
-		return c.r.pinHealthyEtcd(c.in.transaction, set)
+		return c.ledger.pinHealthyEtcd(c.in.transaction, set)
 	}
 	i := slices.IndexFunc(pending, c.in.isLeftoverRepair)
 	if i < 0 || !errors.As(err, new(*health.UnhealthyError)) {
 		return err
 	}
-	isOnlyRemedy := i == 0 && !c.r.canRollBack(c.in.transaction) // Without a rollback, nothing else would repair the Pod.
+	isOnlyRemedy := i == 0 && !c.ledger.canRollBack(c.in.transaction) // Without a rollback, nothing else would repair the Pod.
 	if isOnlyRemedy && c.isUnhealthy(ctx, pending[0].Old) {
-		c.r.Log.WithError(err).WithField("pod", pending[0].Pod()).Warn("continuing with this Pod, because it is also unhealthy and may be the cause")
+		c.log.WithError(err).WithField("pod", pending[0].Pod()).Warn("continuing with this Pod, because it is also unhealthy and may be the cause")
 		return nil
 	}
 	// The error is deliberately not wrapped, so that the revision backs off instead of being blocked.
@@ -77,8 +88,8 @@ func (c *healthChecker) waitForEditedPods(ctx context.Context, scan manifestdir.
 		Removed: withoutFilesOf(edited, scan.Installed(edited)),
 		Timeout: longestGracePeriod(edited) + terminationDelay,
 	}
-	if err := c.r.waitForHealth(ctx, want); err != nil {
-		c.r.Log.WithError(err).Debug("continuing after waiting for conflicting Pods to terminate")
+	if err := c.waiter.waitForHealth(ctx, want); err != nil {
+		c.log.WithError(err).Debug("continuing after waiting for conflicting Pods to terminate")
 	}
 	return context.Cause(ctx)
 }
@@ -88,7 +99,7 @@ func (c *healthChecker) isUnhealthy(ctx context.Context, pod *render.Manifest) b
 	if pod == nil {
 		return false
 	}
-	unhealthy, err := c.r.Node.UnhealthyPods(ctx, render.Manifests{*pod})
+	unhealthy, err := c.node.UnhealthyPods(ctx, render.Manifests{*pod})
 	return err == nil && unhealthy[pod.File] != ""
 }
 
@@ -116,7 +127,7 @@ func (c *healthChecker) verifyEtcdUpgrades(ctx context.Context) error {
 		if err := c.checkWithExemptions(ctx, health.DesiredState{Running: render.Manifests{manifest}}); err != nil {
 			return err
 		}
-		if err := c.r.pinHealthyEtcd(c.in.transaction, render.Manifests{manifest}); err != nil {
+		if err := c.ledger.pinHealthyEtcd(c.in.transaction, render.Manifests{manifest}); err != nil {
 			return err
 		}
 	}
@@ -125,7 +136,7 @@ func (c *healthChecker) verifyEtcdUpgrades(ctx context.Context) error {
 
 // waitForAll returns nil once the whole set is healthy and all removed Pods are gone.
 func (c *healthChecker) waitForAll(ctx context.Context) error {
-	scan, err := c.r.Dir.Scan()
+	scan, err := c.dir.Scan()
 	if err != nil {
 		return err
 	}
@@ -155,7 +166,7 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 		return err
 	}
 	c.skippedFiles = c.in.exemptFiles
-	c.r.Log.WithError(err).Warn("ignoring Pods that were already unhealthy and that this revision does not change")
+	c.log.WithError(err).Warn("ignoring Pods that were already unhealthy and that this revision does not change")
 	return nil
 }
 
@@ -164,7 +175,7 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	scan, err := c.r.Dir.Scan()
+	scan, err := c.dir.Scan()
 	if err != nil {
 		return err
 	}
@@ -180,15 +191,18 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 	} else {
 		want.TerminationTimeout = longestGracePeriod(union(c.in.set, c.in.leftover))
 	}
-	want.OnAPIServerReady = c.r.watchEncryption(c.in.transaction)
-	healthErr := c.r.waitForHealth(ctx, want)
+	want.OnAPIServerReady = c.ledger.watchEncryption(c.in.transaction)
+	if !c.in.IsRollingBack() && c.ledger.canRollBack(c.in.transaction) { // Otherwise a failure would only leave the node degraded.
+		want.KubeletView = c.in.KubeletView
+	}
+	healthErr := c.waiter.waitForHealth(ctx, want)
 	if healthErr == nil {
-		healthErr = c.r.checkEtcdCluster(ctx, c.in.transaction, want.Running)
+		healthErr = c.etcd.checkEtcdCluster(ctx, c.in.transaction, want.Running)
 	}
 	if healthErr == nil {
 		c.in.hasTimedOut = false // The node has recovered.
 	}
-	if scan, err = c.r.Dir.Scan(); err != nil {
+	if scan, err = c.dir.Scan(); err != nil {
 		return err
 	}
 	// A concurrent edit may have caused the failure, which then must not count against the revision.

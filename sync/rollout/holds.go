@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -19,12 +20,12 @@ func (r *Rollout) checkHolds(_ context.Context, p *plan) error {
 		isConfirmed := confirmed != nil && confirmed.Digest == p.next.Digest
 		undoesManualEdits := p.kind == state.KindDriftRepair && isConfirmed // A held node keeps its manual edits.
 		if !isAllowedByHold(*hold, p.next.Digest) || undoesManualEdits || p.kind == state.KindRestart {
-			return newWaitError(CheckHold, fmt.Sprintf("%s is waiting: this node is %s; %s", p.subject(), hold, releaseHint(*hold)))
+			return newWaitError(lifecycle.CheckHold, fmt.Sprintf("%s is waiting: this node is %s; %s", p.subject(), hold, releaseHint(*hold)))
 		}
 	}
 	if held := holds.FilterHeld(affectedPods(p.changes)); len(held) > 0 {
 		description, hint := describePodHolds(holds, held)
-		return newWaitError(CheckPodHold, fmt.Sprintf("%s is waiting because it changes Pod %s; %s", p.subject(), description, hint))
+		return newWaitError(lifecycle.CheckPodHold, fmt.Sprintf("%s is waiting because it changes Pod %s; %s", p.subject(), description, hint))
 	}
 	return nil
 }
@@ -35,8 +36,8 @@ func isAllowedByHold(hold state.Hold, digest string) bool {
 }
 
 // isHeldAtTarget reports whether an operator holds the node at the planned revision.
-func (r *Rollout) isHeldAtTarget(p *plan) bool {
-	hold := r.Store.Holds().Node
+func (p *plan) isHeldAtTarget(store *state.Store) bool {
+	hold := store.Holds().Node
 	return hold != nil && hold.Revision == p.next.Digest
 }
 
@@ -59,7 +60,7 @@ func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	if change.Problem() == "" || !hasHolds {
 		return nil
 	}
-	changes, err := r.pendingChanges(change)
+	changes, err := r.ledger().pendingChanges(change)
 	if hold := holds.Node; hold != nil {
 		isRollbackToHeld := change.IsRollingBack() && isAllowedByHold(*hold, change.From.Digest)
 		isFullyWritten := err == nil && len(changes) == 0

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -25,8 +27,12 @@ const (
 	imageRetentionInterval = 3 * imageCheckInterval
 )
 
-// imageState holds the result of the last MaintainImages.
+// imageState holds the state of the pulls, and the result of the last MaintainImages.
 type imageState struct {
+	pullBackoff pullBackoff
+	// isWaitingForPull is true during pullWithin.
+	isWaitingForPull atomic.Bool
+
 	// checkedAt is zero until this process has completed a check.
 	checkedAt time.Time
 	// digest is the revision that was confirmed at that time.
@@ -42,8 +48,8 @@ type standInPull struct {
 	pulledAt time.Time
 	retryAt  time.Time
 	delay    time.Duration
-	// problem is the warning about an absent image, or an empty string.
-	problem string
+	// problem is the warning about an absent image, or the zero value.
+	problem lifecycle.Advice
 	// isCollected is true if the kubelet has removed the image soon after a pull.
 	isCollected bool
 }
@@ -51,76 +57,72 @@ type standInPull struct {
 // MaintainImages pulls the absent images of stand-ins and updates ImageWarnings, if a check is due. It reports whether it
 // has attempted a pull. Of the options, it uses only CheckStandIns. As long as the images are on the node, it contacts no
 // registry.
-func (r *Rollout) MaintainImages(ctx context.Context, o Options) (hasPulled bool) {
-	s := &r.imageState
-	confirmed := r.Store.State().Confirmed
+func (i ImageManager) MaintainImages(ctx context.Context, o Options) (hasPulled bool) {
+	confirmed := i.store.State().Confirmed
 	if confirmed == nil || ctx.Err() != nil {
 		return false
 	}
-	if confirmed.Digest == s.digest && time.Since(s.checkedAt) < imageCheckInterval {
+	if confirmed.Digest == i.digest && time.Since(i.checkedAt) < imageCheckInterval {
 		return false
 	}
-	if change := r.openChange(); change != nil && change.Problem() == "" {
+	if change := i.ledger.openChange(); change != nil && change.Problem() == "" {
 		return false // The change is about to be resumed.
 	}
-	defer r.useStandInCheck(o)()
-	warnings, hasPulled, err := r.checkImages(ctx)
+	defer i.waiter.useStandInCheck(o)()
+	warnings, hasPulled, err := i.checkImages(ctx)
 	if ctx.Err() != nil {
 		return hasPulled
 	}
 	if err != nil { // The health checks report an unreachable runtime, and the next change reports a lost revision.
-		warnings = r.ImageWarnings()
+		warnings = i.ImageWarnings()
 	}
-	s.checkedAt = time.Now()
-	s.digest = confirmed.Digest
-	s.warnings = warnings
+	i.checkedAt = time.Now()
+	i.digest = confirmed.Digest
+	i.warnings = warnings
 	return hasPulled
 }
 
 // ImageWarnings returns the warnings of the last MaintainImages, which may have run in another process.
-func (r *Rollout) ImageWarnings() []state.Warning {
-	if !r.imageState.checkedAt.IsZero() {
-		return r.imageState.warnings
+func (i ImageManager) ImageWarnings() []state.Warning {
+	if !i.checkedAt.IsZero() {
+		return i.warnings
 	}
-	stored := slices.Clone(r.Store.LastSync().Warnings)
+	stored := slices.Clone(i.store.LastSync().Warnings)
 	return slices.DeleteFunc(stored, func(w state.Warning) bool { return w.Kind != state.WarningImages })
 }
 
 // checkImages checks the stand-ins and the confirmed Pods that are in place.
-func (r *Rollout) checkImages(ctx context.Context) (warnings []state.Warning, hasPulled bool, err error) {
-	owned, err := r.ownedRevision()
+func (i ImageManager) checkImages(ctx context.Context) (warnings []state.Warning, hasPulled bool, err error) {
+	owned, err := i.ledger.ownedRevision()
 	if err != nil {
 		return nil, false, err
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := i.dir.Scan()
 	if err != nil {
 		return nil, false, err
 	}
-	standIns := r.desiredStandIns()
+	standIns := i.standInManager.desiredStandIns()
 	running := slices.DeleteFunc(slices.Clone(owned.Manifests), func(m render.Manifest) bool {
 		return isStandIn(m) || !containsManifest(scan.Pods(), m)
 	})
-	r.imageState.trackStandIns(standIns)
+	i.trackStandIns(standIns)
 	for _, m := range slices.Concat(standIns, running) {
-		missing, err := r.Node.FindMissingImages(ctx, render.Manifests{m})
+		missing, err := i.node.FindMissingImages(ctx, render.Manifests{m})
 		if err != nil {
 			return nil, hasPulled, err
 		}
-		var messages []string
-		if pull := r.imageState.standIns[m.Digest]; pull != nil {
-			if r.restoreStandInImages(ctx, m, findAbsentImage(missing), pull) {
+		if pull := i.standIns[m.Digest]; pull != nil {
+			if i.restoreStandInImages(ctx, m, findAbsentImage(missing), pull) {
 				hasPulled = true
-				if missing, err = r.Node.FindMissingImages(ctx, render.Manifests{m}); err != nil {
+				if missing, err = i.node.FindMissingImages(ctx, render.Manifests{m}); err != nil {
 					return nil, hasPulled, err
 				}
 			}
-			if pull.problem != "" {
-				messages = append(messages, pull.problem)
+			if pull.problem.Problem != "" {
+				warnings = append(warnings, state.NewWarnings(state.WarningImages, pull.problem)...)
 			}
 		}
-		for _, message := range append(messages, describeMissingImages(m, missing)...) {
-			warnings = append(warnings, state.Warning{Kind: state.WarningImages, Message: message})
-		}
+		warnings = append(warnings, state.NewWarnings(state.WarningImages, describeMissingImages(m, missing)...)...)
 	}
 	return warnings, hasPulled, nil
 }
@@ -139,7 +141,7 @@ func (s *imageState) trackStandIns(desired render.Manifests) {
 
 // restoreStandInImages pulls the images of a stand-in if one is absent, and reports whether it has attempted that. Repeated
 // pulls back off, because the kubelet may remove the image again within minutes, and registries limit pulls.
-func (r *Rollout) restoreStandInImages(ctx context.Context, m render.Manifest, absent string, pull *standInPull) bool {
+func (i ImageManager) restoreStandInImages(ctx context.Context, m render.Manifest, absent string, pull *standInPull) bool {
 	isRecentlyPulled := time.Since(pull.pulledAt) < imageRetentionInterval
 	if absent == "" {
 		if !isRecentlyPulled {
@@ -150,33 +152,40 @@ func (r *Rollout) restoreStandInImages(ctx context.Context, m render.Manifest, a
 	prefix := fmt.Sprintf("the stand-in %s cannot start without the registry: ", m)
 	if isRecentlyPulled {
 		pull.isCollected = true
-		pull.problem = prefix + fmt.Sprintf("the kubelet removes its unused image %s soon after each pull; "+
-			"use the image of the regular Pod, pin the image in the container runtime, or check imageMaximumGCAge and the free disk space", absent)
+		pull.problem = lifecycle.Advice{
+			Problem: prefix + fmt.Sprintf("the kubelet removes its unused image %s soon after each pull", absent),
+			Fix:     "use the image of the regular Pod, pin the image in the container runtime, or check imageMaximumGCAge and the free disk space",
+		}
 	}
 	if time.Now().Before(pull.retryAt) {
 		return false
 	}
-	err := r.pullWithin(ctx, idlePullTimeout, render.Manifests{m})
+	err := i.pullWithin(ctx, idlePullTimeout, render.Manifests{m})
 	if ctx.Err() != nil {
 		return true
 	}
 	pull.delay = min(max(2*pull.delay, imageCheckInterval), maxIdlePullInterval)
 	pull.retryAt = time.Now().Add(pull.delay)
-	missing, _ := r.Node.FindMissingImages(ctx, render.Manifests{m}) // The caller repeats the request and handles its error.
+	missing, _ := i.node.FindMissingImages(ctx, render.Manifests{m}) // The caller repeats the request and handles its error.
 	switch {
 	case err != nil:
 		// The error is not part of the warning, because it may differ between attempts.
-		if pull.problem == "" {
-			r.Log.WithError(err).WithField("pod", m.String()).Warn("failed to pull the images of a stand-in")
-			pull.problem = prefix + fmt.Sprintf("its image %s is not on this node and cannot be pulled; perch keeps trying, and the log has the cause", absent)
+		if pull.problem.Problem == "" {
+			i.log.WithError(err).WithField("pod", m.String()).Warn("failed to pull the images of a stand-in")
+			pull.problem = lifecycle.Advice{
+				Problem: prefix + fmt.Sprintf("its image %s is not on this node and cannot be pulled", absent),
+				Fix:     "perch keeps trying, and the log has the cause",
+			}
 		}
 	case findAbsentImage(missing) != "":
-		pull.problem = prefix + fmt.Sprintf("its image %s is not on this node and runtime.pullImages is false; "+
-			"use the image of the regular Pod, or load and pin the image in the container runtime", absent)
+		pull.problem = lifecycle.Advice{
+			Problem: prefix + fmt.Sprintf("its image %s is not on this node and runtime.pullImages is false", absent),
+			Fix:     "use the image of the regular Pod, or load and pin the image in the container runtime",
+		}
 	default:
 		pull.pulledAt = time.Now()
 		if !pull.isCollected {
-			pull.problem = ""
+			pull.problem = lifecycle.Advice{}
 		}
 	}
 	return true
@@ -194,19 +203,24 @@ func findAbsentImage(missing []images.Missing) string {
 
 // describeMissingImages returns the warnings about images that perch does not pull between changes. The pull policy Always
 // is not reported, because it is an explicit choice, and validation rejects it for a stand-in.
-func describeMissingImages(m render.Manifest, missing []images.Missing) []string {
+func describeMissingImages(m render.Manifest, missing []images.Missing) []lifecycle.Advice {
 	prefix := fmt.Sprintf("Pod %s cannot be restarted or restored by a rollback without the registry: ", m)
 	if isStandIn(m) {
 		prefix = fmt.Sprintf("the stand-in %s cannot start without the registry: ", m)
 	}
-	var messages []string
+	var messages []lifecycle.Advice
 	for _, image := range missing {
 		switch {
 		case image.Cause == images.CauseUnverified:
-			messages = append(messages, prefix+fmt.Sprintf("the kubelet's pull records do not allow static Pods to use the image %s; "+
-				"give the node its own credentials for the registry instead of imagePullSecrets, or change the kubelet's imagePullCredentialsVerificationPolicy", image.Image))
+			messages = append(messages, lifecycle.Advice{
+				Problem: prefix + fmt.Sprintf("the kubelet's pull records do not allow static Pods to use the image %s", image.Image),
+				Fix:     "give the node its own credentials for the registry instead of imagePullSecrets, or change the kubelet's imagePullCredentialsVerificationPolicy",
+			})
 		case image.Cause == images.CauseAbsent && !isStandIn(m):
-			messages = append(messages, prefix+fmt.Sprintf("its image %s is not on this node; pull or load it", image.Image))
+			messages = append(messages, lifecycle.Advice{
+				Problem: prefix + fmt.Sprintf("its image %s is not on this node", image.Image),
+				Fix:     "pull or load it",
+			})
 		}
 	}
 	return messages

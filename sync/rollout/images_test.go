@@ -283,7 +283,7 @@ func TestRollout_MaintainImages(t *testing.T) {
 					if eachMinute != nil {
 						eachMinute()
 					}
-					m.MaintainImages(t.Context(), m.Options)
+					m.ImageManager().MaintainImages(t.Context(), m.Options)
 					var current string
 					for _, warning := range m.Warnings(t.Context(), state.Revision{}) {
 						current += warning.Message

@@ -5,42 +5,53 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/sirupsen/logrus"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
+// inPlaceUpdater decides whether the kubelet can keep a Pod of which only images change.
+type inPlaceUpdater struct {
+	log     logrus.FieldLogger
+	node    Node
+	mirrors Mirrors
+}
+
+func (r *Rollout) updater() inPlaceUpdater {
+	return inPlaceUpdater{log: r.Log, node: r.Node, mirrors: r.Mirrors}
+}
+
 // findUpdatableUID returns the UID of the running Pod if it can be updated in place. An empty result means that the Pod
 // is replaced, which always works but takes longer.
-func (r *Rollout) findUpdatableUID(ctx context.Context, in installation, change manifestdir.Change) string {
+func (u inPlaceUpdater) findUpdatableUID(ctx context.Context, in installation, change manifestdir.Change) string {
 	if in.unobservableErr != nil || !change.CanUpdateInPlace() {
 		return ""
 	}
-	uid, err := r.resolveUpdatableUID(ctx, in.policy(), change)
+	uid, err := u.resolveUpdatableUID(ctx, in.policy(), change)
 	if err != nil {
-		r.Log.WithError(err).WithField("pod", change.Pod()).Info("only images change, but the Pod cannot be updated in place; replacing it")
+		u.log.WithError(err).WithField("pod", change.Pod()).Info("only images change, but the Pod cannot be updated in place; replacing it")
 	}
 	return uid
 }
 
 // resolveUpdatableUID returns the UID of the running Pod for a change of only images, or the reason why this node cannot
 // update the Pod in place. Apply and Preview share it, so that a preview shows the real downtime.
-func (r *Rollout) resolveUpdatableUID(ctx context.Context, p policy, change manifestdir.Change) (string, error) {
+func (u inPlaceUpdater) resolveUpdatableUID(ctx context.Context, p policy, change manifestdir.Change) (string, error) {
 	if !p.canUpdateInPlace {
 		return "", errors.New("a drift repair or a revert always replaces the Pod")
 	}
-	if err := r.checkSidecarsUpdatable(ctx, change); err != nil {
+	if err := u.checkSidecarsUpdatable(ctx, change); err != nil {
 		return "", err
 	}
-	uid, err := r.Node.UpdatableUID(ctx, *change.Old)
+	uid, err := u.node.UpdatableUID(ctx, *change.Old)
 	if err != nil {
 		return "", err
 	}
-	if r.Mirrors == nil {
+	if u.mirrors == nil {
 		return "", errors.New("the mirror Pod could not be renewed because the kubelet's kubeconfig is unknown")
 	}
-	if err := r.Mirrors.CheckRenewable(); err != nil {
+	if err := u.mirrors.CheckRenewable(); err != nil {
 		return "", fmt.Errorf("the mirror Pod could not be renewed: %w", err)
 	}
 	return uid, nil
@@ -49,12 +60,12 @@ func (r *Rollout) resolveUpdatableUID(ctx context.Context, p policy, change mani
 // checkSidecarsUpdatable returns an error if a change affects the image of a sidecar and the kubelet may ignore that.
 // Kubelets restart such a sidecar since 1.32 (pkg/kubelet/kuberuntime/kuberuntime_container.go,
 // computeInitContainerActions).
-func (r *Rollout) checkSidecarsUpdatable(ctx context.Context, change manifestdir.Change) error {
+func (u inPlaceUpdater) checkSidecarsUpdatable(ctx context.Context, change manifestdir.Change) error {
 	for i, sidecar := range change.New.Pod.Spec.InitContainers {
 		if sidecar.Image == change.Old.Pod.Spec.InitContainers[i].Image {
 			continue
 		}
-		text, _ := r.Node.KubeletVersion(ctx) // An unknown version fails to parse.
+		text, _ := u.node.KubeletVersion(ctx) // An unknown version fails to parse.
 		v, err := version.ParseMajorMinor(text)
 		if err != nil {
 			return fmt.Errorf("the kubelet's version is unknown, and kubelets before 1.32 do not restart sidecar %s for a new image", sidecar.Name)
@@ -67,29 +78,15 @@ func (r *Rollout) checkSidecarsUpdatable(ctx context.Context, change manifestdir
 }
 
 // findInPlaceBlockers returns, by file name, why Pods of which only images change would be replaced anyway.
-func (r *Rollout) findInPlaceBlockers(ctx context.Context, p *plan) map[string]error {
+func (u inPlaceUpdater) findInPlaceBlockers(ctx context.Context, p *plan) map[string]error {
 	blockers := map[string]error{}
 	for _, change := range p.changes {
 		if !change.CanUpdateInPlace() {
 			continue
 		}
-		if _, err := r.resolveUpdatableUID(ctx, p.policy(), change); err != nil {
+		if _, err := u.resolveUpdatableUID(ctx, p.policy(), change); err != nil {
 			blockers[change.File] = err
 		}
 	}
 	return blockers
-}
-
-// touchManifest rewrites a manifest with a new perch/attempt. The kubelet then syncs the Pod without restarting it.
-func (r *Rollout) touchManifest(manifest render.Manifest) error {
-	scan, err := r.Dir.Scan()
-	if err != nil {
-		return err
-	}
-	attempt, err := r.newAttempt(scan, 1)
-	if err != nil {
-		return err
-	}
-	change := manifestdir.Change{Action: manifestdir.Replace, File: manifest.File, Old: &manifest, New: &manifest, UID: manifest.Stamp.UID}
-	return r.rewriteManifest(change, attempt)
 }

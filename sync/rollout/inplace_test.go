@@ -211,7 +211,7 @@ func TestAHoldEndsTheRenewalOfMirrors(t *testing.T) {
 	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	synctest.Test(t, func(t *testing.T) {
 		var renewal sync.WaitGroup
-		renewal.Go(func() { m.RenewMirrors(t.Context()) })
+		renewal.Go(func() { m.MirrorRenewer().RenewMirrors(t.Context()) })
 		synctest.Wait()
 		m.hold(func(h *state.Holds) { h.Node = &state.Hold{} })
 		held := m.read("web.yaml").Stamp
@@ -223,5 +223,5 @@ func TestAHoldEndsTheRenewalOfMirrors(t *testing.T) {
 }
 
 func (m *machine) renew() {
-	synctest.Test(m.t, func(t *testing.T) { m.RenewMirrors(t.Context()) })
+	synctest.Test(m.t, func(t *testing.T) { m.MirrorRenewer().RenewMirrors(t.Context()) })
 }

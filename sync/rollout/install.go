@@ -61,11 +61,11 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 		in.leftover = withoutFilesOf(in.leftover, edited)
 	}
 	changes := in.planWrites(scan.WithOutdated(findPendingRestarts(scan, in.Transaction)))
-	attempt, err := r.newAttempt(scan, len(changes))
+	attempt, err := r.ledger().newAttempt(scan, len(changes))
 	if err != nil && !in.IsRollingBack() {
 		return err
 	}
-	checker := healthChecker{r: r, in: in}
+	checker := r.newHealthChecker(in)
 	hasRemovedPods := in.mayBeTerminating && len(withoutFilesOf(in.leftover, scan.Installed(in.leftover))) > 0
 	written := fileNames(slices.DeleteFunc(scan.Installed(in.set), func(m render.Manifest) bool { return m.Stamp.Attempt <= in.baseAttempt }))
 	isPartlyDone := hasRemovedPods || len(written) > 0
@@ -83,7 +83,7 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	if err := checker.waitForEditedPods(ctx, scan, withoutFiles(in.leftover, written), changes); err != nil {
 		return err
 	}
-	postponed, err := r.applyChanges(ctx, in, &checker, changes, attempt)
+	postponed, err := r.applyChanges(ctx, in, checker, changes, attempt)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 		if err != nil {
 			return nil, err
 		}
-		change.UID = r.findUpdatableUID(ctx, in, change)
+		change.UID = r.updater().findUpdatableUID(ctx, in, change)
 		err = r.applyChange(ctx, in.transaction, change, attempt)
 		switch {
 		case err != nil && in.IsRollingBack():
@@ -137,18 +137,18 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 // an old etcd on migrated or stale data, or an API server that cannot decrypt what its successor has written.
 func (r *Rollout) prepareWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
 	if !t.IsRollingBack() {
-		if err := r.checkEtcdDataBeforeWrite(change); err != nil {
+		if err := r.etcd().checkEtcdDataBeforeWrite(change); err != nil {
 			return err
 		}
-		if err := r.recordEtcdBaseline(ctx, t, change); err != nil {
+		if err := r.etcd().recordEtcdBaseline(ctx, t, change); err != nil {
 			return err
 		}
-		if err := r.recordEtcdCluster(ctx, t, change); err != nil {
+		if err := r.etcd().recordEtcdCluster(ctx, t, change); err != nil {
 			return err
 		}
 		return r.waitToWrite(ctx, t, change)
 	}
-	if r.pinServedEncryption(ctx, t, change) || (isEtcdChange(change) && r.pinUpgradedEtcd(ctx, t)) {
+	if r.pinServedEncryption(ctx, t, change) || (isEtcdChange(change) && r.etcd().pinUpgradedEtcd(ctx, t)) {
 		return errPodPinned
 	}
 	return context.Cause(ctx) // The result of a canceled check is meaningless.
@@ -185,7 +185,7 @@ func (r *Rollout) applyChange(ctx context.Context, t *transaction, change manife
 			r.interruptAPIServerForEtcd(ctx, change)
 			r.Log.WithField("pod", change.Pod()).Info(actionMessages[change.Action])
 		}
-		r.reportProgress(actionMessages[change.Action] + " of " + change.Pod() + "; waiting until the node is healthy" + r.timeoutSuffix())
+		r.waiter().reportProgress(actionMessages[change.Action] + " of " + change.Pod() + "; waiting until the node is healthy" + r.timeoutSuffix())
 		return nil
 	}
 	replacesPod := change.Action == manifestdir.Replace && change.Old != nil && change.UID == ""
@@ -194,11 +194,11 @@ func (r *Rollout) applyChange(ctx context.Context, t *transaction, change manife
 	}
 	ctx, cancel := context.WithTimeout(ctx, longestGracePeriod(render.Manifests{*change.Old})+terminationDelay)
 	defer cancel()
-	terminated, err := r.waitForTermination(ctx, *change.Old, write)
+	terminated, err := r.waiter().waitForTermination(ctx, *change.Old, write)
 	if err != nil || !terminated {
 		return err
 	}
-	if err := r.rewriteManifest(change, attempt+1); err != nil { // The first write remains in effect.
+	if err := rewriteManifest(r.Dir, change, attempt+1); err != nil { // The first write remains in effect.
 		r.Log.WithError(err).WithField("pod", change.Pod()).Warn("failed to rewrite the manifest; the kubelet will start the new Pod with a delay")
 	}
 	return nil
@@ -221,9 +221,9 @@ func (r *Rollout) checkFileAvailable(t *transaction, change manifestdir.Change) 
 }
 
 // rewriteManifest writes a manifest again, unless the file has been modified since the last write.
-func (r *Rollout) rewriteManifest(change manifestdir.Change, attempt int) error {
-	err := r.Dir.ApplyIf(change, attempt, func() error {
-		scan, err := r.Dir.Scan()
+func rewriteManifest(dir *manifestdir.Dir, change manifestdir.Change, attempt int) error {
+	err := dir.ApplyIf(change, attempt, func() error {
+		scan, err := dir.Scan()
 		if err == nil && !containsManifest(scan.Pods(), *change.New) {
 			return errDirectoryChanged
 		}
@@ -241,12 +241,6 @@ func (r *Rollout) timeoutSuffix() string {
 		return ""
 	}
 	return ", which may take " + window.FormatDuration(r.HealthTimeout)
-}
-
-func (r *Rollout) reportProgress(step string) {
-	if r.Progress != nil {
-		r.Progress(step)
-	}
 }
 
 // interruptAPIServerForEtcd kills the local API server after the manifest of etcd was replaced, if InterruptAPIServer is
@@ -272,19 +266,4 @@ func (r *Rollout) interruptAPIServerForEtcd(ctx context.Context, change manifest
 		}
 		r.Log.WithField("pod", manifest.String()).Info("interrupted the API server to speed up the restart of etcd")
 	}
-}
-
-// newAttempt returns a perch/attempt that no file on this node has had, so that the Pod gets a new UID. With a reused
-// UID, the kubelet would list a terminating Pod as Running and Ready. The following number is reserved for the second
-// write in applyChange, which saves an fsync on etcd's disk.
-func (r *Rollout) newAttempt(scan manifestdir.Scan, changes int) (int, error) {
-	if changes == 0 {
-		return 0, nil
-	}
-	stored := r.Store.State()
-	// The manifest directory is ahead of the state if the state was lost.
-	r.lastAttempt = max(r.lastAttempt, stored.Attempt, scan.HighestAttempt()) + 2
-	stored.Attempt = r.lastAttempt
-	stored.InProgress = r.openChange()
-	return r.lastAttempt - 1, r.Store.Save(stored)
 }

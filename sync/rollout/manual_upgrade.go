@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -48,7 +49,7 @@ func (r *Rollout) checkManualUpgrades(_ context.Context, p *plan) error {
 	if len(reverted) == 0 {
 		return nil
 	}
-	return newWaitError(CheckVersion, fmt.Sprintf("revision %s of commit %s is waiting because it would undo a manual version change, such as one by `kubeadm upgrade`: %s; %s",
+	return newWaitError(lifecycle.CheckVersion, fmt.Sprintf("revision %s of commit %s is waiting because it would undo a manual version change, such as one by `kubeadm upgrade`: %s; %s",
 		p.next.Short(), p.next.ShortCommit(), describeUpgrades(reverted), ManualUpgradeAdvice))
 }
 
@@ -76,29 +77,6 @@ func findManualUpgrades(scan manifestdir.Scan, known ...render.Manifests) []manu
 		}
 	}
 	return upgrades
-}
-
-// knownManifestSets returns the sets that perch has written or was about to write. The first is the confirmed set as it
-// was before any manual upgrade.
-func (r *Rollout) knownManifestSets() []render.Manifests {
-	owned, _ := r.ownedRevision() // The change that needs an unreadable revision reports the error.
-	change := r.openChange()
-	if change == nil {
-		return []render.Manifests{owned.Manifests}
-	}
-	sets := r.loadManifestSets(*change)
-	sets[0] = union(owned.Manifests, sets[0])
-	return sets
-}
-
-// loadManifestSets returns the manifests of each revision of a change, starting with the old revision.
-func (r *Rollout) loadManifestSets(change state.Transaction) []render.Manifests {
-	var sets []render.Manifests
-	for _, digest := range append([]string{change.From.Digest, change.To.Digest}, change.ReplacedDigests...) {
-		set, _ := r.loadRevision(digest) // The change that needs an unreadable revision reports the error.
-		sets = append(sets, set)
-	}
-	return sets
 }
 
 // withoutUpgrades returns a set without the manually upgraded Pods.
@@ -148,7 +126,7 @@ func (r *Rollout) findConcurrentUpgrades(t *transaction) []manualUpgrade {
 	if err != nil {
 		return nil // The change itself reports the error.
 	}
-	return findManualUpgrades(scan, r.loadManifestSets(t.Transaction)...)
+	return findManualUpgrades(scan, r.ledger().loadManifestSets(t.Transaction)...)
 }
 
 func newConcurrentUpgradeError(upgrades []manualUpgrade) error {
@@ -165,14 +143,14 @@ func (r *Rollout) adoptConcurrentUpgrades(t *transaction) {
 	var errs []error
 	for _, upgrade := range upgrades {
 		subject := fmt.Sprintf("%s (with Pod %s as it was found)", t.From.Subject, upgrade.manifest)
-		from, err := r.stageMergedRevision(t.From, t.from, render.Manifests{upgrade.manifest}, subject)
+		from, err := r.ledger().stageMergedRevision(t.From, t.from, render.Manifests{upgrade.manifest}, subject)
 		t.From = from.Origin
 		t.from = from.Manifests
 		t.Adopted = append(t.Adopted, upgrade.manifest.File)
 		errs = append(errs, err)
 	}
 	r.logFor(t.To).Warn(newConcurrentUpgradeError(upgrades).Error() + "; keeping that version and rolling back everything else")
-	if err := errors.Join(append(errs, r.saveChange(t))...); err != nil { // A disk error must not stop a rollback.
+	if err := errors.Join(append(errs, r.ledger().saveChange(t))...); err != nil { // A disk error must not stop a rollback.
 		r.Log.WithError(err).Error("failed to record the manual upgrade; keeping it anyway")
 	}
 }

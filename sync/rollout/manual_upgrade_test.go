@@ -123,7 +123,7 @@ func TestACommitGoesOnOnceItNamesWhatWasUpgraded(t *testing.T) {
 			}
 			err := m.apply(next, lifecycle.Held)
 			var waits *rollout.PreflightError
-			if !errors.As(err, &waits) || waits.Check != rollout.CheckVersion || !strings.Contains(err.Error(), "version 1.37.2 instead of version 1.36.3") ||
+			if !errors.As(err, &waits) || waits.Check != lifecycle.CheckVersion || !strings.Contains(err.Error(), "version 1.37.2 instead of version 1.36.3") ||
 				!strings.Contains(err.Error(), "perch init --into") || !strings.Contains(err.Error(), "perch sync --repair-drift") {
 				t.Errorf("it says %v", err)
 			}
@@ -349,7 +349,7 @@ func TestWhatIsPutBackWaitsForItsSlotOnlyWithANewCommit(t *testing.T) {
 	m.write("kube-apiserver.yaml", pod("kube-apiserver", api37))
 	m.ForceRepair = true
 	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
-		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: "node b changes"}}
+		return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: "node b changes"}}
 	}
 	m.apply(revision("c2", "kube-apiserver="+api36, "web=web:1"), lifecycle.Confirmed) // it waits, and what is confirmed is put right meanwhile
 	if got := m.files(); got != "kube-apiserver.yaml="+api36 {

@@ -45,28 +45,25 @@ type mirrorState struct {
 	isCurrent bool // isCurrent is true if no mirror Pod needs to be renewed.
 }
 
-// mirrorRenewer replaces the outdated mirrors of Pods that were updated in place.
-type mirrorRenewer struct {
+// MirrorRenewer replaces the outdated mirrors of Pods that were updated in place.
+type MirrorRenewer struct {
 	*mirrorState
 	client Mirrors
 	dir    *manifestdir.Dir
 	store  *state.Store
 	log    logrus.FieldLogger
-	touch  func(render.Manifest) error
+	ledger ledger
+}
+
+// MirrorRenewer returns the component that renews mirror Pods.
+func (r *Rollout) MirrorRenewer() MirrorRenewer {
+	return MirrorRenewer{mirrorState: &r.mirrorState, client: r.Mirrors, dir: r.Dir, store: r.Store, log: r.Log, ledger: r.ledger()}
 }
 
 // RenewMirrors replaces the outdated mirrors of Pods that were updated in place, without restarting any Pod. The agent
 // calls it when it is idle. It does nothing if all mirrors are current, or while an operator holds the node or a Pod.
-func (r *Rollout) RenewMirrors(ctx context.Context) {
-	if r.Mirrors == nil || r.openChange() != nil {
-		return
-	}
-	renewer := mirrorRenewer{mirrorState: &r.mirrorState, client: r.Mirrors, dir: r.Dir, store: r.Store, log: r.Log, touch: r.touchManifest}
-	renewer.renewAll(ctx)
-}
-
-func (m mirrorRenewer) renewAll(ctx context.Context) {
-	if m.isCurrent || m.isHeld() {
+func (m MirrorRenewer) RenewMirrors(ctx context.Context) {
+	if m.client == nil || m.ledger.openChange() != nil || m.isCurrent || m.isHeld() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, mirrorRenewalTimeout)
@@ -89,14 +86,14 @@ func (m mirrorRenewer) renewAll(ctx context.Context) {
 }
 
 // isHeld reports whether the node or any Pod is held for manual work.
-func (m mirrorRenewer) isHeld() bool {
+func (m MirrorRenewer) isHeld() bool {
 	holds := m.store.Holds()
 	isNodeHeld := holds.Node != nil && holds.Node.Revision == ""
 	return isNodeHeld || len(holds.Pods) > 0
 }
 
 // renewMirror returns nil once a Pod's mirror is current, or the kubelet will make it current by itself.
-func (m mirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest) error {
+func (m MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest) error {
 	uid, digest, err := m.client.Find(ctx, manifest)
 	if err != nil {
 		return err
@@ -108,7 +105,7 @@ func (m mirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest
 		return err
 	}
 	for i := 0; i < maxMirrorTouches && !m.isHeld(); i++ {
-		if err := m.touch(manifest); err != nil {
+		if err := m.touchManifest(manifest); err != nil {
 			return err
 		}
 		if !wait.Sleep(ctx, initialMirrorTouchDelay<<i) {
@@ -121,4 +118,18 @@ func (m mirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest
 		}
 	}
 	return nil
+}
+
+// touchManifest rewrites a manifest with a new perch/attempt. The kubelet then syncs the Pod without restarting it.
+func (m MirrorRenewer) touchManifest(manifest render.Manifest) error {
+	scan, err := m.dir.Scan()
+	if err != nil {
+		return err
+	}
+	attempt, err := m.ledger.newAttempt(scan, 1)
+	if err != nil {
+		return err
+	}
+	change := manifestdir.Change{Action: manifestdir.Replace, File: manifest.File, Old: &manifest, New: &manifest, UID: manifest.Stamp.UID}
+	return rewriteManifest(m.dir, change, attempt)
 }

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"slices"
+
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -24,12 +26,8 @@ func (p *plan) newGuardError(objections []guard.Objection) error {
 // guardWarnings reports the guards that cannot protect this node because of a broad override or an image without a
 // version. It sends no requests.
 func guardWarnings(next state.Revision) []state.Warning {
-	var warnings []state.Warning
-	for _, message := range guard.OverrideWarnings(next.Overrides, next.Manifests) {
-		warnings = append(warnings, state.Warning{Kind: state.WarningOverride, Message: message})
-	}
-	for _, message := range guard.VersionWarnings(next.Manifests) {
-		warnings = append(warnings, state.Warning{Kind: state.WarningVersion, Message: message})
-	}
-	return warnings
+	return slices.Concat(
+		state.NewWarnings(state.WarningOverride, guard.OverrideWarnings(next.Overrides, next.Manifests)...),
+		state.NewWarnings(state.WarningVersion, guard.VersionWarnings(next.Manifests)...),
+	)
 }

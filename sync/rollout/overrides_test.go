@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -25,8 +27,8 @@ func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 		// The agent stops after it has recorded the change, and before it writes the manifest.
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		mayChange := m.Etcd.CheckRestart
-		m.Etcd.CheckRestart = func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+		mayChange := m.Cluster.Etcd.CheckRestart
+		m.Cluster.Etcd.CheckRestart = func(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 			if m.Store.State().InProgress != nil {
 				cancel()
 			}
@@ -37,7 +39,7 @@ func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 		}
 		m.stop()
 		m.start()
-		m.Etcd = etcd.hooks()
+		m.useEtcd(etcd.hooks())
 		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 			t.Fatalf("%s, %v", outcome, err)
 		}

@@ -247,7 +247,7 @@ func TestAnOverrideHoldsForWhatIsPutRight(t *testing.T) {
 		t.Errorf("%s %v", outcome, err)
 	}
 	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
-		return &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: "node b holds the slot"}}
+		return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: "node b holds the slot"}}
 	}
 	later := revision("c2", "etcd=etcd:2", "web=web:1")
 	later.Overrides = next.Overrides

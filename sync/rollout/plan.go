@@ -72,7 +72,7 @@ func (p *plan) incomingManifests() render.Manifests {
 func (r *Rollout) planChange(next state.Revision, o Options) *plan {
 	// The transaction stores the resolved overrides, so that they survive a restart.
 	next.Overrides = guard.ResolveOverrides(next.Overrides, next.ContentID)
-	p := &plan{Options: o, next: next, replaces: r.openChange()}
+	p := &plan{Options: o, next: next, replaces: r.ledger().openChange()}
 	p.err = r.computeChanges(p)
 	p.kind = r.classifyChange(p)
 	return p
@@ -94,7 +94,7 @@ func (r *Rollout) computeChanges(p *plan) error {
 	}
 	managed = withoutFilesOf(managed, findReusedFiles(scan, withoutFilesOf(managed, p.from.Manifests)))
 	p.isTargetConfirmed = p.replaces == nil && p.from.Digest == p.next.Digest
-	p.manualUpgrades = findManualUpgrades(scan, r.knownManifestSets()...)
+	p.manualUpgrades = findManualUpgrades(scan, r.ledger().knownManifestSets()...)
 	if len(p.manualUpgrades) > 0 { // Manually upgraded Pods count as adopted rather than owned.
 		managed = withoutUpgrades(managed, p.manualUpgrades)
 		p.from.Manifests = withoutUpgrades(p.from.Manifests, p.manualUpgrades)
@@ -147,14 +147,14 @@ func (r *Rollout) loadManagedManifests(p *plan) (render.Manifests, error) {
 	if p.replaces != nil {
 		t := &transaction{Transaction: p.replaces.Clone()}
 		// The target of the replaced change may be lost from disk, which must not prevent a fix.
-		t.ReplacedDigests = r.filterLoadable(append(t.ReplacedDigests, t.To.Digest))
+		t.ReplacedDigests = r.ledger().filterLoadable(append(t.ReplacedDigests, t.To.Digest))
 		t.To = t.From
-		err := r.loadManifests(t)
+		err := r.ledger().loadManifests(t)
 		p.from = state.Revision{Origin: t.From, Manifests: t.from}
 		p.adopted = t.Adopted
 		return union(t.from, t.replaced), err
 	}
-	owned, err := r.ownedRevision()
+	owned, err := r.ledger().ownedRevision()
 	if len(owned.Manifests) == 0 && err == nil {
 		owned = state.Revision{Origin: state.Origin{Subject: "found in " + r.Dir.Path(), Time: now()}}
 	}
@@ -168,28 +168,6 @@ func findReusedFiles(scan manifestdir.Scan, unconfirmed render.Manifests) render
 	return slices.DeleteFunc(scan.Installed(unconfirmed), func(found render.Manifest) bool {
 		return found.String() == unconfirmed.Of(found.File).String()
 	})
-}
-
-// ownedRevision returns the part of the confirmed revision that perch owns, which is usually all of it, together with its
-// overrides. The result is empty if no revision is confirmed.
-func (r *Rollout) ownedRevision() (state.Revision, error) {
-	confirmed := r.Store.State().Confirmed
-	if confirmed == nil {
-		return state.Revision{}, nil
-	}
-	manifests, err := r.loadRevision(confirmed.Digest)
-	if err != nil {
-		return state.Revision{}, err
-	}
-	ownership := r.Store.Ownership()
-	owned := state.Revision{
-		Origin:    *confirmed,
-		Source:    state.SourceConfirmed,
-		Manifests: selectFiles(manifests, ownership.Files),
-		Overrides: ownership.Overrides,
-	}
-	owned.Digest = owned.Manifests.Digest()
-	return owned, nil
 }
 
 // checkObjections returns an error for the objections that are not overridden, and records the others in the plan.

@@ -21,6 +21,8 @@ type policy struct {
 	canUpdateInPlace bool
 	// canRollBack makes a failed change return to the revision from which it started.
 	canRollBack bool
+	// canBeAbandoned ends the change without a result if it has to wait for etcd or an image halfway. It starts again later.
+	canBeAbandoned bool
 }
 
 type snapshotPolicy int
@@ -57,6 +59,7 @@ var policies = map[state.ChangeKind]policy{
 	state.KindDriftRepair: {
 		snapshot:         snapshotNever,
 		waitsBeforeWrite: true,
+		canBeAbandoned:   true,
 	},
 	state.KindRollback: {
 		snapshot:         snapshotRequired,
@@ -80,6 +83,7 @@ var policies = map[state.ChangeKind]policy{
 		snapshot:         snapshotNever,
 		needsBaseline:    true,
 		waitsBeforeWrite: true,
+		canBeAbandoned:   true,
 	},
 	// A revert completes a rollback, and a rollback does not wait for other nodes.
 	state.KindRevert: {

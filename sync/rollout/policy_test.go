@@ -98,7 +98,7 @@ func TestPolicy_DependsOnKindOfChange(t *testing.T) {
 					steps = append(steps, step)
 				}
 			}
-			m.Etcd = (&member{}).hooks()
+			m.useEtcd((&member{}).hooks())
 			m.Etcd.Snapshot = func(context.Context, render.Manifest) error {
 				addStep("snapshot")
 				return nil

@@ -28,23 +28,6 @@ func (e *PreflightError) outcome() lifecycle.Outcome {
 	return lifecycle.Held
 }
 
-// These are the names of the preflight checks. The last five can only refuse a revision, and never delay it.
-const (
-	CheckHold    = "hold"
-	CheckPodHold = "podHold"
-	CheckVersion = "version"
-	CheckWindow  = "window"
-	CheckEtcd    = "etcd"
-	CheckSlot    = "turn"
-	CheckStandIn = "standIn"
-	CheckBlocked = "blocked"
-	CheckGuard   = "guard"
-	CheckSecrets = "secrets"
-	CheckImages  = "images"
-
-	CheckRehearsal = "rehearsal"
-)
-
 // timeFormat is the format of timestamps in messages.
 const timeFormat = "2006-01-02 15:04:05Z"
 
@@ -84,24 +67,25 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 		[]preflightCheck{
 			{run: r.checkKubelet, hasSideEffects: true},
 			{run: r.checkGuards},
-			{run: r.checkEtcdData},
-			{run: r.checkSecrets},
-			{run: r.checkStandIns},
-			{run: r.checkEtcdBootstrapAllowed},
-			{run: r.checkEtcdBootstrap, hasSideEffects: true},
-			{run: r.pullImages, hasSideEffects: true},
+			{run: r.etcd().checkEtcdData},
+			{run: r.VolumeManager().checkSecrets},
+			{run: r.StandInManager().checkStandIns},
+			{run: r.etcd().checkEtcdBootstrapAllowed},
+			{run: r.etcd().checkEtcdBootstrap, hasSideEffects: true},
+			{run: r.ImageManager().pullImages, hasSideEffects: true},
 			{run: r.checkNotBlockedByFleet, hasSideEffects: true},
-			{run: r.checkClusterSkew, hasSideEffects: true},
+			{run: r.SkewChecker().checkClusterSkew, hasSideEffects: true},
 			{run: r.checkQuorum, hasSideEffects: true},
 			{run: r.checkPeers, hasSideEffects: true},
 			{run: r.acquireSlot, hasSideEffects: true},
-			{run: r.recheckClusterSkew, hasSideEffects: true},
+			{run: r.SkewChecker().recheckClusterSkew, hasSideEffects: true},
 			{run: r.rehearse, hasSideEffects: true},
-			{run: r.awaitTimeSliceWithoutSlot, hasSideEffects: true},
-			{run: r.takeSnapshots, hasSideEffects: true},
+			{run: r.awaitTimeSlice, hasSideEffects: true},
+			{run: r.etcd().takeSnapshots, hasSideEffects: true},
 			{run: r.recheckFleet, hasSideEffects: true},
-			{run: r.recheckQuorum, hasSideEffects: true},
-			{run: r.checkStandIns, hasSideEffects: true},
+			{run: r.checkQuorum, hasSideEffects: true},
+			{run: r.awaitTimeSlice, hasSideEffects: true}, // A snapshot may have outlasted the time slice.
+			{run: r.StandInManager().checkStandIns, hasSideEffects: true},
 			{run: r.checkStillDesired, hasSideEffects: true},
 			{run: r.recheckDirectory, hasSideEffects: true},
 		},
@@ -142,11 +126,11 @@ func (r *Rollout) checkNotBlocked(_ context.Context, p *plan) error {
 func (r *Rollout) checkDigestNotBlocked(digest string) error {
 	stored := r.Store.State()
 	if rejection := stored.Rejection(digest); rejection != nil {
-		return newRefusalError(CheckBlocked, fmt.Errorf("revision %s is blocked on this node since %s; push a fix or run `perch retry`. Cause: %s",
+		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("revision %s is blocked on this node since %s; push a fix or run `perch retry`. Cause: %s",
 			rejection.Short(), rejection.RejectedAt.Format(timeFormat), rejection.Reason))
 	}
 	if deferral := stored.Deferral(digest, now()); deferral != nil {
-		return newRefusalError(CheckBlocked, fmt.Errorf("revision %s is backing off until %s: it was rolled back on this node, but may not be at fault; "+
+		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("revision %s is backing off until %s: it was rolled back on this node, but may not be at fault; "+
 			"run `perch retry` to retry it now. Cause: %s", deferral.Short(), deferral.Until.Format(timeFormat), deferral.Reason))
 	}
 	return nil
@@ -155,9 +139,9 @@ func (r *Rollout) checkDigestNotBlocked(digest string) error {
 // Retry unblocks rolled-back revisions, and clears the image pull backoff and the cached refusal by other nodes. It
 // returns the revisions that were blocked or backing off.
 func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
-	r.pullBackoff.reset()
+	r.imageState.pullBackoff.reset()
 	r.fleetRefusal = fleetRefusal{}
-	if err := r.forgetEtcdCluster(digests); err != nil {
+	if err := r.ledger().forgetEtcdCluster(digests); err != nil {
 		return nil, err
 	}
 	stored := r.Store.State()
@@ -175,7 +159,7 @@ func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 // checkPlan returns the error that prevented planning. If a guard caused the error, the revision is refused.
 func (r *Rollout) checkPlan(_ context.Context, p *plan) error {
 	if errors.As(p.err, new(*guard.Error)) {
-		return newRefusalError(CheckGuard, p.err)
+		return newRefusalError(lifecycle.CheckGuard, p.err)
 	}
 	return p.err
 }

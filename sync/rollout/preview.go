@@ -34,9 +34,9 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (
 		return Preview{}, fmt.Errorf("preview revision %s: invalid source %q", next.Short(), next.Source)
 	}
 	p := r.planChange(next, o)
-	preview := Preview{Changes: r.volumes().attachVolumes(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
-	preview.InPlaceBlockers = r.findInPlaceBlockers(ctx, p)
-	preview.VolumeDrift = r.volumes().previewVolumeDrift(o)
+	preview := Preview{Changes: r.VolumeManager().attachVolumes(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
+	preview.InPlaceBlockers = r.updater().findInPlaceBlockers(ctx, p)
+	preview.VolumeDrift = r.VolumeManager().previewVolumeDrift(o)
 	preview.Outcome, preview.Err = r.checkReplaceable(next, o)
 	for _, check := range r.preflightChecks() {
 		if check.hasSideEffects {

@@ -28,10 +28,10 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 		return err
 	}
 	started := now()
-	r.reportProgress("rehearsing the new Pods")
+	r.waiter().reportProgress("rehearsing the new Pods")
 	var results rehearsal.Results
 	var err error
-	r.runBlocking(ctx, func() { results, err = r.runRehearsal(ctx, p.rehearsalChange()) })
+	r.waiter().runBlocking(ctx, func() { results, err = r.runRehearsal(ctx, p.rehearsalChange()) })
 	if err != nil {
 		return err
 	}
@@ -48,11 +48,11 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 }
 
 // runRehearsal rehearses a change. The failure of a Pod whose current version is also unhealthy is inconclusive: the cause
-// may be on this node, and must not block the commit for the others.
+// may be on this node, and must not block the commit for the others. A failed check has already passed with the current Pods.
 func (r *Rollout) runRehearsal(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error) {
 	results, err := r.Rehearser.Run(ctx, change)
 	failure := results.Failure()
-	if err != nil || failure == nil || failure.HasBadArguments {
+	if err != nil || failure == nil || failure.HasBadArguments || failure.FailedCheck() != "" {
 		return results, err
 	}
 	isFailedPod := func(m render.Manifest) bool { return m.String() == failure.Pod }
@@ -75,7 +75,7 @@ func (r *Rollout) runRehearsal(ctx context.Context, change rehearsal.Change) (re
 func (r *Rollout) needsRehearsal(p *plan) bool {
 	stored := r.Store.State()
 	isConfirmed := stored.Confirmed != nil && stored.Confirmed.Digest == p.next.Digest
-	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !r.isHeldAtTarget(p)
+	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !p.isHeldAtTarget(r.Store)
 	isRehearsed := stored.Rehearsal != nil && stored.Rehearsal.Digest == p.next.Digest
 	if !p.policy().needsRehearsal || !isNewCommit || isRehearsed || r.skipsRehearsal(p.next) {
 		return false
@@ -92,7 +92,14 @@ func (r *Rollout) skipsRehearsal(next state.Revision) bool {
 func (p *plan) rehearsalChange() rehearsal.Change {
 	written := selectFiles(p.next.Manifests, fileNames(p.writtenManifests()))
 	incoming := slices.DeleteFunc(written, func(m render.Manifest) bool { return containsManifest(p.from.Manifests, m) })
-	return rehearsal.Change{Incoming: incoming, Installed: p.inPlace}
+	return rehearsal.Change{Incoming: incoming, Installed: p.inPlace, Resulting: union(incoming, p.resultingManifests()), OverriddenChecks: listOverriddenChecks(p.next)}
+}
+
+// listOverriddenChecks returns the checks of the control plane that the fleet file turns off for a revision.
+func listOverriddenChecks(next state.Revision) []string {
+	return slices.DeleteFunc(rehearsal.CheckNames(), func(check string) bool {
+		return !slices.Contains(next.Overrides, guard.RehearsalCheckOverride(check, next.ContentID))
+	})
 }
 
 // blockAfterRehearsal blocks a revision as a rollback would, so that other nodes do not try it.
@@ -103,6 +110,7 @@ func (r *Rollout) blockAfterRehearsal(p *plan, failure rehearsal.Result, started
 		Output:     failure.Output,
 		RejectedAt: now(),
 		Rehearsed:  true,
+		Check:      failure.FailedCheck(),
 	}
 	stored := r.Store.State()
 	stored.Reject(rejection)
@@ -130,10 +138,15 @@ func DescribeFailedRehearsal(failure rehearsal.Result) string {
 
 func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 	override := guard.RehearsalOverride(next.ContentID)
-	return newRefusalError(CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n"+
+	purpose := "to skip the rehearsal"
+	if rejection.Check != "" {
+		override = guard.RehearsalCheckOverride(rejection.Check, next.ContentID)
+		purpose = "if this is deliberate"
+	}
+	return newRefusalError(lifecycle.CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n"+
 		"push a fix, or run `perch retry` if the cause was on this node\n"+
-		"to skip the rehearsal, add the following to the fleet file perch.yaml (merge it with any existing overrides):\noverrides:\n- guard: %s\n  of: %q",
-		next.Short(), next.ShortCommit(), rejection.Reason, override.Guard, override.Of))
+		"%s, add the following to the fleet file perch.yaml (merge it with any existing overrides):\noverrides:\n- guard: %s\n  of: %q",
+		next.Short(), next.ShortCommit(), rejection.Reason, purpose, override.Guard, override.Of))
 }
 
 // recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.
@@ -155,7 +168,10 @@ func (r *Rollout) recordRehearsal(p *plan, results rehearsal.Results) error {
 // isRehearsalBlockLifted reports whether a revision is blocked by a rehearsal that no longer applies to it.
 func (r *Rollout) isRehearsalBlockLifted(next state.Revision) bool {
 	rejection := r.Store.State().Rejection(next.Digest)
-	return rejection != nil && rejection.Rehearsed && (next.Source != state.SourceGit || r.skipsRehearsal(next))
+	if rejection == nil || !rejection.Rehearsed {
+		return false
+	}
+	return next.Source != state.SourceGit || r.skipsRehearsal(next) || slices.Contains(listOverriddenChecks(next), rejection.Check)
 }
 
 // LiftRehearsalBlock unblocks a revision whose rehearsal is now skipped. An override does not change the digest, so the

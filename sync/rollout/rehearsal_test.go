@@ -257,7 +257,7 @@ func TestRollout_DoesNotRehearseAfterAHoldDuringTheLastPoll(t *testing.T) {
 			return nil
 		}
 		err := m.apply(checkedWeb(t, "c2", ""), lifecycle.Held)
-		if objection, ok := errors.AsType[*rollout.PreflightError](err); !ok || objection.Check != rollout.CheckHold {
+		if objection, ok := errors.AsType[*rollout.PreflightError](err); !ok || objection.Check != lifecycle.CheckHold {
 			t.Errorf("error = %v, want a hold", err)
 		}
 		m.requireRehearsals(0)

@@ -42,7 +42,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 	})
 	t.Run("etcd would bootstrap a second cluster", func(t *testing.T) {
 		m := newMachine(t)
-		m.Etcd = (&member{}).hooks()
+		m.useEtcd((&member{}).hooks())
 		m.Etcd.WouldBootstrapCluster = func(context.Context, render.Manifest) bool { return true }
 		expect(t, m.apply(revision("c1", "etcd=etcd:3.6.1"), lifecycle.Refused), "EtcdQuorum", "a new cluster of kube-system/etcd")
 	})

@@ -15,9 +15,6 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// CheckRestartable is the name of the check that delays a restart while the node differs from its confirmed revision.
-const CheckRestartable = "restart"
-
 // ErrNothingToRestart means that perch owns none of the Pods of a restart.
 var ErrNothingToRestart = errors.New("perch manages none of these Pods, or they are stand-ins that are not running")
 
@@ -35,7 +32,7 @@ type Restart struct {
 // Restart replaces Pods with identical ones, in wave order and with the safeguards of an update. There is nothing to roll
 // back to, so a Pod that does not become healthy leaves the node degraded. No revision is blocked.
 func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (lifecycle.Outcome, error) {
-	defer r.useStandInCheck(o)()
+	defer r.waiter().useStandInCheck(o)()
 	p, err := r.planRestart(restart, o)
 	if err != nil {
 		return lifecycle.Failed, err
@@ -58,7 +55,7 @@ func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (life
 
 // planRestart returns a plan for the confirmed revision in which the selected Pods count as outdated.
 func (r *Rollout) planRestart(restart Restart, o Options) (*plan, error) {
-	owned, err := r.ownedRevision()
+	owned, err := r.ledger().ownedRevision()
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +101,11 @@ func (r *Rollout) restartChecks(p *plan) []preflightCheck {
 		r.operatorChecks(),
 		[]preflightCheck{
 			{run: r.checkKubelet, hasSideEffects: true},
-			{run: r.checkSecrets},
-			{run: r.ensureRestartImages, hasSideEffects: true},
+			{run: r.VolumeManager().checkSecrets},
+			{run: r.ImageManager().ensureRestartImages, hasSideEffects: true},
 			{run: r.checkQuorum, hasSideEffects: true},
 			{run: r.checkPeers, hasSideEffects: true},
+			{run: r.awaitTimeSlice, hasSideEffects: true},
 		},
 	)
 	if p.replaces == nil { // A node whose restart has failed keeps its slot, and may be the reason why none is available.
@@ -123,19 +121,19 @@ func (r *Rollout) restartChecks(p *plan) []preflightCheck {
 func (r *Rollout) checkRestartable(_ context.Context, p *plan) error {
 	switch {
 	case p.replaces != nil && (p.replaces.Kind != state.KindRestart || p.replaces.Problem() == ""):
-		return newWaitError(CheckRestartable, "the restart is waiting until the change to revision "+p.replaces.To.Short()+" has finished")
+		return newWaitError(lifecycle.CheckRestartable, "the restart is waiting until the change to revision "+p.replaces.To.Short()+" has finished")
 	case p.restart.hasDrift:
-		return newWaitError(CheckRestartable, "the restart is waiting because it would undo manual edits; commit them, or run `perch sync --repair-drift`")
+		return newWaitError(lifecycle.CheckRestartable, "the restart is waiting because it would undo manual edits; commit them, or run `perch sync --repair-drift`")
 	}
 	return nil
 }
 
 // ensureRestartImages pulls the images of the Pods, because the kubelet may have to. It leaves the backoff of the desired
 // revision alone.
-func (r *Rollout) ensureRestartImages(ctx context.Context, p *plan) (err error) {
-	r.runBlocking(ctx, func() { err = r.Node.Pull(ctx, p.writtenManifests()) })
+func (i ImageManager) ensureRestartImages(ctx context.Context, p *plan) (err error) {
+	i.waiter.runBlocking(ctx, func() { err = i.node.Pull(ctx, p.writtenManifests()) })
 	if err != nil {
-		return &PreflightError{Wait: state.Wait{Check: CheckImages, RetryAt: time.Now().Add(maxPullBackoff), Reason: "the restart is waiting for an image: " + err.Error()}}
+		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckImages, RetryAt: time.Now().Add(maxPullBackoff), Reason: "the restart is waiting for an image: " + err.Error()}}
 	}
 	return nil
 }
@@ -143,20 +141,20 @@ func (r *Rollout) ensureRestartImages(ctx context.Context, p *plan) (err error) 
 // checkNoPeerIsGone keeps a failed restart from spreading, even among nodes without rollout slots. Unlike a commit, a
 // restart cannot be the fix for another node, so it does not stop waiting for a peer.
 func (r *Rollout) checkNoPeerIsGone(ctx context.Context, p *plan) error {
-	if r.Peers == nil || p.shouldSkipPeers() || !slices.ContainsFunc(p.changes, isAPIServerStop) {
+	if p.shouldSkipPeers() || !slices.ContainsFunc(p.changes, isAPIServerStop) {
 		return nil
 	}
-	verdict, err := r.probePeers(ctx, p.next.Manifests)
-	if err != nil || len(verdict.Gone) == 0 {
+	gone, err := r.gate().ListGonePeers(ctx, p.next.Manifests.ListPods())
+	if err != nil || len(gone) == 0 {
 		return err
 	}
-	return newWaitError(CheckPeers, fmt.Sprintf("the restart is waiting because the API server of %s is down; repair it, or run `perch restart --alone`",
-		strings.Join(verdict.Gone, " and ")))
+	return newWaitError(lifecycle.CheckPeers, fmt.Sprintf("the restart is waiting because the API server of %s is down; repair it, or run `perch restart --alone`",
+		strings.Join(gone, " and ")))
 }
 
 // acquireRestartSlot is like acquireSlot, but ignores whether other nodes have refused a commit.
 func (r *Rollout) acquireRestartSlot(ctx context.Context, p *plan) error {
-	if !r.needsSlot(p) {
+	if !p.needsSlot(r.Store) {
 		return nil
 	}
 	return p.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange))
@@ -175,28 +173,9 @@ func findPendingRestarts(scan manifestdir.Scan, change state.Transaction) []stri
 	})
 }
 
-// abandonRestart ends a restart that etcd or a missing image has stopped halfway. An operator's request is renewed for
-// the remaining Pods. Outdated certificates are detected again anyway.
-func (r *Rollout) abandonRestart(t *transaction, cause error) (lifecycle.Outcome, error) {
-	scan, err := r.Dir.Scan()
-	if err != nil {
-		return lifecycle.Interrupted, errors.Join(cause, err)
-	}
-	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: now()}
-	for _, m := range selectFiles(t.to, findPendingRestarts(scan, t.Transaction)) {
-		request.Pods = append(request.Pods, m.String())
-	}
-	if t.Trigger.Kind == state.TriggerRestart && len(request.Pods) > 0 {
-		if err := state.RequestRestart(r.Store.Dir(), request); err != nil {
-			return lifecycle.Interrupted, errors.Join(cause, err)
-		}
-	}
-	return r.abandonChange(t, cause)
-}
-
 // OwnsPod reports whether perch owns the Pod with the given namespace/name, and can therefore restart it.
 func (r *Rollout) OwnsPod(pod string) bool {
-	owned, err := r.ownedRevision()
+	owned, err := r.ledger().ownedRevision()
 	return err == nil && slices.ContainsFunc(owned.Manifests, func(m render.Manifest) bool { return m.String() == pod })
 }
 

@@ -165,7 +165,7 @@ func TestRestart_Waits(t *testing.T) {
 		}, "perch release --pod kube-system/web"},
 		"for drift": {func(m *restartMachine, _ *rollout.Restart) { m.write("web.yaml", pod("web", "w:edited")) }, "manual edits"},
 		"for etcd": {func(m *restartMachine, _ *rollout.Restart) {
-			m.Etcd = (&member{mute: errors.New("member n2 is down")}).hooks()
+			m.useEtcd((&member{mute: errors.New("member n2 is down")}).hooks())
 		}, "member n2 is down"},
 		"for an image": {func(m *restartMachine, _ *rollout.Restart) {
 			m.Images = func(context.Context, render.Manifests) error { return errors.New("the registry is down") }
@@ -200,7 +200,7 @@ func TestRestart_RenewsTheRequestIfEtcdStopsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newRestartMachine(t)
 		etcd := &member{}
-		m.Etcd = etcd.hooks()
+		m.useEtcd(etcd.hooks())
 		restart := rollout.Restart{
 			Trigger: state.Trigger{Kind: state.TriggerRestart, Operator: "ada"},
 			OnStart: func() { etcd.objection = &guard.Objection{Reason: "member n2 is down"} },

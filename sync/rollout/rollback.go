@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
-	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -18,25 +17,7 @@ const (
 	// maxReachabilityAttempts is how often a rollback tries to reach the node, because a single response may be late.
 	maxReachabilityAttempts   = 3
 	reachabilityRetryInterval = 2 * time.Second
-
-	commandTimeout = time.Minute
-	// commandWaitDelay limits the wait for a command's output, which a kubelet that it has started may keep open.
-	commandWaitDelay = 5 * time.Second
 )
-
-// canRollBack reports whether there is a revision to roll back to. An empty manifest directory does not count, because
-// restoring it would only stop the remaining Pods. Neither does a Pod that is added manually while the first revision is
-// unhealthy.
-func (r *Rollout) canRollBack(t *transaction) bool {
-	if !t.hasRollbackTarget() || t.StuckReason != "" {
-		return false
-	}
-	if len(t.from) > 0 {
-		return true
-	}
-	scan, err := r.Dir.Scan()
-	return err == nil && scan.HasOtherPods(union(t.to, t.replaced))
-}
 
 // startRollback records the decision to roll back, and whether the revision is to blame. Only a failed health check
 // counts against the revision. A full disk, an unavailable registry, an unresponsive kubelet or a crashing agent does not.
@@ -54,7 +35,7 @@ func (r *Rollout) startRollback(t *transaction, cause error) {
 		t.Rollback.Output = unhealthyErr.Output
 	}
 	r.logFor(t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
-	if err := r.saveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
+	if err := r.ledger().saveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
 		r.Log.WithError(err).Error("failed to record the rollback; continuing")
 	}
 }
@@ -75,20 +56,20 @@ func (e *blamelessError) Error() string { return e.reason }
 // RollBack marks the change in progress for rollback at an operator's request, which does not count against its revision.
 // It returns false if no change is moving forward. The caller must then call Resume to perform the rollback.
 func (r *Rollout) RollBack(reason string) (bool, error) {
-	change := r.openChange()
+	change := r.ledger().openChange()
 	if change == nil || change.IsRollingBack() {
 		return false, nil
 	}
 	t := &transaction{Transaction: *change}
-	if err := r.loadManifests(t); err != nil {
+	if err := r.ledger().loadManifests(t); err != nil {
 		return false, err
 	}
-	if !r.canRollBack(t) {
+	if !r.ledger().canRollBack(t) {
 		return false, fmt.Errorf("revision %s cannot be rolled back: there is no revision to roll back to", t.To.Short())
 	}
 	t.Rollback = &state.Rollback{Reason: reason, Blameless: true, Attempt: r.Store.State().Attempt, Time: now()}
 	r.logFor(t.To).Warn("rolling back: " + reason)
-	return true, r.saveChange(t)
+	return true, r.ledger().saveChange(t)
 }
 
 // restoreOldRevision installs the old revision, but keeps concurrent manual upgrades, an etcd whose data may have
@@ -100,7 +81,7 @@ func (r *Rollout) restoreOldRevision(ctx context.Context, t *transaction) error 
 		if ctx.Err() != nil {
 			return err
 		}
-		isPinned := err != nil && (errors.Is(err, errPodPinned) || r.pinUpgradedEtcd(ctx, t))
+		isPinned := err != nil && (errors.Is(err, errPodPinned) || r.etcd().pinUpgradedEtcd(ctx, t))
 		if !t.IsRollingBack() {
 			return err
 		}
@@ -154,28 +135,16 @@ func (r *Rollout) restartStuckKubelet(ctx context.Context, t *transaction, unobs
 	if len(r.RestartKubeletCommand) == 0 { // The error of the health check explains the manual steps.
 		return nil
 	}
-	if ctx.Err() != nil { // The next process restarts the kubelet.
-		return nil
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // The next process restarts the kubelet.
 	}
 	t.Rollback.KubeletRestarted = true
-	if err := r.saveChange(t); err != nil {
+	if err := r.ledger().saveChange(t); err != nil {
 		r.Log.WithError(err).Error("failed to record the kubelet restart; restarting it anyway")
 	}
 	r.logFor(t.From).Warn("restarting the kubelet: it started without its API server and cannot terminate the old Pod")
-	if err := runCommand(ctx, r.RestartKubeletCommand); err != nil {
+	if err := kubelet.Restart(ctx, r.RestartKubeletCommand); err != nil {
 		return fmt.Errorf("restart the kubelet: %w; restart it manually so that it starts the restored manifests", err)
-	}
-	return nil
-}
-
-// runCommand runs a command from the agent configuration. If the command fails, the error includes its output.
-func runCommand(ctx context.Context, args []string) error {
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	command := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // The node's administrator has configured the command.
-	command.WaitDelay = commandWaitDelay
-	if out, err := command.CombinedOutput(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
 	return nil
 }

@@ -17,15 +17,15 @@ var errPodPinned = errors.New("the rollback keeps a part of the new revision")
 
 // keepInRollback changes the target of a rollback, and adds the explanation to its reason. If the change consists of nothing
 // else, nothing remains to roll back and the transaction moves forward.
-func (r *Rollout) keepInRollback(t *transaction, kept render.Manifests, explanation string) {
-	log := r.logFor(t.To).WithField("pod", kept[0].String())
+func (l ledger) keepInRollback(t *transaction, kept render.Manifests, explanation string) {
+	log := withOrigin(l.log, t.To).WithField("pod", kept[0].String())
 	log.Warn(explanation)
 	t.Rollback.Reason += "; " + explanation
 	if union(kept, t.from).Digest() == t.target().Digest() {
 		t.StuckReason = t.Rollback.Reason
 		t.Rollback = nil
 	}
-	if err := r.pinManifests(t, kept); err != nil {
+	if err := l.pinManifests(t, kept); err != nil {
 		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")
 	}
 }
@@ -33,13 +33,13 @@ func (r *Rollout) keepInRollback(t *transaction, kept render.Manifests, explanat
 // pinHealthyEtcd is called with the Pods that have become healthy, before the next Pod changes. An etcd that has run a
 // newer minor version has migrated its data, which the older binary may reject or corrupt. From this point on, a
 // rollback therefore keeps the newer etcd.
-func (r *Rollout) pinHealthyEtcd(t *transaction, healthy render.Manifests) error {
+func (l ledger) pinHealthyEtcd(t *transaction, healthy render.Manifests) error {
 	for _, manifest := range healthy {
 		if t.isIrreversible(manifest) {
-			if err := r.pinManifests(t, render.Manifests{*t.to.Of(manifest.File)}); err != nil {
+			if err := l.pinManifests(t, render.Manifests{*t.to.Of(manifest.File)}); err != nil {
 				return err
 			}
-			r.logFor(t.To).WithField("pod", manifest.String()).
+			withOrigin(l.log, t.To).WithField("pod", manifest.String()).
 				Info("etcd is healthy with its new version; a rollback will keep that version, because the data cannot be downgraded")
 		}
 	}
@@ -48,31 +48,31 @@ func (r *Rollout) pinHealthyEtcd(t *transaction, healthy render.Manifests) error
 
 // pinManifests adds manifests to the revision that a rollback restores, and to the revision that it then confirms. The first
 // one names the result.
-func (r *Rollout) pinManifests(t *transaction, pinned render.Manifests) error {
+func (l ledger) pinManifests(t *transaction, pinned render.Manifests) error {
 	manifest := pinned[0]
 	subject := fmt.Sprintf("%s (with Pod %s of commit %s)", t.From.Subject, manifest, t.To.ShortCommit())
-	from, fromErr := r.stageMergedRevision(t.From, t.from, pinned, subject)
+	from, fromErr := l.stageMergedRevision(t.From, t.from, pinned, subject)
 	if from.Digest == t.To.Digest && t.OriginalFrom == "" {
 		t.OriginalFrom = t.From.Digest
 	}
 	t.From = from.Origin
 	t.from = from.Manifests
 	var confirmedErr error
-	if confirmed := r.Store.State().Confirmed; confirmed != nil && confirmed.Commit != "" {
+	if confirmed := l.store.State().Confirmed; confirmed != nil && confirmed.Commit != "" {
 		base := cmp.Or(t.PinnedRevision, confirmed)
-		set, err := r.loadRevision(base.Digest)
+		set, err := l.loadRevision(base.Digest)
 		// An adopted or added file is not in the set, and must not become owned.
 		if owned := selectFiles(pinned, fileNames(set)); err == nil && len(owned) > 0 {
 			var merged state.Revision
-			merged, err = r.stageMergedRevision(*base, set, owned, subject)
+			merged, err = l.stageMergedRevision(*base, set, owned, subject)
 			t.PinnedRevision = &merged.Origin
 		}
 		confirmedErr = err
 	}
-	r.change = new(t.Clone())
+	l.change = new(t.Clone())
 	err := errors.Join(fromErr, confirmedErr)
 	if err == nil { // The stored state must not refer to a revision that is missing from disk.
-		err = r.saveChange(t)
+		err = l.saveChange(t)
 	}
 	if err != nil {
 		return fmt.Errorf("record that Pod %s keeps its new version: %w", manifest, err)
@@ -81,27 +81,27 @@ func (r *Rollout) pinManifests(t *transaction, pinned render.Manifests) error {
 }
 
 // stageMergedRevision stages a copy of a revision in which some manifests are replaced.
-func (r *Rollout) stageMergedRevision(origin state.Origin, set, replacements render.Manifests, subject string) (state.Revision, error) {
+func (l ledger) stageMergedRevision(origin state.Origin, set, replacements render.Manifests, subject string) (state.Revision, error) {
 	merged := state.Revision{Origin: origin, Manifests: union(replacements, set)}
 	merged.Digest = merged.Manifests.Digest()
 	merged.Subject = subject
-	err := r.Store.Stage(merged)
+	err := l.store.Stage(merged)
 	if err != nil { // A full disk must not bring back the old etcd, so this process keeps the revision in memory.
-		r.cacheRevision(merged.Digest, merged.Manifests)
+		l.cacheRevision(merged.Digest, merged.Manifests)
 	}
 	return merged, err
 }
 
 // stageRollbackTarget writes the revisions that a rollback may confirm, before the state refers to them as confirmed.
-func (r *Rollout) stageRollbackTarget(t *transaction) error {
+func (l ledger) stageRollbackTarget(t *transaction) error {
 	origins := []state.Origin{t.From}
 	if t.PinnedRevision != nil {
 		origins = append(origins, *t.PinnedRevision)
 	}
 	for _, origin := range origins {
-		manifests, err := r.loadRevision(origin.Digest)
+		manifests, err := l.loadRevision(origin.Digest)
 		if err == nil {
-			err = r.Store.Stage(state.Revision{Origin: origin, Manifests: manifests})
+			err = l.store.Stage(state.Revision{Origin: origin, Manifests: manifests})
 		}
 		if err != nil {
 			return err

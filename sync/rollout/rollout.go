@@ -17,22 +17,33 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 // maxAgentCrashes is the number of crashes after which a change is rolled back, so that a revision that brings down the
 // agent or the machine cannot do so forever.
 const maxAgentCrashes = 5
 
+const (
+	// maxReplans is how often a change is planned again because the manifest directory was edited during its checks. It
+	// then waits for editsRetryInterval, so that the agent gets to its other work.
+	maxReplans         = 3
+	editsRetryInterval = 30 * time.Second
+)
+
 // Rollout applies changes to one node. It is not safe for concurrent use, except for ActiveRollback and
 // IsWaitingForPull.
+//
+// Its components, such as ImageManager, are views of the fields that they need. Get one when it is needed, since the fields
+// may be set in any order.
 type Rollout struct {
 	Dir   *manifestdir.Dir
 	Store *state.Store
@@ -40,14 +51,16 @@ type Rollout struct {
 	Node  Node
 	// KubeletConfig holds the kubelet settings that the guards need.
 	KubeletConfig guard.Node
-	// Etcd is consulted before an etcd member is stopped. If it is nil, the etcd checks are skipped.
+	// Cluster is consulted before etcd or the API server is stopped.
+	Cluster stopgate.Cluster
+	// Etcd protects the data of an etcd member. It must be nil if and only if Cluster.Etcd is nil.
 	Etcd *EtcdHooks
-	// Peers keeps the API servers of the cluster from restarting at the same time. If it is nil, this node does not wait
-	// for other nodes.
-	Peers *peers.Tracker
 	// NormalPods returns the state of the Pods that a stand-in replaces; see health.Node. If it is nil, revisions with
 	// stand-ins are refused.
 	NormalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
+	// ReadKubeletView returns what the kubelet gets from this node's API server; see health.Node. If it is nil, a change is
+	// not checked for locking the kubelet out.
+	ReadKubeletView func(ctx context.Context, installed render.Manifests) *kubeapi.KubeletView
 	// Mirrors provides access to this node's mirror Pods. If it is nil, they cannot be renewed, so no Pod is updated in
 	// place.
 	Mirrors Mirrors
@@ -71,25 +84,14 @@ type Rollout struct {
 	// HealthTimeout is the timeout of a health check. It is only used in progress messages, which omit it if it is zero.
 	HealthTimeout time.Duration
 
-	// revisionCache holds the revisions that were read from disk and verified, keyed by digest.
-	revisionCache map[string]render.Manifests
-	// lastAttempt is the highest perch/attempt that this process has issued.
-	lastAttempt int
-	// change is the change in progress. It may be ahead of the stored state if the disk is full.
-	change         *state.Transaction
 	activeRollback atomic.Pointer[RollbackInfo]
-	// isWaitingForPull is true during pullWithin.
-	isWaitingForPull atomic.Bool
 
+	ledgerState  ledgerState
 	fleetRefusal fleetRefusal
-	pullBackoff  pullBackoff
 	imageState   imageState
 	mirrorState  mirrorState
 	standInState standInState
 	skewState    skewState
-
-	// writeLock serializes a blocking step with the maintenance that runs alongside it; see runBlocking.
-	writeLock writeLock
 }
 
 // Options configures one change. All functions are optional.
@@ -116,6 +118,9 @@ type Options struct {
 	// CheckStandIns is called while the change blocks. It calls SyncStandIns if a check is due, and returns the time of the
 	// next check, or zero if there are no stand-ins.
 	CheckStandIns func(context.Context) time.Time
+
+	// replans counts how often an edit of the manifest directory has outdated the plan.
+	replans int
 }
 
 // Apply makes the node run a revision. The outcome describes the resulting state of the node, and the error explains
@@ -124,8 +129,8 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 	if !next.Source.IsValid() {
 		return lifecycle.Failed, fmt.Errorf("apply revision %s: invalid source %q", next.Short(), next.Source)
 	}
-	defer r.useStandInCheck(o)()
-	if err := errors.Join(r.restageRevision(next), r.LiftRehearsalBlock(next)); err != nil {
+	defer r.waiter().useStandInCheck(o)()
+	if err := errors.Join(r.ledger().restageRevision(next), r.LiftRehearsalBlock(next)); err != nil {
 		return lifecycle.Failed, err
 	}
 	if outcome, err := r.checkReplaceable(next, o); err != nil {
@@ -145,8 +150,14 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 // handlePreflightFailure returns the outcome for a change that has not started. While a revision is refused or waiting,
 // drift from the confirmed revision is still repaired.
 func (r *Rollout) handlePreflightFailure(ctx context.Context, p *plan, cause error) (lifecycle.Outcome, error) {
+	if errors.Is(cause, errDirectoryChanged) {
+		p.replans++
+	}
 	var preflightErr *PreflightError
 	switch {
+	case errors.Is(cause, errDirectoryChanged) && p.replans > maxReplans:
+		reason := fmt.Sprintf("%s is waiting because another process keeps editing %s; stop that process", p.subject(), r.Dir.Path())
+		return lifecycle.Held, &PreflightError{Wait: state.Wait{Check: lifecycle.CheckEdits, Reason: reason, RetryAt: time.Now().Add(editsRetryInterval)}}
 	case errors.Is(cause, errDirectoryChanged) && p.next.Source == state.SourceConfirmed:
 		return r.RepairDrift(ctx, p.Options) // The target of a drift repair depends on the manifest directory.
 	case errors.Is(cause, errDirectoryChanged):
@@ -187,10 +198,10 @@ func (r *Rollout) canRepairDriftInstead(p *plan) bool {
 // RepairDrift undoes manual edits to the confirmed revision, in a transaction like any other change. It returns
 // Unchanged if there is no drift or the options keep it.
 func (r *Rollout) RepairDrift(ctx context.Context, o Options) (lifecycle.Outcome, error) {
-	if r.openChange() != nil || o.LeaveDrift {
+	if r.ledger().openChange() != nil || o.LeaveDrift {
 		return lifecycle.Unchanged, nil
 	}
-	owned, err := r.ownedRevision()
+	owned, err := r.ledger().ownedRevision()
 	if err != nil {
 		return lifecycle.Failed, err
 	}
@@ -214,7 +225,7 @@ func (r *Rollout) RepairDrift(ctx context.Context, o Options) (lifecycle.Outcome
 
 // Resume finishes a change that a crash or a shutdown has interrupted. It is called before each poll.
 func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, error) {
-	change := r.openChange()
+	change := r.ledger().openChange()
 	if change == nil {
 		return lifecycle.Unchanged, nil
 	}
@@ -224,12 +235,12 @@ func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, err
 	if err := r.Dir.CheckExists(); err != nil { // The directory may be mounted late, which must not count against the revision.
 		return lifecycle.Failed, err
 	}
-	defer r.useStandInCheck(o)()
+	defer r.waiter().useStandInCheck(o)()
 	t := &transaction{Transaction: *change, isResumed: true}
-	if r.change == nil { // An earlier process started the change.
+	if r.ledgerState.change == nil { // An earlier process started the change.
 		r.logFor(t.To).Info("resuming an interrupted change")
 		t.Starts++
-		if err := r.saveChange(t); err != nil {
+		if err := r.ledger().saveChange(t); err != nil {
 			r.Log.WithError(err).Error("failed to save the state; continuing")
 		}
 	}
@@ -238,18 +249,17 @@ func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, err
 
 // finishChange installs the target of a change and confirms it, or rolls the change back.
 func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (lifecycle.Outcome, error) {
-	if err := r.loadManifests(t); err != nil {
+	if err := r.ledger().loadManifests(t); err != nil {
 		return lifecycle.Degraded, err
 	}
-	r.volumes().writeVolumesOfChange(t)
+	r.VolumeManager().writeVolumesOfChange(t)
 	t.options = o
 	t.stopMeter = r.Node.MeasureAPIServerDowntime(ctx, t.Downtime != nil, t.from, t.to)
 	defer t.stopMeter()
 	if !t.IsRollingBack() {
 		installErr := r.installTarget(ctx, t)
 		upgrades := r.findConcurrentUpgrades(t)
-		isDriftRepair := t.Kind == state.KindDriftRepair && t.StuckReason == ""
-		isRestart := t.Kind == state.KindRestart && t.StuckReason == ""
+		waitErr := toWaitError(installErr)
 		switch {
 		case installErr == nil:
 			return r.confirmChange(t)
@@ -257,21 +267,15 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 			return r.suspendChange(t)
 		case len(upgrades) > 0 && !t.hasRollbackTarget():
 			return r.abandonChange(t, newConcurrentUpgradeError(upgrades))
-		case isDriftRepair && errors.As(installErr, new(*blamelessError)):
-			return r.abandonChange(t, newEtcdWaitError(installErr.Error()))
-		case isDriftRepair && errors.As(installErr, new(*missingImageError)):
-			return r.abandonChange(t, newWaitError(CheckImages, installErr.Error()))
-		case isRestart && errors.As(installErr, new(*blamelessError)):
-			return r.abandonRestart(t, newEtcdWaitError(installErr.Error()))
-		case isRestart && errors.As(installErr, new(*missingImageError)):
-			return r.abandonRestart(t, newWaitError(CheckImages, installErr.Error()))
-		case !r.canRollBack(t):
+		case waitErr != nil && t.policy().canBeAbandoned && t.StuckReason == "":
+			return r.postponeChange(t, waitErr)
+		case !r.ledger().canRollBack(t):
 			return r.markStuck(t, installErr)
 		case len(upgrades) > 0: // The upgrade is the cause, regardless of the result of the health check.
 			installErr = newConcurrentUpgradeError(upgrades)
 		}
 		r.startRollback(t, installErr)
-		r.volumes().writeVolumesOfChange(t)
+		r.VolumeManager().writeVolumesOfChange(t)
 	}
 	outcome, err := r.finishRollback(ctx, t)
 	if errors.Is(err, errPodPinned) {
@@ -279,6 +283,18 @@ func (r *Rollout) finishChange(ctx context.Context, t *transaction, o Options) (
 		return r.finishChange(ctx, t, o)
 	}
 	return outcome, err
+}
+
+// toWaitError returns the wait that has stopped an installation, or nil if the error has another cause.
+func toWaitError(installErr error) error {
+	switch {
+	case errors.As(installErr, new(*blamelessError)):
+		return newEtcdWaitError(installErr.Error())
+	case errors.As(installErr, new(*missingImageError)):
+		return newWaitError(lifecycle.CheckImages, installErr.Error())
+	default:
+		return nil
+	}
 }
 
 // finishRollback restores the old revision and records the result. It returns errPodPinned if keeping a part of the new
@@ -305,7 +321,7 @@ func (r *Rollout) finishRollback(ctx context.Context, t *transaction) (lifecycle
 // installTarget installs the target of a change, and stops at the first Pod that does not become healthy. The rollback
 // target may change in the meantime; see pinHealthyEtcd.
 func (r *Rollout) installTarget(ctx context.Context, t *transaction) error {
-	if t.Starts > maxAgentCrashes && r.canRollBack(t) {
+	if t.Starts > maxAgentCrashes && r.ledger().canRollBack(t) {
 		return fmt.Errorf("the agent or the machine went down %d times during the change to this revision", t.Starts)
 	}
 	return r.installWithStandIns(ctx, installation{

@@ -24,7 +24,7 @@ func TestRollout_AsksPinnedComponentsForTheirVersions(t *testing.T) {
 	t.Run("etcd", func(t *testing.T) {
 		m := newMachine(t)
 		m.apply(revision("c1", "etcd=etcd@sha256:01"), lifecycle.Confirmed)
-		m.Etcd = (&member{}).hooks()
+		m.useEtcd((&member{}).hooks())
 		m.Etcd.RunningVersion = func(context.Context, render.Manifest) (string, error) { return "3.7.3", nil }
 		next := revision("c2", "etcd="+etcd36)
 		has(t, m.apply(next, lifecycle.Refused), "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16")

@@ -6,17 +6,18 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // checkSecrets refuses a revision with an encrypted file that this node cannot decrypt, because a Pod does not start
 // without its files. Unchanged Pods are not checked, so a node that has lost its key still accepts unrelated changes.
-func (r *Rollout) checkSecrets(_ context.Context, p *plan) error {
+func (v VolumeManager) checkSecrets(_ context.Context, p *plan) error {
 	for _, manifest := range p.incomingManifests() {
-		for _, volume := range r.volumes().mountedVolumes(manifest) {
-			if err := r.Volumes.Dir.CheckDecryptable(volume); err != nil {
-				return newRefusalError(CheckSecrets, fmt.Errorf("this node cannot decrypt a Secret that Pod %s mounts: %w; nothing was changed on this node", manifest, err))
+		for _, volume := range v.mountedVolumes(manifest) {
+			if err := v.Dir.CheckDecryptable(volume); err != nil {
+				return newRefusalError(lifecycle.CheckSecrets, fmt.Errorf("this node cannot decrypt a Secret that Pod %s mounts: %w; nothing was changed on this node", manifest, err))
 			}
 		}
 	}
@@ -26,7 +27,7 @@ func (r *Rollout) checkSecrets(_ context.Context, p *plan) error {
 // secretWarnings reports the keys that this node cannot use, and the Secrets that it can no longer decrypt. The Pods keep
 // running with the files on disk, so the problem would otherwise go unnoticed until a Secret changes or its files are
 // lost. `sops updatekeys` changes no digest, so the files of next take precedence over the stored ones.
-func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
+func (v VolumeManager) secretWarnings(next state.Revision) []state.Warning {
 	active, _ := v.activeMounts() // The sync reports an unreadable manifest directory.
 	if len(active) == 0 {
 		return nil
@@ -55,10 +56,10 @@ func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
 	report := v.Dir.CheckKeys(encrypted)
 	var warnings []state.Warning
 	for _, err := range report.IdentityErrors {
-		warnings = append(warnings, state.Warning{
-			Kind:    state.WarningSecrets,
-			Message: fmt.Sprintf("a key in secrets.identities cannot be used: %v; fix the file, or remove it from secrets.identities", err),
-		})
+		warnings = append(warnings, state.NewWarnings(state.WarningSecrets, lifecycle.Advice{
+			Problem: fmt.Sprintf("a key in secrets.identities cannot be used: %v", err),
+			Fix:     "fix the file, or remove it from secrets.identities",
+		})...)
 	}
 	for _, m := range active {
 		if err := report.VolumeErrors[m.digest]; err != nil {
@@ -73,7 +74,7 @@ func (v volumeManager) secretWarnings(next state.Revision) []state.Warning {
 
 // mountedVolumes returns the content of the volumes that a Pod mounts, from Git or from the store. It omits volumes whose
 // content is unavailable.
-func (v volumeManager) mountedVolumes(manifest render.Manifest) []configmap.Directory {
+func (v VolumeManager) mountedVolumes(manifest render.Manifest) []configmap.Directory {
 	if len(manifest.Volumes) > 0 {
 		return manifest.Volumes
 	}

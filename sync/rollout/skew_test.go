@@ -106,20 +106,7 @@ func TestRollout_AsksPeersWhetherUpgradeIsFinal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, old := newEmulatingMachine(t)
-				m.write("etcd.yaml", peerEtcdYAML)
-				members := &fakes.Etcd{}
-				for range 2 {
-					dir := t.TempDir()
-					if err := os.WriteFile(filepath.Join(dir, "etcd.yaml"), []byte(peerEtcdYAML), 0o600); err != nil {
-						t.Fatal(err)
-					}
-					member := fakes.NewKubelet(dir)
-					member.CountStaticPods()
-					members.Add(member, "etcd.yaml")
-				}
-				client := etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: members.Connect(0)})
-				m.Peers = peers.New(peers.Config{Etcd: client, Transport: versionServers(tt.response), File: filepath.Join(t.TempDir(), "peers.json")})
-				time.Sleep(time.Minute) // The members start.
+				m.addPeers(t, tt.response)
 				if err := m.apply(old, tt.want); tt.want == lifecycle.Refused {
 					has(t, err, finalUpgradeSubject)
 				}
@@ -136,7 +123,27 @@ func TestRollout_RemembersMinCompatibilityVersion(t *testing.T) {
 	m.stop()
 	m.start()
 	has(t, m.apply(newAPIServerRevision(t, "c3", "v1.36.3"), lifecycle.Refused), "kube-apiserver 1.36 after --min-compatibility-version=1.37")
-	if got := m.PublishedVersions(withoutFlag.Manifests, nil).HighestMinCompatibility; got != "1.37" {
+	if got := m.SkewChecker().PublishedVersions(withoutFlag.Manifests, nil).HighestMinCompatibility; got != "1.37" {
 		t.Errorf("the node publishes the minimum compatibility version %q, want 1.37", got)
 	}
+}
+
+// addPeers gives the machine two other etcd members, whose API servers answer every request with response. It must
+// be called in a synctest bubble.
+func (m *machine) addPeers(t *testing.T, response string) {
+	t.Helper()
+	m.write("etcd.yaml", peerEtcdYAML)
+	members := &fakes.Etcd{}
+	for range 2 {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "etcd.yaml"), []byte(peerEtcdYAML), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		member := fakes.NewKubelet(dir)
+		member.CountStaticPods()
+		members.Add(member, "etcd.yaml")
+	}
+	client := etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: members.Connect(0)})
+	m.Cluster.Peers = peers.New(peers.Config{Etcd: client, Transport: versionServers(response), File: filepath.Join(t.TempDir(), "peers.json")})
+	time.Sleep(time.Minute) // The members start.
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -26,19 +27,10 @@ type fleetRefusal struct {
 
 // acquireSlot delays a change until the node holds a rollout slot.
 func (r *Rollout) acquireSlot(ctx context.Context, p *plan) error {
-	if !r.needsSlot(p) {
+	if !p.needsSlot(r.Store) {
 		return nil
 	}
 	return r.queryFleet(ctx, p, func() error { return p.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
-}
-
-// awaitTimeSliceWithoutSlot makes a change to etcd that needs no slot wait for the member's time slice instead. If another
-// member went first, its restart is visible after the wait, which avoids a needless snapshot.
-func (r *Rollout) awaitTimeSliceWithoutSlot(ctx context.Context, p *plan) error {
-	if !r.needsSlot(p) && r.waitForFirstTimeSlice(ctx, p) {
-		return r.checkQuorum(ctx, p)
-	}
-	return nil
 }
 
 // checkNotBlockedByFleet refuses a fix that another node has blocked. For an update, acquireSlot makes that check.
@@ -46,7 +38,7 @@ func (r *Rollout) checkNotBlockedByFleet(ctx context.Context, p *plan) error {
 	if p.CheckFix == nil || p.replaces == nil {
 		return nil
 	}
-	if r.isHeldAtTarget(p) {
+	if p.isHeldAtTarget(r.Store) {
 		return nil
 	}
 	return r.queryFleet(ctx, p, func() error { return p.CheckFix(ctx, p.next) })
@@ -66,14 +58,14 @@ func (r *Rollout) recheckFleet(ctx context.Context, p *plan) error {
 
 // needsSlot reports whether a change needs a rollout slot. A change to the revision that an operator holds the node at
 // never does, even if it comes from Git.
-func (r *Rollout) needsSlot(p *plan) bool {
+func (p *plan) needsSlot(store *state.Store) bool {
 	hasSlots := p.AcquireSlot != nil
-	return hasSlots && p.policy().needsSlot && !r.isHeldAtTarget(p)
+	return hasSlots && p.policy().needsSlot && !p.isHeldAtTarget(store)
 }
 
 // DependsOnOtherNodes reports whether a revision is waiting for a rollout slot, for etcd or for other nodes.
 func DependsOnOtherNodes(w state.Wait) bool {
-	return slices.Contains([]string{CheckSlot, CheckEtcd, CheckPeers, CheckBarrier, CheckSkew}, w.Check)
+	return slices.Contains([]string{lifecycle.CheckSlot, lifecycle.CheckEtcd, lifecycle.CheckPeers, lifecycle.CheckBarrier, lifecycle.CheckSkew}, w.Check)
 }
 
 // queryFleet calls query, unless other nodes have recently refused the same commit.
@@ -89,6 +81,6 @@ func (r *Rollout) queryFleet(ctx context.Context, p *plan, query func() error) e
 	if !isRefusal || ctx.Err() != nil {
 		return err
 	}
-	r.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(CheckSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
+	r.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(lifecycle.CheckSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
 	return r.fleetRefusal.err
 }

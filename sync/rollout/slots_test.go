@@ -38,7 +38,7 @@ func (o *others) were(t *testing.T, want string) {
 	o.asked = nil
 }
 
-var notNow = &rollout.PreflightError{Wait: state.Wait{Check: rollout.CheckSlot, Reason: "node b holds the slot"}}
+var notNow = &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: "node b holds the slot"}}
 
 func TestANodeThatHasToWaitForItsSlotIsLeftAsItIs(t *testing.T) {
 	m := newMachine(t)

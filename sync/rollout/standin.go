@@ -38,51 +38,52 @@ func (s *standInState) runCheck(ctx context.Context) time.Time {
 	return s.check(ctx)
 }
 
-// standInManager starts and stops stand-ins.
-type standInManager struct {
+// StandInManager starts and stops stand-ins.
+type StandInManager struct {
 	*standInState
 	dir        *manifestdir.Dir
 	store      *state.Store
 	log        logrus.FieldLogger
-	volumes    volumeManager
+	volumes    VolumeManager
 	normalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
-	newAttempt func(scan manifestdir.Scan, changes int) (int, error)
+	ledger     ledger
 }
 
-func (r *Rollout) standIns() standInManager {
-	return standInManager{
+// StandInManager returns the component that starts and stops stand-ins.
+func (r *Rollout) StandInManager() StandInManager {
+	return StandInManager{
 		standInState: &r.standInState,
 		dir:          r.Dir,
 		store:        r.Store,
 		log:          r.Log,
-		volumes:      r.volumes(),
+		volumes:      r.VolumeManager(),
 		normalPods:   r.NormalPods,
-		newAttempt:   r.newAttempt,
+		ledger:       r.ledger(),
 	}
 }
 
 // SyncStandIns checks the regular Pods once, starts or stops their stand-ins, and returns the state of each stand-in.
 // Call it every ten seconds. During a change, call it only from Options.CheckStandIns.
-func (r *Rollout) SyncStandIns(ctx context.Context) []state.StandIn {
-	return r.standIns().syncAll(ctx, r.desiredStandIns())
+func (s StandInManager) SyncStandIns(ctx context.Context) []state.StandIn {
+	return s.syncAll(ctx, s.desiredStandIns())
 }
 
 // desiredStandIns returns the stand-ins of the revision that the node should run. It ignores errors, because the next
 // change reports them.
-func (r *Rollout) desiredStandIns() render.Manifests {
-	change := r.openChange()
+func (s StandInManager) desiredStandIns() render.Manifests {
+	change := s.ledger.openChange()
 	if change == nil {
-		owned, _ := r.ownedRevision()
+		owned, _ := s.ledger.ownedRevision()
 		return filterStandIns(owned.Manifests)
 	}
-	if change.Problem() == "" && !r.standInState.isDuringChange {
+	if change.Problem() == "" && !s.isDuringChange {
 		// A change with pending writes is about to be resumed. Without any, only a full disk keeps it open.
-		if pending, err := r.pendingChanges(*change); err != nil || len(pending) > 0 {
+		if pending, err := s.ledger.pendingChanges(*change); err != nil || len(pending) > 0 {
 			return nil
 		}
 	}
 	t := &transaction{Transaction: *change}
-	if r.loadManifests(t) != nil {
+	if s.ledger.loadManifests(t) != nil {
 		return nil
 	}
 	if t.IsRollingBack() {
@@ -92,7 +93,7 @@ func (r *Rollout) desiredStandIns() render.Manifests {
 }
 
 // syncAll starts or stops each of the desired stand-ins and returns their states.
-func (s standInManager) syncAll(ctx context.Context, desired render.Manifests) []state.StandIn {
+func (s StandInManager) syncAll(ctx context.Context, desired render.Manifests) []state.StandIn {
 	if len(desired) == 0 || s.normalPods == nil {
 		s.watches = nil
 		return nil
@@ -112,7 +113,7 @@ func (s standInManager) syncAll(ctx context.Context, desired render.Manifests) [
 }
 
 // syncStandIn starts or stops one stand-in.
-func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (status state.StandIn, err error) {
+func (s StandInManager) syncStandIn(ctx context.Context, m render.Manifest) (status state.StandIn, err error) {
 	rule, _ := standin.RuleFor(m.Pod)
 	status = state.StandIn{Pod: m.String(), Selector: rule.Selector.String()}
 	scan, err := s.dir.Scan()
@@ -157,7 +158,7 @@ func (s standInManager) syncStandIn(ctx context.Context, m render.Manifest) (sta
 }
 
 // startStandIn writes the manifest of a stand-in, even if the state cannot be saved.
-func (s standInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) error {
+func (s StandInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) error {
 	set := render.Manifests{m}
 	if err := scan.CheckConflicts(set, set); err != nil {
 		return err
@@ -168,7 +169,7 @@ func (s standInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) e
 	if err := s.volumes.writeVolumes(set); err != nil { // They may have been deleted while no Pod mounted them.
 		return err
 	}
-	attempt, err := s.newAttempt(scan, 1)
+	attempt, err := s.ledger.newAttempt(scan, 1)
 	if err != nil {
 		s.log.WithError(err).Warn("failed to save the state; starting the stand-in anyway")
 	}
@@ -177,7 +178,7 @@ func (s standInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) e
 
 // isHeld reports whether the node or this Pod is held for manual work. A node that is held at a revision keeps managing
 // the stand-ins of that revision.
-func (s standInManager) isHeld(m render.Manifest) bool {
+func (s StandInManager) isHeld(m render.Manifest) bool {
 	holds := s.store.Holds()
 	isNodeHeld := holds.Node != nil && holds.Node.Revision == ""
 	return isNodeHeld || len(holds.FilterHeld([]string{m.String()})) > 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -16,14 +17,14 @@ const normalPodRetryInterval = 10 * time.Second
 
 // checkStandIns delays a revision that turns a static Pod into a stand-in until a regular Pod exists, and delays the
 // reverse change until the regular Pod is gone. Otherwise the kubelet would run two conflicting Pods, or neither.
-func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
+func (s StandInManager) checkStandIns(ctx context.Context, p *plan) error {
 	standIns := filterStandIns(p.next.Manifests)
-	if len(standIns) > 0 && r.NormalPods == nil {
-		return newRefusalError(CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, but stand-ins do not work with health.mode: none; "+
+	if len(standIns) > 0 && s.normalPods == nil {
+		return newRefusalError(lifecycle.CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, but stand-ins do not work with health.mode: none; "+
 			"set health.mode: full in the agent configuration, or remove the stand-in", p.next.Short(), standIns[0]))
 	}
 	for _, m := range standIns {
-		if err := r.checkStandInConflicts(ctx, p, m); err != nil {
+		if err := s.checkStandInConflicts(ctx, p, m); err != nil {
 			return err
 		}
 	}
@@ -34,9 +35,9 @@ func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
 		hasStaticPod := !isRemoval && !isStandIn(*change.New)
 		switch {
 		case hadStaticPod && isRemoval:
-			err = r.checkNormalPodPresent(ctx, p, standIns, *change.Old)
+			err = s.checkNormalPodPresent(ctx, p, standIns, *change.Old)
 		case !hadStaticPod && hasStaticPod:
-			err = r.checkNormalPodAbsent(ctx, p, filterStandIns(p.from.Manifests), *change.New)
+			err = s.checkNormalPodAbsent(ctx, p, filterStandIns(p.from.Manifests), *change.New)
 		}
 		if err != nil {
 			return err
@@ -46,20 +47,20 @@ func (r *Rollout) checkStandIns(ctx context.Context, p *plan) error {
 }
 
 // checkStandInConflicts refuses a new stand-in that conflicts with an adopted Pod or with its regular Pod.
-func (r *Rollout) checkStandInConflicts(ctx context.Context, p *plan, m render.Manifest) error {
+func (s StandInManager) checkStandInConflicts(ctx context.Context, p *plan, m render.Manifest) error {
 	found := p.inPlace.Of(m.File)
 	hasStaticPod := found != nil && !isStandIn(*found)
 	if hasStaticPod && slices.Contains(p.adopted, m.File) {
-		return newRefusalError(CheckStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, but perch does not manage that Pod yet; nothing was changed; "+
+		return newRefusalError(lifecycle.CheckStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, but perch does not manage that Pod yet; nothing was changed; "+
 			"first push its manifest as it is, then make it a stand-in in a later commit", p.next.Short(), m))
 	}
 	rule, _ := standin.RuleFor(m.Pod)
 	if len(rule.DataDirs) == 0 || containsManifest(p.from.Manifests, m) {
 		return nil
 	}
-	facts, err := r.NormalPods(ctx, rule, false)
+	facts, err := s.normalPods(ctx, rule, false)
 	if err == nil && facts.SharedDir != "" {
-		err = newRefusalError(CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, which %s; nothing was changed; "+
+		err = newRefusalError(lifecycle.CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, which %s; nothing was changed; "+
 			"give it a directory of its own, or mount the shared one read-only", p.next.Short(), m, describeSharedDirectory(rule, facts)))
 	}
 	return err
@@ -81,12 +82,12 @@ func findStandInRule(standIns render.Manifests, static render.Manifest) (standin
 }
 
 // checkNormalPodPresent delays the removal of a static Pod in favor of a stand-in until a regular Pod exists.
-func (r *Rollout) checkNormalPodPresent(ctx context.Context, p *plan, standIns render.Manifests, removed render.Manifest) error {
+func (s StandInManager) checkNormalPodPresent(ctx context.Context, p *plan, standIns render.Manifests, removed render.Manifest) error {
 	rule, ok := findStandInRule(standIns, removed)
 	if !ok {
 		return nil
 	}
-	facts, err := r.NormalPods(ctx, rule, true)
+	facts, err := s.normalPods(ctx, rule, true)
 	if err != nil || rule.HasRecovered(facts) {
 		return err
 	}
@@ -100,15 +101,15 @@ func (r *Rollout) checkNormalPodPresent(ctx context.Context, p *plan, standIns r
 
 // checkNormalPodAbsent delays turning a stand-in back into a static Pod until the regular Pod is gone, unless both can run
 // at the same time.
-func (r *Rollout) checkNormalPodAbsent(ctx context.Context, p *plan, standIns render.Manifests, added render.Manifest) error {
-	if r.NormalPods == nil {
+func (s StandInManager) checkNormalPodAbsent(ctx context.Context, p *plan, standIns render.Manifests, added render.Manifest) error {
+	if s.normalPods == nil {
 		return nil
 	}
 	rule, ok := findStandInRule(standIns, added)
 	if !ok || rule.UntilReady {
 		return nil
 	}
-	facts, err := r.NormalPods(ctx, rule, false)
+	facts, err := s.normalPods(ctx, rule, false)
 	if err != nil || !facts.Active {
 		return err
 	}
@@ -117,5 +118,5 @@ func (r *Rollout) checkNormalPodAbsent(ctx context.Context, p *plan, standIns re
 }
 
 func newNormalPodWaitError(reason string) error {
-	return &PreflightError{Wait: state.Wait{Check: CheckStandIn, RetryAt: time.Now().Add(normalPodRetryInterval), Reason: reason}}
+	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckStandIn, RetryAt: time.Now().Add(normalPodRetryInterval), Reason: reason}}
 }

@@ -124,7 +124,7 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 func (m *machine) look(want string) []state.StandIn {
 	m.t.Helper()
 	time.Sleep(20 * time.Second)
-	now := m.SyncStandIns(m.t.Context())
+	now := m.StandInManager().SyncStandIns(m.t.Context())
 	if got := m.files(); got != want {
 		m.t.Errorf("in place %s, want %s", got, want)
 	}
@@ -217,7 +217,7 @@ func TestAStaticPodBecomesAStandInAndBack(t *testing.T) {
 			before := m.read("dns.yaml").Stamp
 			*facts = c.missing
 			var no *rollout.PreflightError
-			if err := m.apply(standIn, lifecycle.Held); !errors.As(err, &no) || no.Check != rollout.CheckStandIn || no.RetryAt.IsZero() || m.read("dns.yaml").Stamp != before {
+			if err := m.apply(standIn, lifecycle.Held); !errors.As(err, &no) || no.Check != lifecycle.CheckStandIn || no.RetryAt.IsZero() || m.read("dns.yaml").Stamp != before {
 				t.Errorf("it did not wait, or something has happened: %v", err)
 			}
 			*facts = c.there
@@ -263,7 +263,7 @@ func TestOnTheWayBackAStandInServesUntilTheNextLook(t *testing.T) {
 		t.Error(got)
 	}
 	facts.Active = true
-	m.SyncStandIns(t.Context())
+	m.StandInManager().SyncStandIns(t.Context())
 	if got := m.files(); got != "other.yaml=o:1" {
 		t.Error(got)
 	}
@@ -306,7 +306,7 @@ func TestNoStandInStartsWhereAnOperatorWorksByHand(t *testing.T) {
 				facts.APIServerDown = true
 				for range 5 {
 					time.Sleep(20 * time.Second)
-					m.SyncStandIns(t.Context())
+					m.StandInManager().SyncStandIns(t.Context())
 				}
 				if runs := strings.Contains(m.files(), "dns"); runs != c.runs {
 					t.Errorf("in place: %s", m.files())
@@ -331,7 +331,7 @@ func TestAStandInAndTheNormalPodDoNotWriteToOneFolder(t *testing.T) {
 	facts.SharedDir = ""
 	m.apply(next, lifecycle.Confirmed)
 	facts.SharedDir = "/var/lib/dns" // the regular Pod has changed
-	if now := m.SyncStandIns(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
+	if now := m.StandInManager().SyncStandIns(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
 		t.Errorf("%+v", now)
 	}
 }

@@ -21,7 +21,7 @@ func (d VolumeDrift) String() string {
 	return fmt.Sprintf("%s, which %s: %s", d.Path, describePods(d.Pods), listDifferences(d.Differences))
 }
 
-func (v volumeManager) newVolumeDrift(m mount, differences []string) VolumeDrift {
+func (v VolumeManager) newVolumeDrift(m mount, differences []string) VolumeDrift {
 	return VolumeDrift{Path: v.Dir.Path(m.digest), Pods: m.pods, Differences: differences}
 }
 
@@ -55,7 +55,9 @@ func (p driftPolicy) reasonToKeep(m mount) string {
 	return ""
 }
 
-func (v volumeManager) repairDrift(putBack bool) []VolumeDrift {
+// RepairVolumes repairs drift in mounted files without restarting any Pod, and returns the drift that is kept because
+// of a hold or ReportDrift. The putBack argument overrides ReportDrift, but not a hold. Failures become warnings.
+func (v VolumeManager) RepairVolumes(putBack bool) []VolumeDrift {
 	v.failures = nil
 	if !v.store.HasVolumes() {
 		return nil
@@ -85,7 +87,7 @@ func (v volumeManager) repairDrift(putBack bool) []VolumeDrift {
 }
 
 // volumeWarnings reports the failures of the last RepairVolumes.
-func (v volumeManager) volumeWarnings() []state.Warning {
+func (v VolumeManager) volumeWarnings() []state.Warning {
 	var warnings []state.Warning
 	for _, err := range v.failures {
 		warnings = append(warnings, state.Warning{Kind: state.WarningVolumes, Message: strings.ReplaceAll(err.Error(), "\n", "; ")})
@@ -94,7 +96,7 @@ func (v volumeManager) volumeWarnings() []state.Warning {
 }
 
 // previewVolumeDrift returns all drift in mounted files, and writes nothing.
-func (v volumeManager) previewVolumeDrift(o Options) []VolumeDrift {
+func (v VolumeManager) previewVolumeDrift(o Options) []VolumeDrift {
 	active, _ := v.activeMounts() // The preview reports an unreadable manifest directory.
 	policy := driftPolicy{holds: v.store.Holds(), reportOnly: o.LeaveDrift}
 	var all []VolumeDrift

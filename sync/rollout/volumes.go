@@ -39,35 +39,23 @@ type Volumes struct {
 // volumeCheckInterval is the time between checks for missing volumes while a change is blocked.
 const volumeCheckInterval = 5 * time.Second
 
-// volumeManager creates, repairs and removes volumes.
-type volumeManager struct {
+// VolumeManager creates, repairs and removes volumes.
+type VolumeManager struct {
 	*Volumes
-	manifestDir   *manifestdir.Dir
-	store         *state.Store
-	log           logrus.FieldLogger
-	ownedRevision func() (state.Revision, error)
+	manifestDir *manifestdir.Dir
+	store       *state.Store
+	log         logrus.FieldLogger
+	ledger      ledger
 }
 
-func (r *Rollout) volumes() volumeManager {
-	return volumeManager{Volumes: &r.Volumes, manifestDir: r.Dir, store: r.Store, log: r.Log, ownedRevision: r.ownedRevision}
+// VolumeManager returns the component that maintains the files of ConfigMaps and Secrets.
+func (r *Rollout) VolumeManager() VolumeManager {
+	return VolumeManager{Volumes: &r.Volumes, manifestDir: r.Dir, store: r.Store, log: r.Log, ledger: r.ledger()}
 }
 
 // RestoreVolumes restores the mode of the volumes directory and recreates missing volumes. It ignores holds, because a
 // container that restarts without its volume runs without its files. RepairVolumes reports the failures.
-func (r *Rollout) RestoreVolumes() { r.volumes().restoreMissing() }
-
-// RepairVolumes repairs drift in mounted files without restarting any Pod, and returns the drift that is kept because
-// of a hold or ReportDrift. The putBack argument overrides ReportDrift, but not a hold. Failures become warnings.
-func (r *Rollout) RepairVolumes(putBack bool) []VolumeDrift { return r.volumes().repairDrift(putBack) }
-
-// PruneVolumes removes the volumes that no stored revision, manifest or sandbox refers to. It runs at most once per
-// hour, and never during a change.
-func (r *Rollout) PruneVolumes(ctx context.Context) error {
-	if r.openChange() != nil {
-		return nil
-	}
-	return r.volumes().pruneUnused(ctx)
-}
+func (v VolumeManager) RestoreVolumes() { v.restoreMissing() }
 
 // mount is a volume and the Pods that mount it. Volumes with the same content share one directory, so there may be
 // several Pods.
@@ -106,7 +94,7 @@ func describePods(pods []string) string {
 
 // activeMounts returns the volumes of the Pods in the manifest directory, of the confirmed revision, which includes
 // inactive stand-ins, and of any additional sets.
-func (v volumeManager) activeMounts(additional ...render.Manifests) ([]mount, error) {
+func (v VolumeManager) activeMounts(additional ...render.Manifests) ([]mount, error) {
 	if !v.store.HasVolumes() {
 		return nil, nil
 	}
@@ -114,20 +102,20 @@ func (v volumeManager) activeMounts(additional ...render.Manifests) ([]mount, er
 	if err != nil {
 		return nil, err
 	}
-	owned, _ := v.ownedRevision() // The next change reports a lost revision.
+	owned, _ := v.ledger.ownedRevision() // The next change reports a lost revision.
 	return collectMounts(scan.Pods(), owned.Manifests, slices.Concat(additional...)), nil
 }
 
 // writeVolumes creates the missing volumes of the given Pods. The kubelet starts no Pod without them, and a restarting
 // container would get an empty directory. It also repairs drift in them, unless a hold or ReportDrift keeps it.
-func (v volumeManager) writeVolumes(sets ...render.Manifests) error {
+func (v VolumeManager) writeVolumes(sets ...render.Manifests) error {
 	return v.writeMounts(collectMounts(sets...), driftPolicy{holds: v.store.Holds(), reportOnly: v.ReportDrift})
 }
 
 // writeVolumesOfChange prepares the volumes for the direction in which a change is going. As with manifests, drift in
 // the revision that is being installed is repaired even with ReportDrift or on a node that is held at a revision. The
 // volumes of the other revision are only created, because an edit in them may be keeping the old Pod running.
-func (v volumeManager) writeVolumesOfChange(t *transaction) {
+func (v VolumeManager) writeVolumesOfChange(t *transaction) {
 	installed := t.to
 	if t.IsRollingBack() {
 		installed = t.from
@@ -153,7 +141,7 @@ func (v volumeManager) writeVolumesOfChange(t *transaction) {
 // isRevisionHold reports whether a hold only pins the node at a revision.
 func isRevisionHold(hold state.Hold) bool { return hold.File == "" && hold.Revision != "" }
 
-func (v volumeManager) writeMounts(mounts []mount, policy driftPolicy) error {
+func (v VolumeManager) writeMounts(mounts []mount, policy driftPolicy) error {
 	if len(mounts) == 0 {
 		return nil
 	}
@@ -176,7 +164,7 @@ func (v volumeManager) writeMounts(mounts []mount, policy driftPolicy) error {
 
 // writeMount creates a missing volume. It repairs drift in an existing volume, or returns the differences if keepDrift
 // is true.
-func (v volumeManager) writeMount(m mount, keepDrift bool) (kept []string, err error) {
+func (v VolumeManager) writeMount(m mount, keepDrift bool) (kept []string, err error) {
 	volume, err := v.store.LoadVolume(m.digest)
 	switch {
 	case err != nil && v.Dir.Has(m.digest): // The volume was found on this node, or the next poll restores the lost copy.
@@ -204,7 +192,7 @@ func (v volumeManager) writeMount(m mount, keepDrift bool) (kept []string, err e
 
 // restoreIfDue calls restoreMissing on behalf of a blocked change, at most once per volumeCheckInterval. It returns the
 // time of the next check, or zero if the node has no volumes.
-func (v volumeManager) restoreIfDue(changeManifests func() []render.Manifests) time.Time {
+func (v VolumeManager) restoreIfDue(changeManifests func() []render.Manifests) time.Time {
 	if !v.store.HasVolumes() {
 		return time.Time{}
 	}
@@ -218,7 +206,7 @@ func (v volumeManager) restoreIfDue(changeManifests func() []render.Manifests) t
 
 // restoreMissing restores the mode of the volumes directory, and the missing volumes of the active Pods and of any
 // additional sets.
-func (v volumeManager) restoreMissing(additional ...render.Manifests) {
+func (v VolumeManager) restoreMissing(additional ...render.Manifests) {
 	v.protectVolumes() //nolint:errcheck // RepairVolumes reports it.
 	active, _ := v.activeMounts(additional...)
 	for _, m := range active {
@@ -232,7 +220,7 @@ func (v volumeManager) restoreMissing(additional ...render.Manifests) {
 	}
 }
 
-func (v volumeManager) protectVolumes() error {
+func (v VolumeManager) protectVolumes() error {
 	if !v.store.HasVolumes() {
 		return nil
 	}
@@ -245,7 +233,7 @@ func (v volumeManager) protectVolumes() error {
 }
 
 // attachVolumes adds the mounted files to the manifests of changes, where their content is available, for `perch plan`.
-func (v volumeManager) attachVolumes(changes []manifestdir.Change) []manifestdir.Change {
+func (v VolumeManager) attachVolumes(changes []manifestdir.Change) []manifestdir.Change {
 	attach := func(m *render.Manifest) *render.Manifest {
 		if m == nil {
 			return nil
@@ -261,7 +249,7 @@ func (v volumeManager) attachVolumes(changes []manifestdir.Change) []manifestdir
 }
 
 // withVolumes returns a manifest with its volumes, which one that was read from disk lacks.
-func (v volumeManager) withVolumes(m render.Manifest) render.Manifest {
+func (v VolumeManager) withVolumes(m render.Manifest) render.Manifest {
 	m.Volumes = v.mountedVolumes(m)
 	return m
 }
@@ -269,7 +257,12 @@ func (v volumeManager) withVolumes(m render.Manifest) render.Manifest {
 // pruneInterval is the time between removals of unused volumes.
 const pruneInterval = time.Hour
 
-func (v volumeManager) pruneUnused(ctx context.Context) error {
+// PruneVolumes removes the volumes that no stored revision, manifest or sandbox refers to. It runs at most once per
+// hour, and never during a change.
+func (v VolumeManager) PruneVolumes(ctx context.Context) error {
+	if v.ledger.openChange() != nil {
+		return nil
+	}
 	if v.InUse == nil || time.Since(v.prunedAt) < pruneInterval {
 		return nil
 	}
@@ -284,7 +277,7 @@ func (v volumeManager) pruneUnused(ctx context.Context) error {
 }
 
 // removeVolumes removes the unreferenced volumes that no manifest or sandbox on this node mounts.
-func (v volumeManager) removeVolumes(ctx context.Context, unreferenced []string) error {
+func (v VolumeManager) removeVolumes(ctx context.Context, unreferenced []string) error {
 	scan, err := v.manifestDir.Scan()
 	if err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -90,8 +92,8 @@ func TestVolumes_AreRestoredWhileChangeBlocks(t *testing.T) {
 			}
 		}},
 		"wait for etcd's quorum": {hasNewVolume: true, install: func(m *machine, isBlocked func() bool) {
-			m.Etcd = (&member{}).hooks()
-			m.Etcd.CheckRestart = func(context.Context, render.Manifest, *render.Manifest) ([]guard.Objection, error) {
+			m.useEtcd((&member{}).hooks())
+			m.Cluster.Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 				if m.Store.State().InProgress != nil && isBlocked() {
 					return []guard.Objection{{Reason: "another member is down"}}, nil
 				}

@@ -11,11 +11,11 @@ import (
 // after every poll, so each source of warnings must be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.Warning {
 	warnings := r.peerWarnings(ctx)
-	warnings = append(warnings, r.volumes().volumeWarnings()...)
-	warnings = append(warnings, r.volumes().secretWarnings(next)...)
+	warnings = append(warnings, r.VolumeManager().volumeWarnings()...)
+	warnings = append(warnings, r.VolumeManager().secretWarnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
-	warnings = append(warnings, r.ImageWarnings()...)
+	warnings = append(warnings, r.ImageManager().ImageWarnings()...)
 	warnings = append(warnings, r.rehearsalWarnings()...)
-	warnings = append(warnings, r.skewWarnings()...)
+	warnings = append(warnings, r.SkewChecker().skewWarnings()...)
 	return warnings
 }

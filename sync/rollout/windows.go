@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -20,5 +21,5 @@ func (r *Rollout) checkWindow(_ context.Context, p *plan) error {
 		subject += " of commit " + p.next.ShortCommit()
 	}
 	reason := fmt.Sprintf("%s is waiting for a maintenance window, which opens at %s", subject, opensAt.Format("2006-01-02 15:04 MST"))
-	return &PreflightError{Wait: state.Wait{Check: CheckWindow, Until: opensAt.UTC(), Reason: reason}}
+	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckWindow, Until: opensAt.UTC(), Reason: reason}}
 }

@@ -77,16 +77,16 @@ func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecke
 	for collections := 0; ; {
 		missing, err := r.Node.FindMissingImages(ctx, successors)
 		if err != nil || len(missing) > 0 {
-			if !r.canRollBack(t) && !checker.stopsWorkingPod(ctx, change) {
+			if !r.ledger().canRollBack(t) && !checker.stopsWorkingPod(ctx, change) {
 				// The Pod is down and has no alternative, so the kubelet keeps pulling, unless the Pod recovers during the wait.
 				if err := r.prepareWrite(ctx, t, change); err != nil || !checker.stopsWorkingPod(ctx, change) {
 					return err
 				}
 			}
-			if err := r.pullWithRetries(ctx, t, successors); err != nil {
+			if err := r.ImageManager().pullWithRetries(ctx, t, successors); err != nil {
 				return &missingImageError{pod: change.Pod(), cause: err}
 			}
-			missing = r.findImagesLeftToKubelet(ctx, successors)
+			missing = r.ImageManager().findImagesLeftToKubelet(ctx, successors)
 		}
 		checkedAt := time.Now()
 		if err := r.prepareWrite(ctx, t, change); err != nil {
@@ -109,42 +109,42 @@ func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecke
 
 // findImagesLeftToKubelet returns the missing images that another pull by perch would not provide. If perch pulls images,
 // an absent one is not among them: the kubelet has removed it while the others were being pulled.
-func (r *Rollout) findImagesLeftToKubelet(ctx context.Context, set render.Manifests) []images.Missing {
-	missing, _ := r.Node.FindMissingImages(ctx, set) // The health check reports an unreachable runtime.
-	if r.KubeletPullsImages {
+func (i ImageManager) findImagesLeftToKubelet(ctx context.Context, set render.Manifests) []images.Missing {
+	missing, _ := i.node.FindMissingImages(ctx, set) // The health check reports an unreachable runtime.
+	if i.kubeletPullsImages {
 		return missing
 	}
 	return slices.DeleteFunc(missing, func(m images.Missing) bool { return m.Cause == images.CauseAbsent })
 }
 
 // pullWithRetries pulls images during a change. A drift repair does not retry, because the next one follows soon.
-func (r *Rollout) pullWithRetries(ctx context.Context, t *transaction, set render.Manifests) error {
+func (i ImageManager) pullWithRetries(ctx context.Context, t *transaction, set render.Manifests) error {
 	start := time.Now()
 	for {
 		var err error
-		r.runBlocking(ctx, func() { err = r.Node.Pull(ctx, set) })
-		canRetry := r.canRollBack(t) && time.Since(start) < pullRetryTimeout
+		i.waiter.runBlocking(ctx, func() { err = i.node.Pull(ctx, set) })
+		canRetry := i.ledger.canRollBack(t) && time.Since(start) < pullRetryTimeout
 		if err == nil || ctx.Err() != nil || !canRetry {
 			return err
 		}
-		r.reportProgress("retrying a failed pull: " + err.Error())
-		r.sleep(ctx, pullRetryInterval)
+		i.waiter.reportProgress("retrying a failed pull: " + err.Error())
+		i.waiter.sleep(ctx, pullRetryInterval)
 	}
 }
 
 // pullWithin pulls images as a blocking step with a timeout.
-func (r *Rollout) pullWithin(ctx context.Context, timeout time.Duration, set render.Manifests) (err error) {
+func (i ImageManager) pullWithin(ctx context.Context, timeout time.Duration, set render.Manifests) (err error) {
 	pullCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the pull timed out after %s", timeout))
 	defer cancel()
-	r.isWaitingForPull.Store(true)
-	defer r.isWaitingForPull.Store(false)
-	r.runBlocking(ctx, func() { err = r.Node.Pull(pullCtx, set) })
+	i.isWaitingForPull.Store(true)
+	defer i.isWaitingForPull.Store(false)
+	i.waiter.runBlocking(ctx, func() { err = i.node.Pull(pullCtx, set) })
 	return err
 }
 
 // IsWaitingForPull reports whether the goroutine that changes the node is blocked by a pull with a timeout. It is safe to
 // call from any goroutine.
-func (r *Rollout) IsWaitingForPull() bool { return r.isWaitingForPull.Load() }
+func (r *Rollout) IsWaitingForPull() bool { return r.imageState.isWaitingForPull.Load() }
 
 // errWritePostponed indicates that a rollback continues with the next write.
 var errWritePostponed = errors.New("the write is postponed until its images are on the node")
@@ -175,7 +175,7 @@ func (r *Rollout) prepareRollbackWrite(ctx context.Context, checker *healthCheck
 	}
 	if checker.stopsWorkingPod(ctx, change) {
 		start := time.Now()
-		err := r.pullWithin(ctx, max(rollbackPullTimeout-postponed.pullTime, time.Second), successors)
+		err := r.ImageManager().pullWithin(ctx, max(rollbackPullTimeout-postponed.pullTime, time.Second), successors)
 		postponed.pullTime += time.Since(start)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -194,10 +194,10 @@ func (r *Rollout) applyPostponedWrites(ctx context.Context, in installation, cha
 		return nil
 	}
 	remaining := plan{changes: changes}
-	if err := r.pullWithin(ctx, postponedPullTimeout, remaining.writtenManifests()); err != nil {
+	if err := r.ImageManager().pullWithin(ctx, postponedPullTimeout, remaining.writtenManifests()); err != nil {
 		return &missingImageError{pod: changes[0].Pod(), cause: err, isRestHealthy: r.isHealthyWithout(ctx, in, changes)}
 	}
-	changes, err := r.applyChanges(ctx, in, &healthChecker{r: r, in: in}, changes, attempt)
+	changes, err := r.applyChanges(ctx, in, r.newHealthChecker(in), changes, attempt)
 	if err == nil && len(changes) > 0 {
 		return &missingImageError{pod: changes[0].Pod(), cause: errors.New("the image became unavailable again after it was pulled")}
 	}
@@ -210,7 +210,7 @@ func (r *Rollout) isHealthyWithout(ctx context.Context, in installation, postpon
 		in.set = withoutFiles(in.set, []string{change.File})
 		in.leftover = withoutFiles(in.leftover, []string{change.File})
 	}
-	checker := healthChecker{r: r, in: in}
+	checker := r.newHealthChecker(in)
 	return len(in.set) > 0 && checker.checkWithExemptions(ctx, health.DesiredState{Running: in.set}) == nil
 }
 

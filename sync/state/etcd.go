@@ -32,4 +32,6 @@ type EtcdMember struct {
 	ID         uint64   `json:"id,string"`
 	Name       string   `json:"name"`
 	ClientURLs []string `json:"clientURLs"`
+	// PeerURLs is set only in the journal of a restore.
+	PeerURLs []string `json:"peerURLs,omitempty"`
 }

@@ -34,6 +34,8 @@ type Facts struct {
 	LastConfirmed Change `json:"lastConfirmed,omitzero"`
 	// LastRestart is the last restart, whatever its outcome.
 	LastRestart Change `json:"lastRestart,omitzero"`
+	// Events lists the last changes that have ended, oldest first.
+	Events []Event `json:"events,omitempty"`
 	// Found holds, by file name, when perch last found a manifest in place that it did not own.
 	Found map[string]Tick `json:"found,omitempty"`
 	// FoundUnknown is the tick up to which Found is incomplete. Any file may have been found then.
@@ -130,6 +132,7 @@ func (f *Facts) applyChange(record Record) {
 	now := f.nextTick()
 	to.LastChange = Change{Tick: now, Commit: record.Commit, CommitTime: record.Time, Outcome: record.Outcome, Started: record.Started, Ended: record.Ended}
 	to.addCommit(record.Commit)
+	f.addEvent(now, record)
 	switch {
 	case record.isReached():
 		// The revert of a failed commit only brings back the revision that was reached last.

@@ -80,6 +80,8 @@ type NewestCommit struct {
 	UnusableReason string `json:"unusable,omitempty"`
 	// Barrier is the commit that separates this one from the desired revision. It is empty if there is none.
 	Barrier string `json:"barrier,omitempty"`
+	// Steps lists the commits that the node runs before this one, starting with that of the desired revision.
+	Steps []string `json:"steps,omitempty"`
 }
 
 // Wait explains why an acceptable revision is waiting.

@@ -63,15 +63,18 @@ const (
 
 	TriggerRestart      TriggerKind = "Restart"      // An operator requested a restart.
 	TriggerCertificates TriggerKind = "Certificates" // Pods had started before their certificates were renewed.
+
+	TriggerDefragmentation TriggerKind = "Defragmentation" // Much of etcd's database was unused.
 )
 
 // Describe returns a description of the trigger for display. It is empty for the zero value.
 func (t Trigger) Describe() string {
 	text := map[TriggerKind]string{
-		TriggerRollback:     "rollback",
-		TriggerRetry:        "retry",
-		TriggerRestart:      "restart",
-		TriggerCertificates: "renewed certificates",
+		TriggerRollback:        "rollback",
+		TriggerRetry:           "retry",
+		TriggerRestart:         "restart",
+		TriggerCertificates:    "renewed certificates",
+		TriggerDefragmentation: "defragmentation of etcd",
 	}[t.Kind]
 	if t.Operator != "" {
 		text += " by " + t.Operator

@@ -2,7 +2,7 @@
 // change in progress.
 //
 // All files are in the directory that state.dir in the agent configuration specifies. They are described in
-// docs/internals.md under "Files on disk".
+// docs/development/architecture.md under "Files on disk".
 //
 // This package makes no decisions. It makes the decisions of package rollout durable before they are acted on.
 package state
@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
@@ -37,8 +38,10 @@ type Revision struct {
 	IgnoresWindows bool
 	// Place is this node's position in the rollout order.
 	Place nodeselect.Place
-	// LaterCommits lists the commits from the next barrier to the newest commit. It is empty if Commit is the newest.
+	// LaterCommits lists the known commits that do not precede Commit. It is empty if Commit is the newest.
 	LaterCommits []string
+	// HasOwnRoute is true if a released agent would take other steps than this node.
+	HasOwnRoute bool
 }
 
 // Origin identifies a revision and the commit that it was rendered from. The digest covers only this node's rendered
@@ -103,6 +106,8 @@ type Rejection struct {
 	Output string `json:"output,omitempty"`
 	// Rehearsed is true if the revision failed its rehearsal, and was never applied.
 	Rehearsed bool `json:"rehearsed,omitempty"`
+	// Check names the check of the control plane that failed in the rehearsal, if any.
+	Check string `json:"check,omitempty"`
 	// Unhealthy is true if a health check failed, and false for other causes such as a full disk.
 	Unhealthy bool `json:"ill,omitempty"`
 	// Failures counts how often the revision was rolled back without being blocked.
@@ -157,6 +162,8 @@ type Transaction struct {
 	EtcdCluster *EtcdCluster `json:"etcdCluster,omitempty"`
 	// ServedDigest is the revision whose API server has been ready with another encryption configuration than that of From.
 	ServedDigest string `json:"servedDigest,omitempty"`
+	// KubeletView is what the kubelet got from this node's API server before the change, and must still get afterward.
+	KubeletView *kubeapi.KubeletView `json:"kubeletView,omitempty"`
 }
 
 // UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does

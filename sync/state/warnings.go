@@ -1,5 +1,11 @@
 package state
 
+import (
+	"strings"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
 // Warning describes a persistent problem that needs an operator's attention, but does not stop the node from following
 // Git.
 type Warning struct {
@@ -7,6 +13,24 @@ type Warning struct {
 	// Message describes the problem and its remedy. It must not change while the problem persists, because each message is
 	// logged and sent only once.
 	Message string `json:"message"`
+	// Fix is the remedy at the end of Message, or empty.
+	Fix string `json:"fix,omitempty"`
+}
+
+// NewWarnings returns a warning of one kind for each advice.
+func NewWarnings(kind WarningKind, list ...lifecycle.Advice) (warnings []Warning) {
+	for _, advice := range list {
+		warnings = append(warnings, Warning{Kind: kind, Message: advice.String(), Fix: advice.Fix})
+	}
+	return warnings
+}
+
+// Problem returns the message without the fix.
+func (w Warning) Problem() string { return strings.TrimSuffix(w.Message, "; "+w.Fix) }
+
+// IsSame reports whether two warnings describe the same problem. Older releases store no Fix, so it is not compared.
+func (w Warning) IsSame(other Warning) bool {
+	return w.Kind == other.Kind && w.Message == other.Message
 }
 
 // WarningKind classifies a Warning. It is a label of the metric perch_warnings, and the reason of a notification.
@@ -23,7 +47,10 @@ const (
 	WarningImages       WarningKind = "images"       // A stand-in or a rollback depends on a registry.
 	WarningRehearsal    WarningKind = "rehearsal"    // A recent rehearsal was inconclusive.
 	WarningCertificates WarningKind = "certificates" // A renewal had a problem, or a Pod started before it.
+	WarningBackup       WarningKind = "backup"       // A backup, its copy or its drill has failed, or is overdue.
+	WarningEtcd         WarningKind = "etcd"         // etcd's database is nearly full, or has an alarm.
 )
 
 // WarningKinds lists all kinds of warnings.
-var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal, WarningCertificates}
+var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal, WarningCertificates,
+	WarningBackup, WarningEtcd}

@@ -56,7 +56,9 @@ func (n *Node) UpdateHealth(checksEnabled bool) {
 		n.Health = ""
 	case !checksEnabled:
 		n.Health = NotChecked
-	case n.InProgress != nil && !n.IsChanging():
+	case n.IsRestoring, n.InProgress != nil && !n.IsChanging():
+		n.Health = Unhealthy
+	case n.Live != nil && n.Live.Lockout != nil:
 		n.Health = Unhealthy
 	case n.Live != nil:
 		n.Health = aggregateHealth(n.Live.Pods)

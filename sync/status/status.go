@@ -60,14 +60,24 @@ type Node struct {
 	// Certificates lists the certificates that this node depends on, ordered by renewal urgency.
 	Certificates []certificates.Certificate `json:"certificates,omitempty"`
 
+	// Etcd is what the agent has last seen of the node's etcd member.
+	Etcd *state.EtcdObservation `json:"etcd,omitempty"`
+	// HasExternalEtcd is true if the node has an API server but no etcd member, so that perch takes no backups.
+	HasExternalEtcd bool `json:"externalEtcd,omitempty"`
+	// IsRestoring is true while `perch etcd restore` is unfinished, which suspends the agent.
+	IsRestoring bool `json:"restoring,omitempty"`
+	// Backups is nil until the first attempt to take a backup.
+	Backups *state.Backups `json:"backups,omitempty"`
+
 	// Records holds the results of past changes, oldest first, as printed by `perch history`.
 	Records []state.Record `json:"-"`
 	// Facts holds the facts about past changes that decisions are based on.
 	Facts state.Facts `json:"-"`
 	// Place is the node's position in the fleet file's rollout, or nil if it is unknown.
 	Place *nodeselect.Place `json:"-"`
-	// LaterCommits is set only in a request for a rollout slot; see state.Revision.
+	// LaterCommits and HasOwnRoute are set only in a request for a rollout slot; see state.Revision.
 	LaterCommits []string `json:"-"`
+	HasOwnRoute  bool     `json:"-"`
 	// Versions is set only in the status for other nodes. It is nil if the node has no control-plane components.
 	Versions *guard.NodeVersions `json:"-"`
 }
@@ -132,6 +142,9 @@ func Read(dir, holdFile string) (Node, error) {
 	last, err := state.ReadLastSync(dir)
 	n := New(stored, state.ReadHolds(dir, holdFile), last)
 	n.Progress = state.ReadProgress(dir)
+	n.Etcd = state.ReadEtcdObservation(dir)
+	n.IsRestoring = state.CheckNoRestore(dir) != nil
+	n.Backups = state.ReadBackups(dir)
 	return n, err
 }
 
@@ -148,8 +161,8 @@ func (n Node) hasWaitEnded(waits *state.Wait) bool {
 	if waits == nil {
 		return false
 	}
-	isNodeReleased := waits.Check == "hold" && n.Held == nil
-	arePodsReleased := waits.Check == "podHold" && len(n.HeldPods) == 0
+	isNodeReleased := waits.Check == lifecycle.CheckHold && n.Held == nil
+	arePodsReleased := waits.Check == lifecycle.CheckPodHold && len(n.HeldPods) == 0
 	return n.IsChanging() || isNodeReleased || arePodsReleased
 }
 

@@ -3,21 +3,41 @@ package rule
 import (
 	"fmt"
 	"slices"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// Barrier is a commit that no node may start until the other nodes have reached its parent.
+// Barrier is a commit that no node may start until the other nodes have reached its step.
 type Barrier struct {
 	Commit string
-	// Reached lists the parent, followed by its known descendants.
+	// Reached lists the step, followed by the known commits that do not precede it.
 	Reached []string
+	// Beyond lists the barrier, its known descendants, and the commits that neither precede nor follow the step.
+	Beyond []string
+	// IsFirstParentTrailer is true if the first-parent history has the barrier as a trailer, directly after its step.
+	IsFirstParentTrailer bool
 }
 
-// IsHeldBy reports whether a node keeps others from passing the barrier. An unready node counts only if it belongs to the
-// control plane, because a large fleet always has some. It catches up through the barrier's parent when it returns.
-// Released agents never count: they go straight to the newest commit, and may be waiting for this node to do the same.
+// IsHeldBy reports whether a node keeps others from passing the barrier. A node that will not stop at the step never
+// counts, because it may be waiting for this node to go further too.
 func (b Barrier) IsHeldBy(node Node) bool {
-	return node.KnowsBarriers && (node.Ready || node.IsControlPlane) && !slices.Contains(b.Reached, node.Commit)
+	return b.IsSeenBy(node) && node.CountsAtBarriers() && !slices.Contains(b.Reached, node.Commit) && !b.IsSkippedBy(node)
 }
+
+// IsSeenBy reports whether the release of a node's agent recognizes the barrier.
+func (b Barrier) IsSeenBy(node Node) bool {
+	return node.PlansRoutes || (node.KnowsBarriers && b.IsFirstParentTrailer)
+}
+
+// IsSkippedBy reports whether a node has not reached the step, and has decided to go on without it.
+func (b Barrier) IsSkippedBy(node Node) bool {
+	hasDecided := node.PlansRoutes && node.WaitingFor != lifecycle.CheckBarrier
+	return hasDecided && slices.Contains(b.Beyond, node.DesiredCommit) && !slices.Contains(b.Reached, node.Commit)
+}
+
+// CountsAtBarriers reports whether other nodes take the node's commit into account. An unready node counts only if it belongs
+// to the control plane, because a large fleet always has some.
+func (n Node) CountsAtBarriers() bool { return n.Ready || n.IsControlPlane }
 
 // DescribeWait returns the reason why a commit waits for a node that holds the barrier.
 func (b Barrier) DescribeWait(commit string, node Node) string {
@@ -29,16 +49,17 @@ func (b Barrier) DescribeWait(commit string, node Node) string {
 		commit, b.Commit, b.Reached[0], node.Name, delay)
 }
 
-// AtStep returns the node as it counts for a request whose commit is followed by a barrier. A node that runs or has
-// evaluated a later commit is past the requested one. So is a released agent, which will never stop there.
+// AtStep returns the node as it counts for a request on a way with barriers. A node that runs or has evaluated a later
+// commit is past the requested one. So is a released agent that will not stop there, or that is waiting for the requesting
+// node to run a step that is not on its route.
 func (w Request) AtStep(node Node) Node {
-	if len(w.LaterCommits) == 0 {
-		return node
-	}
-	if !node.KnowsBarriers || slices.Contains(w.LaterCommits, node.DesiredCommit) {
+	isStep := len(w.LaterCommits) > 0
+	hasOtherRoute := w.HasOwnRoute && !node.PlansRoutes
+	isIgnored := (isStep && (!node.KnowsBarriers || hasOtherRoute)) || (hasOtherRoute && node.WaitingFor == lifecycle.CheckBarrier)
+	if isIgnored || slices.Contains(w.LaterCommits, node.DesiredCommit) {
 		node.DesiredCommit = w.Commit
 	}
-	if !node.KnowsBarriers || slices.Contains(w.LaterCommits, node.Commit) {
+	if isIgnored || slices.Contains(w.LaterCommits, node.Commit) {
 		node.Commit = w.Commit
 	}
 	return node

@@ -3,12 +3,8 @@ package rule
 import (
 	"cmp"
 	"slices"
-)
 
-// These wait reasons are published while another node's etcd member or API server restarts.
-const (
-	waitingForEtcd  = "etcd"
-	waitingForPeers = "peers"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // isRanked reports whether a node takes its place in the queue from its etcd member. Unhealthy nodes go first regardless.
@@ -33,5 +29,5 @@ func orderByEtcdRank(queue []Node) []string {
 // isWaitingForRestart reports whether a ranked node waits for the control plane of another node. That usually ends with
 // the change of the previous slot holder, so the node keeps its place relative to other ranked nodes.
 func isWaitingForRestart(n Node) bool {
-	return isRanked(n) && (n.WaitingFor == waitingForEtcd || n.WaitingFor == waitingForPeers)
+	return isRanked(n) && (n.WaitingFor == lifecycle.CheckEtcd || n.WaitingFor == lifecycle.CheckPeers)
 }

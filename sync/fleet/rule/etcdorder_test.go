@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func ranked(rank int) func(*Node) { return func(n *Node) { n.EtcdRank = rank } }
 
 func TestDecide_OrdersByEtcdRank(t *testing.T) {
-	waitsForEtcd := func(n *Node) { n.WaitingFor = waitingForEtcd }
+	waitsForEtcd := func(n *Node) { n.WaitingFor = lifecycle.CheckEtcd }
 	for name, test := range map[string]struct {
 		members []Node
 		want    []string // These are the nodes that may acquire the slot.
@@ -29,7 +30,7 @@ func TestDecide_OrdersByEtcdRank(t *testing.T) {
 			var allowed []string
 			for _, node := range test.members {
 				request := Request{Node: node.Name, Commit: wanted, Place: nodeselect.Place{Group: nodeselect.Group{Name: "cp"}}}
-				if node.WaitingFor == WaitingForSlot && node.Commit != wanted && Decide(request, f).Err == nil {
+				if node.WaitingFor == lifecycle.CheckSlot && node.Commit != wanted && Decide(request, f).Err == nil {
 					allowed = append(allowed, node.Name)
 				}
 			}

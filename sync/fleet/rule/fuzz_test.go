@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // anyFleet is any group of a few nodes, and what may be read of it.
@@ -126,7 +128,7 @@ func keepsToItsRules(t *testing.T, seed uint64) {
 	}
 	waits := slices.DeleteFunc(could, func(name string) bool {
 		n := g.Members[slices.IndexFunc(g.Members, func(n Node) bool { return n.Name == name })]
-		return n.DesiredCommit == wanted && (n.WaitingFor != WaitingForSlot || n.Blocked != nil && n.Blocked.Commit == wanted) // says itself that it does not want to
+		return n.DesiredCommit == wanted && (n.WaitingFor != lifecycle.CheckSlot || n.Blocked != nil && n.Blocked.Commit == wanted) // says itself that it does not want to
 	})
 	if len(goes) == 0 && len(waits) > 0 {
 		t.Errorf("there is a place, %v could go, and each waits for another", waits)

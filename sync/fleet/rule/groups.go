@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // These are the retry intervals for waits that only an operator or the progress of an entire group can end.
@@ -57,7 +58,7 @@ func checkLaggingNodes(w Request, f *Fleet, d *Decision) error {
 // checkNodeUpdated waits for one node in an earlier group. A node that is retrying the commit does not wait for a node
 // that is waiting for a slot, because that node is itself waiting for the retry.
 func checkNodeUpdated(w Request, group nodeselect.Group, node *Node) error {
-	isWaitingForRetry := w.IsRetry && node.DesiredCommit == w.Commit && node.WaitingFor == WaitingForSlot
+	isWaitingForRetry := w.IsRetry && node.DesiredCommit == w.Commit && node.WaitingFor == lifecycle.CheckSlot
 	if !node.Ready || node.Commit == w.Commit || isWaitingForRetry {
 		return nil
 	}
@@ -67,12 +68,12 @@ func checkNodeUpdated(w Request, group nodeselect.Group, node *Node) error {
 // describeDelay returns a message suffix that explains why a node is not running a commit.
 func describeDelay(node *Node, commit string) string {
 	switch {
-	case node.DesiredCommit != commit && node.WaitingFor == WaitingForFix:
+	case node.DesiredCommit != commit && node.WaitingFor == lifecycle.WaitingForFix:
 		return ", and failed to apply the newest commit that it fetched; run `perch status` on that node for details"
 	case node.DesiredCommit != commit:
 		return " and has not evaluated it; if perch no longer runs on that node, run `kubectl label node " + node.Name + " perch/group-` to remove it from the group"
 	// A node reports this reason until its change has finished.
-	case node.WaitingFor == WaitingForSlot:
+	case node.WaitingFor == lifecycle.CheckSlot:
 		return " (it is changing or waiting for a rollout slot)"
 	case node.WaitingFor != "":
 		return " (waiting for: " + node.WaitingFor + ")"

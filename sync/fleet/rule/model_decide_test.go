@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func nameOf(i int) string { return string(rune('a' + i)) }
@@ -66,7 +67,7 @@ func (s *setting) done(w world, i int) error {
 	var first Group
 	for j, a := range w.agents {
 		if a.exists && s.group[j] == 0 {
-			first.Members = append(first.Members, Node{Name: nameOf(j), Ready: a.ready, Commit: commitOf(a.saysRuns), DesiredCommit: wanted, WaitingFor: WaitingForSlot})
+			first.Members = append(first.Members, Node{Name: nameOf(j), Ready: a.ready, Commit: commitOf(a.saysRuns), DesiredCommit: wanted, WaitingFor: lifecycle.CheckSlot})
 		}
 	}
 	return s.against(i, w.agents[i].off, Fleet{Groups: map[string]Group{"0": first}})
@@ -132,7 +133,7 @@ func (s *setting) place(i int, seen [most2]uint8, was, up, ran, gone uint8) (slo
 	}
 	for j := range most3 {
 		if was>>j&1 == 1 {
-			own.Members = append(own.Members, Node{Name: nameOf(j), Ready: up>>j&1 == 1, Commit: commitOf(ran>>j&1 == 1), DesiredCommit: wanted, WaitingFor: WaitingForSlot})
+			own.Members = append(own.Members, Node{Name: nameOf(j), Ready: up>>j&1 == 1, Commit: commitOf(ran>>j&1 == 1), DesiredCommit: wanted, WaitingFor: lifecycle.CheckSlot})
 		}
 		f.DeletedHolders[nameOf(j)] = gone>>j&1 == 1
 	}

@@ -50,7 +50,7 @@ func (f *Fleet) getQueue(q queueKey) *slotQueue {
 
 // isEligible reports whether a node may request a slot for the commit, now or after it has evaluated the commit.
 func (l *slotQueue) isEligible(node Node) bool {
-	hasOtherWait := node.DesiredCommit == l.commit && node.WaitingFor != "" && node.WaitingFor != WaitingForSlot
+	hasOtherWait := node.DesiredCommit == l.commit && node.WaitingFor != "" && node.WaitingFor != lifecycle.CheckSlot
 	keepsPlace := l.isRanked && isWaitingForRestart(node)
 	isBlocked := node.Blocked != nil && node.Blocked.Commit == l.commit
 	since, wasEligible := l.fleet.EligibleSince[node.Name]

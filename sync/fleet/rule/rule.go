@@ -32,8 +32,10 @@ type Request struct {
 	// Since is the time of the first request for this commit. The zero value means long ago or unknown.
 	Since time.Time
 
-	// LaterCommits lists the commits from the next barrier to the newest commit. It is empty if Commit is the newest.
+	// LaterCommits lists the known commits that do not precede Commit. It is empty if Commit is the newest.
 	LaterCommits []string
+	// HasOwnRoute is true if an agent that does not plan routes would take other steps than the node.
+	HasOwnRoute bool
 
 	// IsFix is true if the commit replaces a failed change. A fix ignores slots, pauses and earlier groups, and is
 	// subject only to other nodes' blocks.
@@ -47,8 +49,11 @@ type Node struct {
 	Ready bool
 	// IsControlPlane is true if the Node has the control-plane role, or its agent has published an API server.
 	IsControlPlane bool
-	// KnowsBarriers is false for a released agent.
+	// KnowsBarriers is false for the agents of the first two releases.
 	KnowsBarriers bool
+	// PlansRoutes is false for the agents of the first three releases. The third sees only the barriers that are trailers in
+	// the first-parent history, and skips no step.
+	PlansRoutes bool
 	// Addresses holds the addresses from status.addresses.
 	Addresses []string
 	Group     string

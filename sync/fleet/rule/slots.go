@@ -162,12 +162,6 @@ func (l *slotQueue) describeStuckHolder(slot Slot) string {
 	return ""
 }
 
-// These are the wait reasons that a node publishes. Released agents read the values.
-const (
-	WaitingForSlot = "turn"
-	WaitingForFix  = "fix" // The node has refused a commit or failed to apply it.
-)
-
 // IsOverdue reports whether a slot has been held long enough that an operator should investigate. Most changes take
 // only minutes.
 func (s Slot) IsOverdue(now time.Time) bool {

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // waiting is a node of group cp that is ready and waits for a slot, but for what is changed of it.
 func waiting(name string, change ...func(*Node)) Node {
-	n := Node{Name: name, Ready: true, Group: "cp", Commit: older, DesiredCommit: wanted, WaitingFor: WaitingForSlot}
+	n := Node{Name: name, Ready: true, Group: "cp", Commit: older, DesiredCommit: wanted, WaitingFor: lifecycle.CheckSlot}
 	for _, c := range change {
 		c(&n)
 	}

@@ -1,16 +1,13 @@
 package cli
 
-import (
-	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/lifecycle"
-)
+import "github.com/perch-gitops/perch/sync/lifecycle"
 
 // displayNames maps released identifiers to the names that text output shows instead. The fleet page has the same
 // table in model.js.
 var displayNames = map[string]string{
 	string(lifecycle.PhaseRollingBack): "RollingBack",
 	string(lifecycle.Healed):           "Repaired",
-	rule.WaitingForSlot:                "slot",
+	lifecycle.CheckSlot:                "slot",
 }
 
 // DisplayName returns the name under which text output shows a phase, an outcome or a wait reason. JSON and YAML

@@ -10,6 +10,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// syncCommands lists the commands whose effect `perch plan` previews.
+var syncCommands = []string{"perch once", "perch run", "perch sync", "perch release"}
+
 // NewCommandGroup configures cmd as a parent of subcommands and returns it. An unknown subcommand is an error that
 // suggests similar names.
 func NewCommandGroup(cmd *cobra.Command) *cobra.Command {
@@ -41,9 +44,9 @@ func findUsageHint(cmd *cobra.Command, args []string, err error) string {
 		if hasWrongDashes && cmd.Flags().Lookup(flagName) != nil {
 			return fmt.Sprintf("; use --%s (two hyphens) instead of %q", name, arg)
 		}
-		if arg == "--dry-run" {
-			return "; use `perch plan` to preview changes"
-		}
+	}
+	if err.Error() == "unknown flag: --dry-run" && slices.Contains(syncCommands, cmd.CommandPath()) {
+		return "; use `perch plan` to preview changes"
 	}
 	if cmd.Flags().Lookup("reason") != nil && strings.HasPrefix(err.Error(), "unknown command") {
 		return "; use --reason to give a reason"

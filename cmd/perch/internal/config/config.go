@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
@@ -49,6 +50,8 @@ type AgentConfiguration struct {
 	Drift string `json:"drift,omitempty"`
 	Etcd  Etcd   `json:"etcd,omitempty"`
 	State State  `json:"state,omitempty"`
+	// Backup configures the backups of the control plane.
+	Backup backup.Config `json:"backup,omitzero"`
 	// Certificates configures what happens after certificates are renewed.
 	Certificates Certificates `json:"certificates,omitempty"`
 	// Secrets lists the keys that decrypt files in the repository.
@@ -181,6 +184,10 @@ type Etcd struct {
 	Snapshots string `json:"snapshots,omitempty"`
 	// Keep is the number of snapshots to retain per member. It defaults to 3.
 	Keep int `json:"keep,omitempty"`
+	// Etcdutl is the path of the program that restores snapshots. By default it is taken from the image of the etcd Pod.
+	Etcdutl string `json:"etcdutl,omitempty"`
+	// Defragment lets the agent restart the member when much of its database is unused.
+	Defragment bool `json:"defragment,omitempty"`
 	// AllowBootstrap lets the agent start an etcd member that could create a new cluster. It defaults to true, but
 	// `perch setup` sets it to false.
 	AllowBootstrap *bool `json:"allowBootstrap,omitempty"`
@@ -291,6 +298,9 @@ var fieldHints = map[string]string{ //nolint:gosec // These are field names, not
 	"source.repoURL":       "; use url to specify the repository",
 	"source.auth.token":    "; store the token in a file and set tokenFile",
 	"source.auth.password": "; store the password in a file and set passwordFile",
+	"backup.keep":          "; use retention: {count: 8}",
+	"backup.s3":            "; use destinations: [{s3: {url: https://HOST/BUCKET}}]",
+	"backup.directory":     "; use destinations: [{directory: PATH}]",
 	"health":               "; use health: {mode: none}",
 	"etcd":                 "; use etcd: {mode: none}",
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -186,6 +187,8 @@ func TestTheSampleIsTrue(t *testing.T) {
 	named.Source.Semver, named.Source.Auth, named.Source.Mirrors, named.Webhook, named.Metrics = "", access.Config{}, nil, webhook.Config{}, monitor.Config{}
 	named.Notifications, named.Kubernetes.Kubeconfig, named.Secrets = nil, "", Secrets{}
 	named.Kubernetes.Identity = ""
+	named.Backup = short.Backup // The section has no defaults.
+	named.Etcd.Etcdutl = ""
 	named.Kubernetes.Servers = nil
 	named.Kubelet.KubeconfigPath = ""
 	named.Kubernetes.Coordination = "" // its default depends on the kubeconfig
@@ -208,7 +211,7 @@ func TestTheSampleIsTrue(t *testing.T) {
 
 // uncommented returns the sample with every commented setting.
 func uncommented(sample []byte) []byte {
-	return regexp.MustCompile(`(?m)^( *)# ( *(?:- \{?)?[a-zA-Z]+:)`).ReplaceAll(sample, []byte("$1$2"))
+	return regexp.MustCompile(`(?m)^( *)# ( *(?:- \{?)?[a-zA-Z0-9]+:)`).ReplaceAll(sample, []byte("$1$2"))
 }
 
 // Nobody finds a setting that the sample does not name.
@@ -229,7 +232,12 @@ func unnamed(path string, typ reflect.Type, named any, seen map[reflect.Type]boo
 		return unnamed(path, typ.Elem(), named, seen)
 	case reflect.Slice:
 		if list, ok := named.([]any); ok && len(list) > 0 && typ.Elem().Kind() == reflect.Struct {
-			return unnamed(path+"[0]", typ.Elem(), list[0], seen)
+			merged := map[string]any{} // Some fields exclude each other, and need an item each.
+			for _, item := range list {
+				fields, _ := item.(map[string]any)
+				maps.Copy(merged, fields)
+			}
+			return unnamed(path+"[]", typ.Elem(), merged, seen)
 		}
 		return nil
 	case reflect.Struct:

@@ -45,6 +45,7 @@ func (c AgentConfiguration) fileReferences() []fileReference {
 			fileReference{prefix + "bearerTokenFile", n.BearerTokenFile, secretfile.ReadToken},
 			fileReference{prefix + "caFile", n.CAFile, secretfile.ReadPublic})
 	}
+	files = append(files, c.backupFileReferences()...)
 	return append(files, c.Secrets.fileReferences()...)
 }
 

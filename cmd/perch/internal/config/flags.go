@@ -7,7 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // kubeletFlags holds the kubelet's command-line flags by name, and the directory that relative paths are resolved against.
@@ -53,24 +54,18 @@ func readFlags(paths []string) (kubeletFlags, error) {
 	return flags, errors.Join(errs...)
 }
 
-// parse adds the flags of a command line, in either "--name=value" or "--name value" form. Like the kubelet, it treats
-// underscores in a name as hyphens (k8s.io/component-base/cli/flag, WordSepNormalizeFunc).
+// parse adds the flags of a command line.
 func (f kubeletFlags) parse(words []string) {
-	for i, word := range words {
-		name, value, hasValue := strings.Cut(word, "=")
-		if !strings.HasPrefix(name, "--") {
-			continue
+	for _, flag := range controlplane.ParseFlags(words) {
+		value := ""
+		if flag.HasValue {
+			value = flag.Value
 		}
-		nextIsValue := i+1 < len(words) && !strings.HasPrefix(words[i+1], "-")
-		if !hasValue && nextIsValue {
-			value = words[i+1]
-		}
-		name = strings.ReplaceAll(name[2:], "_", "-")
 		// These flags accumulate when they are repeated (k8s.io/component-base/cli/flag).
-		if name == "node-labels" || name == "feature-gates" {
-			value = f.values[name] + "," + value
+		if flag.Name == "node-labels" || flag.Name == "feature-gates" {
+			value = f.values[flag.Name] + "," + value
 		}
-		f.values[name] = value
+		f.values[flag.Name] = value
 	}
 }
 

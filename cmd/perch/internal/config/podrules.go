@@ -9,6 +9,7 @@ import (
 
 	kubeletv1beta1 "k8s.io/kubelet/config/v1beta1"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/images"
 )
@@ -22,6 +23,8 @@ type PodRules struct {
 	// StaticPodURL is the kubelet's staticPodURL, if it has one.
 	StaticPodURL string
 	Verification images.VerificationConfig
+	// DiskThresholds lists the amounts of free disk space below which the kubelet evicts Pods.
+	DiskThresholds []string
 	// maxPods and podsPerCore are the kubelet's limits on the number of Pods, or 0 if they are not set.
 	maxPods, podsPerCore int
 }
@@ -40,7 +43,7 @@ func (r PodRules) MaxPods() int {
 
 func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]string) PodRules {
 	rules := PodRules{
-		Labels:       parseKeyValuePairs(flags["node-labels"]),
+		Labels:       controlplane.ParsePairs(flags["node-labels"]),
 		Features:     map[string]bool{},
 		StaticPodURL: cmp.Or(flags["manifest-url"], file.StaticPodURL),
 		Verification: images.VerificationConfig{
@@ -48,11 +51,12 @@ func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]stri
 			Allowlist: file.PreloadedImagesVerificationAllowlist,
 		},
 	}
+	rules.DiskThresholds = listDiskThresholds(file, flags)
 	rules.maxPods = intSetting(flags["max-pods"], file.MaxPods)
 	rules.podsPerCore = intSetting(flags["pods-per-core"], file.PodsPerCore)
 	maps.Copy(rules.Features, file.FeatureGates)
 	// Each gate in the flag overrides the same gate in the file (cmd/kubelet/app/server.go, kubeletConfigFlagPrecedence).
-	for name, value := range parseKeyValuePairs(flags["feature-gates"]) {
+	for name, value := range controlplane.ParsePairs(flags["feature-gates"]) {
 		rules.Features[name] = strings.EqualFold(value, "true")
 	}
 	if enabled, isSet := rules.Features["KubeletEnsureSecretPulledImages"]; isSet && !enabled {
@@ -67,17 +71,6 @@ func intSetting(flag string, fileValue int32) int {
 		return value
 	}
 	return int(fileValue)
-}
-
-// parseKeyValuePairs parses a flag value such as "a=b,c=d". A key without "=" has an empty value.
-func parseKeyValuePairs(text string) map[string]string {
-	pairs := map[string]string{}
-	for pair := range strings.SplitSeq(text, ",") {
-		if key, value, _ := strings.Cut(pair, "="); pair != "" {
-			pairs[strings.TrimSpace(key)] = strings.TrimSpace(value)
-		}
-	}
-	return pairs
 }
 
 // KubeletNode returns the properties, other than the version, that determine which Pods this node's kubelet runs.

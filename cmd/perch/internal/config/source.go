@@ -14,12 +14,15 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/gitsrc/remote"
 	"github.com/perch-gitops/perch/gitsrc/signature"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
 // Source specifies the Git repository to follow and how to verify its commits.
 type Source struct {
-	// URL is an HTTPS, HTTP or SSH URL, or a local path.
+	// URL is an HTTPS, HTTP or SSH URL, or the local path of a repository or a bundle.
 	URL string `json:"url"`
+	// Path is the directory of the fleet file in the repository. It defaults to the root.
+	Path string `json:"path,omitempty"`
 	// Auth specifies the files that contain the credentials.
 	Auth    access.Config   `json:"auth,omitempty"`
 	Mirrors []gitsrc.Mirror `json:"mirrors,omitempty"`
@@ -72,6 +75,9 @@ func (s *Source) setDefaults() {
 	if !hasTarget {
 		s.Ref = "main"
 	}
+	if cleaned, err := clusterdir.Clean(s.Path); err == nil {
+		s.Path = cleaned
+	}
 	setDefault(&s.History, gitsrc.FastForwardOnly)
 	setDefault(&s.Schedule, "@every 30s")
 	setDefault(&s.Timeout.Duration, 2*time.Minute)
@@ -110,6 +116,9 @@ func (s Source) validate(report problemReporter) {
 	validateRemote("source", s.URL, s.Auth, report)
 	for i, m := range s.Mirrors {
 		validateRemote(fmt.Sprintf("source.mirrors[%d]", i), m.URL, m.Auth, report)
+	}
+	if _, err := clusterdir.Clean(checkWhitespace("source.path", s.Path, report)); err != nil {
+		report("source.path", "%v", err)
 	}
 	s.validateTarget(report)
 	report.addAll("source.verify.", s.Verify.Validate())
@@ -227,19 +236,23 @@ func (s Source) validateTiming(report problemReporter) {
 // parser's panic on the time zone "0" to an error.
 func (c AgentConfiguration) Schedule() (cron.Schedule, error) { return c.Source.parseSchedule() }
 
-func (s Source) parseSchedule() (schedule cron.Schedule, err error) {
-	const hint = `use a value such as "@every 30s" or "*/5 * * * *"`
+func (s Source) parseSchedule() (cron.Schedule, error) {
+	return parseSchedule(s.Schedule, `use a value such as "@every 30s" or "*/5 * * * *"`)
+}
+
+// parseSchedule parses a cron expression. Its error ends with the hint.
+func parseSchedule(text, hint string) (schedule cron.Schedule, err error) {
 	defer func() {
 		if recover() != nil {
-			err = fmt.Errorf("invalid schedule %q; %s", s.Schedule, hint)
+			err = fmt.Errorf("invalid schedule %q; %s", text, hint)
 		}
 	}()
-	schedule, err = cron.ParseStandard(s.Schedule)
+	schedule, err = cron.ParseStandard(text)
 	if err != nil {
-		return nil, fmt.Errorf("invalid schedule %q: %w; %s", s.Schedule, err, hint)
+		return nil, fmt.Errorf("invalid schedule %q: %w; %s", text, err, hint)
 	}
 	if schedule.Next(time.Now()).IsZero() {
-		return nil, fmt.Errorf("schedule %q never fires", s.Schedule)
+		return nil, fmt.Errorf("schedule %q never fires", text)
 	}
 	return schedule, nil
 }

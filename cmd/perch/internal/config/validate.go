@@ -34,6 +34,7 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 	report.addAll("notifications", notify.Validate(c.Notifications))
 	c.validateCommitStatuses(report)
 	c.Kubernetes.validate(report)
+	c.validateBackup(report)
 	report.requireOneOf("health.mode", c.Health.Mode, HealthFull, HealthNone)
 	report.requireOneOf("etcd.mode", c.Etcd.Mode, HealthFull, HealthNone)
 	report.requireOneOf("drift", c.Drift, DriftRepair, DriftReport)
@@ -56,6 +57,7 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 		}
 	}
 	paths := map[string]string{
+		"etcd.etcdutl":                     c.Etcd.Etcdutl,
 		"etcd.snapshots":                   c.Etcd.Snapshots,
 		"etcd.certificateAuthority":        c.Etcd.CertificateAuthority,
 		"etcd.clientCertificate":           c.Etcd.ClientCertificate,

@@ -57,7 +57,9 @@ func (n *simNode) mustWaitForPeers(next content, pushed time.Time) bool {
 }
 
 // hasSlots reports whether the nodes have a kubeconfig with which they take rollout slots.
-func (w *world) hasSlots() bool { return len(w.nodes) > 1 && !w.begin.noKubeconfig }
+func (w *world) hasSlots() bool {
+	return (len(w.nodes) > 1 || w.begin.usesSlotsAlone) && !w.begin.noKubeconfig
+}
 
 func (n *simNode) isAPIServerReady() bool { return n.kubelet.CheckHealth(apiServerFile) == nil }
 

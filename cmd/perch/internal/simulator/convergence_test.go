@@ -12,7 +12,6 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -354,7 +353,7 @@ func (w *world) returns() {
 // keepsQuorum reports whether a node waits with its member of etcd, since another one has gone back to a revision without any.
 func (n *simNode) keepsQuorum() bool {
 	seen, err := state.ReadLastSync(n.state())
-	return err == nil && seen != nil && seen.Wait != nil && seen.Wait.Check == rollout.CheckEtcd && slices.ContainsFunc(n.world.nodes, func(other *simNode) bool {
+	return err == nil && seen != nil && seen.Wait != nil && seen.Wait.Check == lifecycle.CheckEtcd && slices.ContainsFunc(n.world.nodes, func(other *simNode) bool {
 		runs, _ := other.kubelet.RunningManifest("etcd.yaml")
 		return runs.Pod == nil
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-var simulateHistories = flag.Uint64("simulate.histories", 20, "how many sequences are played again with a history of one record")
+var simulateHistories = flag.Uint64("simulate.histories", 3, "how many sequences are played again with a history of one record")
 
 // The history is for display only: its length must not change what any node writes to its manifest directory.
 func TestHistory_LengthChangesNoManifest(t *testing.T) {

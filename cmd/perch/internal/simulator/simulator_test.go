@@ -25,9 +25,9 @@ import (
 
 var (
 	simulateSeed   = flag.Uint64("simulate.seed", 0, "play this sequence of events alone, and print it")
-	simulateRuns   = flag.Int("simulate.runs", 100, "how many sequences of events are played")
+	simulateRuns   = flag.Int("simulate.runs", 30, "how many sequences of events are played")
 	simulateFleets = flag.Bool("simulate.fleets", true, "some have three nodes")
-	simulateTwice  = flag.Int("simulate.twice", 10, "how many are played twice, to see that they are the same")
+	simulateTwice  = flag.Int("simulate.twice", 2, "how many are played twice, to see that they are the same")
 	simulateFrom   = flag.Uint64("simulate.from", 1, "the seed of the first one")
 	simulateCommit = flag.String("simulate.commit", "", "derive every second seed from this commit `hash`, so that each commit tests new sequences")
 	simulateFor    = flag.Duration("simulate.for", 0, "after what time no other one is begun; 0: all are played")

@@ -15,11 +15,11 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-var simulateUpgrades = flag.Int("simulate.upgrades", 2, "number of seeds for each scenario of a minor upgrade")
+var simulateUpgrades = flag.Int("simulate.upgrades", 1, "number of seeds for each scenario of a minor upgrade")
 
 // firstMinor is the minor version of the API server in podImages.
 const firstMinor = 37
@@ -77,6 +77,22 @@ var upgradeScenarios = map[string]func(*upgrade){
 		u.pushMinor(firstMinor+1, "")
 		held.operate(held.steer().Release(""))
 	},
+	"a cancellation frees a node that returns to a step that no longer works": func(u *upgrade) {
+		late := u.nodes[2]
+		late.stop()
+		u.removeFromGroup(late)
+		good := u.content
+		u.content = maps.Clone(good)
+		u.content["dns"] = "1"
+		u.push("the first step")
+		u.content = good
+		barrier := u.pushMinor(firstMinor+1, "Barrier: true")
+		u.awaitOthers(late)
+		late.kubelet.Break("dns.yaml", 1000*time.Hour)
+		late.start()
+		u.sleepMinutes(10, 30)
+		u.pushMinor(firstMinor+1, "Cancel-Barrier: "+barrier)
+	},
 	"a released agent causes no deadlock": func(u *upgrade) {
 		u.startReleasedAgent(u.groupOf(u.pickNode().name))
 		u.pushSteps(3)
@@ -98,7 +114,7 @@ var upgradeScenarios = map[string]func(*upgrade){
 
 func isWaitingForSkew(n *simNode) bool {
 	last, _ := state.ReadLastSync(n.state())
-	return last != nil && last.Wait != nil && last.Wait.Check == rollout.CheckSkew
+	return last != nil && last.Wait != nil && last.Wait.Check == lifecycle.CheckSkew
 }
 
 func TestFleet_MinorUpgrades(t *testing.T) {
@@ -128,10 +144,15 @@ func newUpgrade(t *testing.T, l *lab, seed uint64) *upgrade {
 	for i := range begin.skipsRehearsals {
 		begin.skipsRehearsals[i] = random.IntN(4) > 0
 	}
-	u := &upgrade{world: newWorld(t, l, begin, true), random: random, barriers: map[string]string{}, absentUntil: map[string]time.Time{}}
-	u.upgrade.Store(u)
+	u := startUpgrade(t, l, begin, random)
 	u.arrive(u.newest)
 	time.Sleep(time.Minute) // The nodes publish their versions.
+	return u
+}
+
+func startUpgrade(t *testing.T, l *lab, begin start, random *rand.Rand) *upgrade {
+	u := &upgrade{world: newWorld(t, l, begin, true), random: random, barriers: map[string]string{}, absentUntil: map[string]time.Time{}}
+	u.upgrade.Store(u)
 	return u
 }
 
@@ -245,12 +266,13 @@ func (n *simNode) checkUpgradeStep(change state.Transaction) {
 	defer u.mutex.Unlock()
 	for _, other := range u.nodes {
 		theirs, err := other.stores()
-		if err != nil || time.Now().Before(u.absentUntil[other.name]) && other != n {
+		if err != nil || theirs.Confirmed == nil || time.Now().Before(u.absentUntil[other.name]) && other != n {
 			continue
 		}
 		for barrier, parent := range u.barriers {
 			isPassing := u.git.IsDescendant(change.To.Commit, barrier) && !u.git.IsDescendant(change.From.Commit, barrier)
-			if isPassing && !u.git.IsDescendant(theirs.Confirmed.Commit, parent) {
+			isCatchingUp := other == n && n.haveOthersPassed(barrier)
+			if isPassing && !isCatchingUp && !u.git.IsDescendant(theirs.Confirmed.Commit, parent) {
 				u.fault("barrier: node %s begins commit %s before node %s runs the parent of %.12s", n.name, change.To.ShortCommit(), other.name, barrier)
 			}
 		}

@@ -38,7 +38,8 @@ type world struct {
 	running sync.WaitGroup
 
 	restarts restartLog
-	upgrade  atomic.Pointer[upgrade] // This is nil unless the world goes through minor versions.
+	upgrade  atomic.Pointer[upgrade]  // This is nil unless the world goes through minor versions.
+	workflow atomic.Pointer[workflow] // This is nil unless a team pushes barriers with random Git workflows.
 
 	commitNumbers sync.Map // These name the commits in the trace.
 	commitCount   atomic.Int64
@@ -92,6 +93,10 @@ type start struct {
 	skipsRehearsals    [3]bool // This is true for the nodes on which health.rehearse is false at first.
 
 	lacksRestartLock [3]bool // This is true for the nodes whose agents know only time slices, like released ones.
+
+	lastNodeJoinsLater bool // This is true if the test starts the agent of the third node.
+
+	usesSlotsAlone bool // This is true if even a single node uses rollout slots.
 
 	isTraced          bool
 	ignoresInvariants bool
@@ -169,7 +174,9 @@ func newWorld(t *testing.T, l *lab, begin start, aloud bool) *world {
 	w.push("the first commit")
 	for _, n := range w.nodes {
 		n.traceManifests("manual ")
-		w.running.Go(n.supervise)
+		if !begin.lastNodeJoinsLater || n.index < 2 {
+			w.running.Go(n.supervise)
+		}
 		if begin.hasStandIn {
 			w.running.Go(n.watchStandIn)
 		}

@@ -99,7 +99,7 @@ func collectPeerWarnings(ctx context.Context, c config.AgentConfiguration) []sta
 	if tracker == nil || err != nil {
 		return nil
 	}
-	return tracker.Warnings(ctx, scan.Pods())
+	return tracker.Warnings(ctx, scan.Pods().ListPods())
 }
 
 func newCheckResult(file string, c config.AgentConfiguration, err error) CheckResult {

@@ -49,6 +49,11 @@ var schemaSources = map[string]schemaSource{
 			"source.alarms":         "Alarms for a repository that stops delivering commits.",
 			"source.auth.githubApp": "Authentication as a GitHub App.",
 			"kubelet.api":           "Access to the API of kubelets before 1.37.",
+
+			"backup.retention":                "Which local backups are kept.",
+			"backup.destinations":             "Places that receive encrypted copies.",
+			"backup.destinations[].s3":        "A bucket in an S3-compatible store.",
+			"backup.destinations[].retention": "Which copies are kept in this destination.",
 		},
 		enums: map[string][]any{
 			"apiVersion":               {config.APIVersion},

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -71,24 +72,25 @@ func splitImage(image string) (name, version string) {
 	return image, ""
 }
 
-// splitCommandLine returns the values of each long flag of a container, and the other words. A word that follows a flag
-// without "=" is its value.
+// splitCommandLine returns the values of each long flag of a container, and the other words. Short flags count as other
+// words, because a shell's -c takes a whole script.
 func splitCommandLine(c corev1.Container) (flags map[string][]string, others []string) {
 	flags = map[string][]string{}
 	words := slices.Concat(c.Command, c.Args)
-	for i := 0; i < len(words); i++ {
-		name, value, hasValue := strings.Cut(words[i], "=")
-		if !strings.HasPrefix(name, "--") {
-			others = append(others, words[i])
+	isLong := func(flag controlplane.Flag) bool { return strings.HasPrefix(words[flag.Start], "--") }
+	for _, flag := range controlplane.ParseFlags(words) {
+		if !isLong(flag) {
 			continue
 		}
-		if !hasValue && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
-			i++
-			value = words[i]
+		// The name is shown as it is written, because other programs distinguish underscores from hyphens.
+		name := words[flag.Start][:len("--")+len(flag.Name)]
+		value := ""
+		if flag.HasValue {
+			value = flag.Value
 		}
 		flags[name] = append(flags[name], value)
 	}
-	return flags, others
+	return flags, controlplane.RemoveFlags(words, isLong)
 }
 
 func compareFlags(before, after map[string][]string) (details []Detail) {

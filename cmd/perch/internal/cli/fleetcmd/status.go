@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -134,6 +135,12 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	printField("Fleet", s.Summary, summaryColor)
 	if s.Kubernetes != nil {
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
+	}
+	if s.Backups != nil {
+		printField("Backups", explain.DescribeBackups(s.Backups.BackupTimes, s.Time), terminal.NoColor)
+		for _, warning := range s.Backups.Warnings {
+			printField("Warning", warning, colors.Yellow)
+		}
 	}
 	if s.Paused != nil {
 		printField("Paused", "all groups, "+s.Paused.String(), colors.Yellow)

@@ -19,7 +19,7 @@ import (
 func aFleet(change func(*fleet.Fleet)) fleet.Fleet {
 	node := func(name, group string, index int) fleet.Member {
 		return fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.TimeAgo(30 * time.Hour), DesiredCommit: golden.NewRevision.Commit,
-			WaitingFor: rule.WaitingForSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour), AgentVersion: "v0.1.0"}
+			WaitingFor: lifecycle.CheckSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour), AgentVersion: "v0.1.0"}
 	}
 	f := fleet.Fleet{Time: golden.Now, Members: []fleet.Member{node("w-1", "workers", 1), node("w-2", "workers", 1), node("cp-1", "control-plane", 0), node("cp-2", "control-plane", 0), node("cp-3", "control-plane", 0)},
 		Slots: []rule.Slot{{Name: "control-plane-0", Group: "control-plane", Holder: "cp-2", Commit: golden.NewRevision.Commit, Since: golden.TimeAgo(3 * time.Minute), ResourceVersion: "7"}}}
@@ -44,7 +44,7 @@ var fleets = map[string]fleet.Fleet{
 		f.Slots[0].Holder = ""
 		for i := range f.Members {
 			m := &f.Members[i]
-			m.Commit, m.WaitingFor, m.Outcome, m.Since = golden.NewRevision.Commit, rule.WaitingForFix, "Refused", golden.TimeAgo(time.Minute)
+			m.Commit, m.WaitingFor, m.Outcome, m.Since = golden.NewRevision.Commit, lifecycle.WaitingForFix, "Refused", golden.TimeAgo(time.Minute)
 			m.Message = "commit c0c0c0c0c0c0: overlays/" + m.Group + "/kustomization.yaml: no such file"
 		}
 	}),
@@ -153,7 +153,7 @@ func TestWhetherAHolderWillReleaseItsSlot(t *testing.T) {
 func TestALongReasonKeepsItsAdvice(t *testing.T) {
 	f := aFleet(func(f *fleet.Fleet) {
 		f.Members[3].Blocked = &rule.Block{Commit: golden.NewRevision.Commit, Reason: strings.Repeat("the flag is not known ", 40), Time: golden.TimeAgo(0)}
-		f.Members[4].WaitingFor = rule.WaitingForFix
+		f.Members[4].WaitingFor = lifecycle.WaitingForFix
 	})
 	var out bytes.Buffer
 	if err := (Status{fleetview.NewReport(f)}).printText(&out, false, 80); err != nil {

@@ -35,6 +35,9 @@ with the node and the reason, even if the nodes run a revert by then.
 Descendants are looked up in the Git repository that contains the working directory.
 Without one, COMMIT must be a hash, and the nodes must run exactly that commit.
 
+Nodes with source.path skip the commits that do not change their cluster. The command
+then waits for the last one that does, which it finds in the same repository.
+
 A control plane node that is in no rollout group is not waited for. The result
 names it.
 
@@ -89,6 +92,8 @@ type waiter struct {
 	clone  *clone
 	// commit stays abbreviated until the clone or the fleet contains it.
 	commit string
+	// awaitedCommit is the last commit up to commit that concerns the cluster in awaitedDir.
+	awaitedDir, awaitedCommit string
 	// lastLine and lastWarning are not printed again.
 	lastLine, lastWarning string
 }
@@ -163,7 +168,14 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 		if err := w.expandCommit(f); err != nil {
 			return nil, cli.WithExitCode(cli.ExitUsage, err)
 		}
-		result = w.judgeFleet(ctx, f)
+		awaited, err := w.selectAwaitedCommit(ctx, f)
+		if err != nil && ctx.Err() != nil {
+			continue
+		}
+		if err != nil {
+			return result, cli.WrapFailure(err)
+		}
+		result = w.judgeFleet(ctx, f, awaited)
 		if result.Outcome != lifecycle.Held {
 			return result, nil
 		}
@@ -186,24 +198,29 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 	return result, nil
 }
 
-// judgeFleet returns the state of the commit in a fleet.
-func (w *waiter) judgeFleet(ctx context.Context, f fleet.Fleet) *WaitResult {
+// judgeFleet returns the state of the commit in a fleet whose nodes know it as awaited.
+func (w *waiter) judgeFleet(ctx context.Context, f fleet.Fleet, awaited string) *WaitResult {
 	unknown := map[string]bool{}
-	verdict := fleet.JudgeCommit(f, w.commit, func(other string) bool {
+	verdict := fleet.JudgeCommit(f, awaited, func(other string) bool {
 		if unknown[other] {
 			return false
 		}
-		isDescendant, isKnown := w.clone.isDescendant(ctx, other, w.commit)
+		isDescendant, isKnown := w.clone.isDescendant(ctx, other, awaited)
 		if !isKnown && w.shouldFetch {
 			if err := w.clone.fetchCommit(ctx, other); err != nil && ctx.Err() == nil {
 				w.printWarning(err)
 			}
-			isDescendant, isKnown = w.clone.isDescendant(ctx, other, w.commit)
+			isDescendant, isKnown = w.clone.isDescendant(ctx, other, awaited)
 		}
 		unknown[other] = !isKnown
 		return isDescendant
 	})
-	return newWaitResult(f, verdict, func(commit string) bool { return w.clone.dir != "" && unknown[commit] })
+	result := newWaitResult(f, verdict, func(commit string) bool { return w.clone.dir != "" && unknown[commit] })
+	if awaited != w.commit {
+		result.Commit = w.commit
+		result.LastChange = awaited
+	}
+	return result
 }
 
 // expandCommit completes an abbreviated hash as soon as a node has published the commit.

@@ -31,13 +31,13 @@ type clone struct {
 	// dir is empty if there is no repository.
 	dir string
 	// descendants caches the results for the commits that the repository contains.
-	descendants map[string]bool
+	descendants map[[2]string]bool
 	fetchedAt   map[string]time.Time
 }
 
 // findClone returns the repository that contains the working directory, or the bare repository that it is.
 func findClone() *clone {
-	c := &clone{descendants: map[string]bool{}, fetchedAt: map[string]time.Time{}}
+	c := &clone{descendants: map[[2]string]bool{}, fetchedAt: map[string]time.Time{}}
 	dir, err := os.Getwd()
 	if err != nil {
 		return c
@@ -76,10 +76,10 @@ func (c *clone) resolveCommit(revision string) (string, error) {
 	return "", fmt.Errorf("resolve %q: %w", revision, err)
 }
 
-// isDescendant reports whether commit descends from ancestor, which must be the same in every call. isKnown is false if
-// the clone cannot tell. The repository is reopened each time, so that it includes what has been fetched since.
+// isDescendant reports whether commit descends from ancestor. isKnown is false if the clone cannot tell.
+// The repository is reopened each time, so that it includes what has been fetched since.
 func (c *clone) isDescendant(ctx context.Context, commit, ancestor string) (isDescendant, isKnown bool) {
-	if result, ok := c.descendants[commit]; ok || c.dir == "" {
+	if result, ok := c.descendants[[2]string{commit, ancestor}]; ok || c.dir == "" {
 		return result, ok
 	}
 	repository, err := gitsrc.OpenRepository(c.dir, gitsrc.Limits{})
@@ -89,7 +89,7 @@ func (c *clone) isDescendant(ctx context.Context, commit, ancestor string) (isDe
 	if isDescendant, err = repository.IsDescendant(ctx, commit, ancestor); err != nil {
 		return false, false
 	}
-	c.descendants[commit] = isDescendant
+	c.descendants[[2]string{commit, ancestor}] = isDescendant
 	return isDescendant, true
 }
 

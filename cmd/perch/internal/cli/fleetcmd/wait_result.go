@@ -25,7 +25,9 @@ const (
 // WaitResult is the output of `perch fleet wait`.
 type WaitResult struct {
 	fleet.Verdict
-	TimedOut bool `json:"timedOut"`
+	// LastChange is the earlier commit that the nodes report instead, because Commit does not change their cluster.
+	LastChange string `json:"lastChange,omitempty"`
+	TimedOut   bool   `json:"timedOut"`
 	// Waiting lists the nodes that run neither the commit nor a descendant. Changing nodes come first, and the others
 	// follow in rollout order.
 	Waiting []WaitingNode `json:"waiting"`
@@ -85,13 +87,27 @@ func explainRemainingNode(node fleetview.Node, commit string, isMissing func(str
 	return reason
 }
 
+func (r *WaitResult) describeCommit() string {
+	if r.LastChange != "" {
+		return fmt.Sprintf("commit %.12s (the last change to this cluster as of %.12s)", r.LastChange, r.Commit)
+	}
+	return "commit " + sanitize.ShortHash(r.Commit)
+}
+
 func (r *WaitResult) describeCount() string {
 	return fmt.Sprintf("%d of %s", r.Running, terminal.FormatCount(r.Nodes, "node"))
 }
 
+func (r *WaitResult) describeSteps() string {
+	return "barriers require " + terminal.FormatCount(len(r.Steps), "step") + " first: " + strings.Join(r.Steps, ", ")
+}
+
 // describeProgress returns one line with the count and the first node that remains.
 func (r *WaitResult) describeProgress() string {
-	line := "commit " + sanitize.ShortHash(r.Commit) + ": " + r.describeCount()
+	line := r.describeCommit() + ": " + r.describeCount()
+	if len(r.Steps) > 0 {
+		line += "; " + r.describeSteps()
+	}
 	if len(r.Waiting) > 0 {
 		line += "; " + r.Waiting[0].Node + ": " + r.Waiting[0].Reason
 	}
@@ -108,7 +124,7 @@ func (r *WaitResult) printText(out io.Writer) error {
 }
 
 func (r *WaitResult) formatLines() []string {
-	commit := "commit " + sanitize.ShortHash(r.Commit)
+	commit := r.describeCommit()
 	if failure := r.Failure; failure != nil {
 		verbs := map[lifecycle.Outcome]string{
 			lifecycle.Refused:    " was refused on node %s: %s",
@@ -127,6 +143,9 @@ func (r *WaitResult) formatLines() []string {
 	lines := []string{commit + " runs on " + r.describeCount()}
 	if r.TimedOut {
 		lines[0] = "timed out: " + lines[0]
+	}
+	if len(r.Steps) > 0 {
+		lines = append(lines, r.describeSteps())
 	}
 	for _, node := range r.Waiting[:min(len(r.Waiting), maxWaitingNodes)] {
 		lines = append(lines, "  "+node.Node+": "+node.Reason)

@@ -6,15 +6,46 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 // keepOrRepairAdvice is the advice for manual edits that the agent leaves in place.
 const keepOrRepairAdvice = "to keep the edits, run `perch init --into CLONE` (copy mounted files manually), then commit and push; to undo them, run `perch sync --repair-drift`"
+
+// namePhase returns the heading of the node's state. A node in the phase Confirmed gets another one unless it has reached
+// the newest commit, because readers take "Confirmed" for the verdict on that commit.
+func (v statusView) namePhase() string {
+	switch {
+	case v.State != lifecycle.PhaseConfirmed:
+		return cli.DisplayName(v.State)
+	case v.UnusableReason() != "":
+		return "Refused"
+	case v.Desired != nil && !v.IsDesiredConfirmed():
+		return v.nameLag()
+	case v.IsBehindBarrier():
+		return "Behind"
+	default:
+		return cli.DisplayName(v.State)
+	}
+}
+
+// nameLag says why the node does not run the desired revision.
+func (v statusView) nameLag() string {
+	rejection := v.FindRejection(v.Desired.Digest)
+	switch {
+	case rejection != nil && rejection.Rehearsed:
+		return "Refused"
+	case rejection != nil, v.isHeldAtOtherRevision() && !v.isRollbackPending():
+		return "Rolled back"
+	default:
+		return "Behind"
+	}
+}
 
 // describePhase explains the phase of the node.
 func (v statusView) describePhase() string {
@@ -43,7 +74,7 @@ func (v statusView) describePhase() string {
 		text = "the node is running its last good revision because it cannot use the latest commit"
 	case v.Desired == nil:
 		text = "the node is running its last good revision"
-	case v.isWaitingFor(rollout.CheckBarrier), v.IsBehindBarrier() && v.IsDesiredConfirmed():
+	case v.isWaitingFor(lifecycle.CheckBarrier), v.IsBehindBarrier() && v.IsDesiredConfirmed():
 		text = "the node is running its last good revision, and has not passed a barrier yet"
 	case v.IsDesiredConfirmed():
 		text = "the node is up to date with Git"
@@ -99,6 +130,9 @@ func (v statusView) healthColor() terminal.ColorFunc {
 
 // suggestNextStep returns advice for the operator, or an empty string if no action is needed.
 func (v statusView) suggestNextStep() string {
+	if v.IsRestoring {
+		return state.ErrRestoring.Error()
+	}
 	isDegraded := v.State == lifecycle.PhaseDegraded
 	switch {
 	case isDegraded && v.Held != nil:
@@ -125,7 +159,7 @@ func (v statusView) suggestNextStep() string {
 	if r := v.ActiveBackoff(v.now); r != nil {
 		return "the revision will be retried automatically; to retry now, run `perch retry " + sanitize.ShortHash(r.Digest) + "`"
 	}
-	if v.isWaitingFor(rollout.CheckPodHold) {
+	if v.isWaitingFor(lifecycle.CheckPodHold) {
 		// Suggest releasing only the Pod that blocks the revision. Other operators may rely on the remaining holds.
 		for _, pod := range slices.Sorted(maps.Keys(v.HeldPods)) {
 			if command := "perch release --pod " + pod; strings.Contains(v.Wait.Reason, "`"+command+"`") {
@@ -136,13 +170,13 @@ func (v statusView) suggestNextStep() string {
 	switch {
 	case v.UnusableReason() != "":
 		return "follow the advice in the last error, or push a fix; the node stays unchanged until then"
-	case v.isWaitingFor(rollout.CheckSlot):
+	case v.isWaitingFor(lifecycle.CheckSlot):
 		return "the change starts when a rollout slot is free; `perch fleet status` shows the current holders. If the API server is unreachable without this change, run `perch sync --alone`"
-	case v.isWaitingFor(rollout.CheckBarrier), v.isWaitingFor(rollout.CheckSkew):
+	case v.isWaitingFor(lifecycle.CheckBarrier), v.isWaitingFor(lifecycle.CheckSkew):
 		return "the change starts when the other nodes have caught up; `perch fleet status` shows their progress"
-	case v.isWaitingFor(rollout.CheckPeers):
+	case v.isWaitingFor(lifecycle.CheckPeers):
 		return "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`"
-	case v.isWaitingFor(rollout.CheckEtcd):
+	case v.isWaitingFor(lifecycle.CheckEtcd):
 		return "fix the etcd problem shown above; the change then continues automatically"
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:
 		return keepOrRepairAdvice + "; `perch plan` shows the diff"

@@ -17,7 +17,6 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -167,7 +166,7 @@ func TestAPlanIncludesWhatTheAgentWaitsFor(t *testing.T) {
 	told := func(change func(*status.Node)) status.Node {
 		return standing(func(s *status.Node) {
 			s.LastSync = polled("Held", golden.NewRevision, "waits for a rollout slot")
-			s.LastSync.Wait = &state.Wait{Check: rollout.CheckSlot, Reason: s.LastSync.Error}
+			s.LastSync.Wait = &state.Wait{Check: lifecycle.CheckSlot, Reason: s.LastSync.Error}
 			change(s)
 		})
 	}
@@ -185,7 +184,7 @@ func TestAPlanIncludesWhatTheAgentWaitsFor(t *testing.T) {
 		{"its fleet lets it wait", plans["changes"], told(func(*status.Node) {}), lifecycle.Held, "waits for a rollout slot"},
 		{"another node has rolled it back", plans["changes"], told(elsewhere), lifecycle.Refused, "was rolled back on node cp-2"},
 		{"the hold comes first", plans["held"], told(elsewhere), lifecycle.Held, held},
-		{"the window that it waited for is open by now", plans["changes"], told(func(s *status.Node) { s.LastSync.Wait.Check = rollout.CheckWindow }), "", ""},
+		{"the window that it waited for is open by now", plans["changes"], told(func(s *status.Node) { s.LastSync.Wait.Check = lifecycle.CheckWindow }), "", ""},
 		{"the agent has not seen this commit yet", plans["changes"], told(func(s *status.Node) { s.LastSync = polled("Held", golden.OldRevision, "waits for a rollout slot") }), "", ""},
 		{"a change is in progress", plans["changes"], told(func(s *status.Node) { s.InProgress = transaction(func(*state.Transaction) {}) }), "", ""},
 	} {

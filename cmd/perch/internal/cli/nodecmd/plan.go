@@ -36,11 +36,13 @@ this command changes nothing. It is safe to run alongside the agent.
 
 It also reports anything that would prevent the change from starting, such as a
 hold, a maintenance window or a guard. Blockers that depend on other nodes or on
-etcd are reported only if an agent is running.
+etcd are reported only if an agent is running. If barriers divide the way to the
+latest commit into steps, it lists them and previews the first.
 
 With --rehearse, the command also pulls the new images and tests the new Pods in
-temporary ones, as the agent does before a change. It does so even if the node is
-held. The running Pods are not affected, and no result is recorded.
+temporary ones, as the agent does before a change. For the control plane, this
+includes the checks that the cluster would still work. It does so even if the
+node is held. The running Pods are not affected, and no result is recorded.
 
 Exit codes:
   0  no changes
@@ -92,6 +94,10 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 		return p, err
 	}
 	p = newPreview(c.Node.Name, polled.Revision, planned)
+	if p.Steps = polled.Steps(); len(p.Steps) > 0 {
+		p.Newest = polled.Newest()
+	}
+	p.Warnings = append(p.Warnings, polled.Warnings()...)
 	var agentStatus status.Node
 	if err := api.NewClient(c.Socket).Get(ctx, "status", &agentStatus); err == nil {
 		p.addAgentState(agentStatus)
@@ -122,7 +128,7 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 	}
 	for _, failure := range planned.Objections {
 		switch {
-		case failure.Check == rollout.CheckBlocked:
+		case failure.Check == lifecycle.CheckBlocked:
 			p.BlockReason = failure.Reason
 		case failure.Refusal != nil:
 			p.RefusalReason = failure.Reason

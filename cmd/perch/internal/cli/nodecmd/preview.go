@@ -22,6 +22,10 @@ type Preview struct {
 	Commit  string `json:"commit"`
 	Subject string `json:"subject"`
 	Digest  string `json:"digest"`
+	// Steps lists the commits that barriers require before the commit Newest, starting with Commit. Both are empty if
+	// Commit is the newest one.
+	Steps  []string `json:"steps,omitempty"`
+	Newest string   `json:"newest,omitempty"`
 	// BlockReason is the reason why the revision is blocked on this node.
 	BlockReason string `json:"rejected,omitempty"`
 	// RefusalReason is the reason why a guard or another node refuses the revision.
@@ -79,6 +83,13 @@ func (p Preview) printText(width int, out io.Writer) error {
 		}
 	}
 	printWrapped("Commit %s  %s", sanitize.ShortHash(p.Commit), p.Subject)
+	if len(p.Steps) > 0 {
+		var route []string
+		for _, commit := range p.Steps {
+			route = append(route, sanitize.ShortHash(commit))
+		}
+		printWrapped("Steps before commit %s: %s", sanitize.ShortHash(p.Newest), strings.Join(route, ", "))
+	}
 	printWrapped("Revision %s for node %s", sanitize.ShortHash(p.Digest), p.Node)
 	for _, drift := range p.VolumeDrift {
 		printWrapped("\n%s", drift.summary)
@@ -120,6 +131,9 @@ func (p Preview) printText(width int, out io.Writer) error {
 		printWrapped("Rehearsal of Pod %s: %s: %s", result.Pod, strings.ToLower(string(result.Verdict)), result.Message)
 		for line := range strings.Lines(result.Output) {
 			printWrapped("  %s", line)
+		}
+		for _, check := range result.Checks {
+			printWrapped("  Check %s: %s: %s", check.Name, strings.ToLower(string(check.Verdict)), check.Message)
 		}
 	}
 	prefix := "The agent would not apply this revision"

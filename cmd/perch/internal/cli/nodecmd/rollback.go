@@ -12,7 +12,6 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -124,7 +123,7 @@ func rollBackLocally(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result := n.Agent.Reconcile(cmd.Context(), agent.TriggerRollback)
+	result := n.Agent.SyncPinned(cmd.Context())
 	now := n.Agent.Status()
 	now.LastSync = &state.LastSync{Outcome: result.Outcome}
 	if result.Err != nil {

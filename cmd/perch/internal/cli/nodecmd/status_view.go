@@ -17,7 +17,6 @@ import (
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -64,6 +63,7 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 	v.printStaticPodURL()
 	v.printStandIns()
 	v.printCertificates()
+	v.printData()
 	v.PrintColoredField("Upgrades", v.UpgradeAdvice, v.colors.Yellow)
 	v.PrintColoredField("Next", v.suggestNextStep(), v.colors.Yellow)
 	v.printPods()
@@ -71,7 +71,7 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 }
 
 func (v statusView) printPhase() {
-	text := cli.DisplayName(v.State) + ": " + v.describePhase()
+	text := v.namePhase() + ": " + v.describePhase()
 	if v.State == lifecycle.PhaseConfirmed && v.isUsingMirror() {
 		text += ", according to a mirror"
 	}
@@ -84,7 +84,7 @@ func (v statusView) isUsingMirror() bool {
 }
 
 func (v statusView) phaseColor() terminal.ColorFunc {
-	isUpToDate := v.UnusableReason() == "" && !v.IsBehindBarrier() && !v.isWaitingFor(rollout.CheckBarrier) && (v.Desired == nil || v.IsDesiredConfirmed())
+	isUpToDate := v.UnusableReason() == "" && !v.IsBehindBarrier() && !v.isWaitingFor(lifecycle.CheckBarrier) && (v.Desired == nil || v.IsDesiredConfirmed())
 	isLive := v.AgentRunning && !v.isUsingMirror()
 	switch {
 	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack:
@@ -157,7 +157,7 @@ func (v statusView) printWaitReason() {
 		return
 	}
 	reason := v.Wait.Reason
-	isNodeHold := v.isWaitingFor(rollout.CheckHold) && v.Held != nil
+	isNodeHold := v.isWaitingFor(lifecycle.CheckHold) && v.Held != nil
 	if isNodeHold && v.Desired != nil {
 		// The Held field already shows the reason for the hold.
 		reason = "revision " + v.Desired.Short() + " is waiting for the hold to be released"
@@ -299,6 +299,7 @@ func (v statusView) printUnhealthyComponents() {
 		{"Kubelet", &v.Live.Kubelet},
 		{"Runtime", &v.Live.Runtime},
 		{"API server", v.Live.APIServer},
+		{"Kubelet", v.Live.Lockout},
 	} {
 		if component.health != nil && !component.health.Healthy {
 			v.PrintColoredField(component.label, "unhealthy: "+component.health.Reason, v.colors.Red)

@@ -55,12 +55,17 @@ func newComparison(before, after review.Revision, report review.Report) Comparis
 func (c Comparison) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	w.Printf("From %s\nTo   %s\n", c.From, c.To)
+	c.printChanges(w)
+	return w.Err
+}
+
+func (c Comparison) printChanges(w *terminal.Writer) {
 	for _, group := range groupChanges(c.Pods, describeEffect) {
 		w.Printf("\n")
 		for _, alike := range groupChanges(group, func(change review.PodChange) string { return change.Reason }) {
 			w.Printf("%s %s; %s\n", describeEffect(alike[0]), describeNodes(alike.listNodes(), c.Nodes), alike[0].Reason)
 		}
-		w.Printf("%s", terminal.NewColorizer(out).ColorizeDiff(group.mergeDiffs()))
+		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(group.mergeDiffs()))
 	}
 	w.Printf("\n")
 	printFindings(w, "", c.Refusals, c.Nodes)
@@ -69,7 +74,6 @@ func (c Comparison) printText(out io.Writer) error {
 	printFindings(w, "warning: ", c.Warnings, c.Nodes)
 	printFindings(w, "", downtimeFindings(c.Downtimes), c.Nodes)
 	w.Printf("%s%s\n", describeSkippedNodes(c.Skipped), c.summary())
-	return w.Err
 }
 
 // summary returns a one-line summary of the comparison.
@@ -87,6 +91,9 @@ func (c Comparison) summary() string {
 	}
 	if n := len(c.Refusals); n > 0 {
 		text += fmt.Sprintf(" %s would be refused.", terminal.FormatCount(n, "change"))
+	}
+	if n := len(c.Steps); n > 0 {
+		text += fmt.Sprintf(" Barriers require %s on the way.", terminal.FormatCount(n, "step"))
 	}
 	if len(c.Irreversible) > 0 {
 		text += " This change cannot be undone."

@@ -28,12 +28,13 @@ modify the working tree.
 
 A revision is a branch, tag, remote branch, HEAD or commit hash, optionally followed by ~N or ^N. Use "." or WORKTREE
 for the working tree. REV1..REV2 and REV1...REV2 have the same meaning as in git diff. Without revisions, the command
-shows the uncommitted changes. DIR defaults to the repository that contains the current directory. The inventory
-defaults to the nodes in the fleet file of REV2; see perch validate for --nodes and --var.
+shows the uncommitted changes. DIR defaults to the cluster or repository that contains the current directory. If it has
+no fleet file, the command compares all clusters below it. The inventory defaults to the nodes in the fleet file of REV2;
+see perch validate for --nodes and --var.
 
 The output also lists the changes that nodes would refuse, such as an etcd downgrade, with the overrides that force
 them. It points out the changes that cannot be undone, the refusals that an override suppresses, and the expected
-downtime of API servers and etcd.
+downtime of API servers and etcd. If barriers divide the change into steps, it lists them and checks each of them.
 
 The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes or if a node cannot be compared because REV1 is
 invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.`,
@@ -57,7 +58,7 @@ invalid for it. If REV2 is invalid, it reports the errors as perch validate does
 				return err
 			}
 			c, err := runDiff(cmd, rev1, rev2, dir, flags)
-			if errors.Is(err, review.ErrNoInventory) {
+			if errors.Is(err, review.ErrNoInventory) || errors.Is(err, errInventoryOfSeveralClusters) {
 				return err // An error without an exit code is a usage error.
 			}
 			if err != nil {
@@ -111,17 +112,30 @@ func (c Comparison) exitError() error {
 	return nil
 }
 
-func runDiff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (Comparison, error) {
+func runDiff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (diffResult, error) {
 	before, after, err := review.OpenRevisions(dir, rev1, rev2, flags.mergeBase)
 	if err != nil {
-		return Comparison{}, err
+		return nil, err
 	}
+	clusters, warnings, err := findClusters(&before, after, flags.inventory)
+	if err != nil {
+		return nil, err
+	}
+	if len(clusters) == 0 {
+		return compareCluster(cmd, review.Cluster{Before: &before, After: after}, flags)
+	}
+	c := RepositoryComparison{From: before, To: after, Warnings: warnings}
+	err = c.addClusters(cmd, clusters, flags)
+	return c, err
+}
+
+func compareCluster(cmd *cobra.Command, cluster review.Cluster, flags diffFlags) (Comparison, error) {
 	options := flags.inventory.toOptions()
 	options.RequireInventory = true
 	options.OnlyNewAdvice = true
-	report, err := runReview(cmd, options, &before, after)
+	report, err := runReview(cmd, options, cluster.Before, cluster.After)
 	if err != nil {
 		return Comparison{}, err
 	}
-	return newComparison(before, after, report), nil
+	return newComparison(*cluster.Before, cluster.After, report), nil
 }

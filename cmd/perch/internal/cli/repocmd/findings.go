@@ -10,6 +10,8 @@ import (
 
 // Caveats holds the findings about a change that deserve a reviewer's attention, although the nodes would accept it.
 type Caveats struct {
+	// Steps lists the commits that barriers make the nodes run on their way.
+	Steps []review.Step `json:"steps,omitempty"`
 	// Irreversible lists the parts of the change that a revert does not undo.
 	Irreversible []review.Finding `json:"irreversible,omitempty"`
 	// Overridden lists the refusals that an override suppresses, and the other overrides that the change adds.
@@ -17,12 +19,22 @@ type Caveats struct {
 }
 
 func newCaveats(report review.Report) Caveats {
-	return Caveats{Irreversible: report.Irreversible, Overridden: report.Overridden}
+	return Caveats{Steps: report.Steps, Irreversible: report.Irreversible, Overridden: report.Overridden}
 }
 
 func (c Caveats) printFindings(w *terminal.Writer, totalNodes int) {
+	printFindings(w, "", c.describeSteps(), totalNodes)
 	printFindings(w, "cannot be undone: ", c.Irreversible, totalNodes)
 	printFindings(w, "", c.Overridden, totalNodes)
+}
+
+// describeSteps converts the steps to findings for printing.
+func (c Caveats) describeSteps() (list []review.Finding) {
+	for i, step := range c.Steps {
+		message := fmt.Sprintf("step %d: all nodes run %.12s (%s) before the barrier %.12s", i+1, step.Commit, step.Subject, step.Barrier)
+		list = append(list, review.Finding{Message: message})
+	}
+	return list
 }
 
 // printFindings prints each finding, followed by the nodes and overlays that it affects.

@@ -3,8 +3,6 @@ package repocmd
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -64,28 +62,4 @@ func (v *kubeletVersion) Set(text string) error {
 	}
 	*v = kubeletVersion(text)
 	return nil
-}
-
-// findRepositoryDir returns the default for DIR: the current directory if it has a fleet file, and otherwise the root of
-// the Git working tree that contains it. It returns "." and false if there is neither.
-func findRepositoryDir() (dir string, isFound bool) {
-	if _, err := os.Lstat(nodeselect.File); err == nil {
-		return ".", true
-	}
-	dir, err := os.Getwd()
-	if err == nil {
-		dir, err = filepath.EvalSymlinks(dir) // Like Git, this searches the physical parents.
-	}
-	if err != nil {
-		return ".", false
-	}
-	for {
-		if _, err := os.Lstat(filepath.Join(dir, ".git")); err == nil {
-			return dir, true
-		}
-		if dir == filepath.Dir(dir) {
-			return ".", false
-		}
-		dir = filepath.Dir(dir)
-	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/standin"
 )
@@ -57,7 +58,7 @@ directories of several nodes. The repository consists of a base with one manifes
 with the variables of each node, such as its address. The result is rendered and compared with the current manifests, and
 is written only if the first perch run would restart no Pod. The command writes nothing outside DIR and does not run Git.
 A new repository also gets a Renovate configuration, and components with the settings for graceful upgrades, which are not
-enabled.
+enabled. If DIR is inside a Git working tree, it becomes the directory of one cluster, which nodes follow with --path.
 
 With --into, the nodes are added to an existing repository without affecting the others. A node that is already there is
 updated to match its current manifests; use this to import the manifests written by kubeadm upgrade. Your own files,
@@ -223,6 +224,10 @@ func (i *initOptions) run(ctx context.Context, dir string) (_ []InitResult, err 
 	if err := repositories[0].Write(dir); err != nil {
 		return nil, fmt.Errorf("write repository: %w", err)
 	}
+	_, path := clusterdir.Locate(dir)
+	for n := range results {
+		results[n].Path = path
+	}
 	return results, nil
 }
 
@@ -233,16 +238,16 @@ func (i *initOptions) buildRepository(ctx context.Context, dir string, sources [
 		nodes = append(nodes, scaffold.Node{Node: source.node, Selector: i.node.Labels, Manifests: source.scanned.Manifests})
 	}
 	if i.into {
-		existing, err := os.OpenRoot(dir) // The root is never closed, because it is read until the command exits.
+		existing, err := openForEditing(dir)
 		if err != nil {
 			return nil, err
 		}
 		for _, source := range sources {
-			if err := source.validateLeaveOut(ctx, existing.FS()); err != nil {
+			if err := source.validateLeaveOut(ctx, existing); err != nil {
 				return nil, err
 			}
 		}
-		return scaffold.Import(ctx, existing.FS(), nodes)
+		return scaffold.Import(ctx, existing, nodes)
 	}
 	empty, err := scaffold.IsEmptyDir(dir)
 	if err != nil {

@@ -3,7 +3,6 @@ package repocmd
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -24,12 +23,11 @@ type convertResult struct {
 }
 
 func runInitConvert(cmd *cobra.Command, o *cli.Options, dir string) error {
-	existing, err := os.OpenRoot(dir)
+	existing, err := openForEditing(dir)
 	if err != nil {
 		return cli.WrapFailure(err)
 	}
-	defer existing.Close() //nolint:errcheck // The root is only read.
-	conversion, err := scaffold.Convert(cmd.Context(), existing.FS())
+	conversion, err := scaffold.Convert(cmd.Context(), existing)
 	if err != nil {
 		return cli.WrapFailure(fmt.Errorf("%w\nnothing was written", err))
 	}

@@ -24,10 +24,13 @@ func (r InitResult) printOmissions(w *terminal.Writer) {
 			lines = append(lines, part.kind+": "+strings.Join(part.items, ", "))
 		}
 	}
-	if len(lines) == 0 {
+	if len(lines) == 0 && len(r.DetachedObjects) == 0 {
 		return
 	}
 	w.Printf("\nWarning: node %s runs without these parts of the repository:\n\n  %s\n\n", r.Node, strings.Join(lines, "\n  "))
+	if len(r.DetachedObjects) > 0 {
+		w.Printf("Edits of these objects will not reach the node until you restore them: %s.\n", strings.Join(r.DetachedObjects, ", "))
+	}
 	if len(r.ReplacingVariables) > 0 {
 		w.Printf("To restore the repository's values, set these variables of the node in %s to the values in their comments: %s. This restarts the Pod.\n",
 			nodeselect.File, strings.Join(r.ReplacingVariables, ", "))

@@ -73,9 +73,7 @@ func (r InitResult) printAddition(w *terminal.Writer) {
 	printList(w, "Pods in the base that this node does not run", r.AbsentPods)
 	printList(w, "Pods that other overlays will add to this node", r.PodsToStart)
 	printList(w, "Files whose comments were not preserved", r.CommentedFiles)
-	if len(r.SkippedFiles) > 0 {
-		w.Printf("Skipped files, which perch will not manage:%s\n", formatSkippedFiles(r.SkippedFiles))
-	}
+	r.printSkippedFiles(w)
 	r.printMountedFiles(w)
 	if r.staticPodURL != "" {
 		w.Printf("perch does not manage the Pods from %s until you remove the kubelet's staticPodURL setting.\n", r.staticPodURL)
@@ -96,6 +94,13 @@ func (r InitResult) printUpdate(w *terminal.Writer) {
 	printList(w, "Pods removed by a patch in "+r.Overlay+" because this node does not run them", r.AbsentPods)
 	printList(w, "The repository keeps these Pods, and perch will start them on this node unless you remove them", r.PodsToStart)
 	printList(w, "The node runs these Pods from another commit, so the repository keeps its own version and perch will restart them", r.PendingPods)
+	r.printSkippedFiles(w)
+}
+
+func (r InitResult) printSkippedFiles(w *terminal.Writer) {
+	if len(r.SkippedFiles) > 0 {
+		w.Printf("Skipped files, which perch will not manage:%s\n", formatSkippedFiles(r.SkippedFiles))
+	}
 }
 
 func (r InitResult) printUnlistedWarning(w *terminal.Writer) {
@@ -111,18 +116,26 @@ func (r InitResult) printNextSteps(w *terminal.Writer, added, updated []string) 
 		message = "Import the upgrade of " + strings.Join(updated, ", ")
 	}
 	w.Printf("\nNext, review and push the repository:\n\n  cd %s\n", r.Dir)
+	isNewClone := !r.isExistingRepository && r.Path == ""
 	if r.isExistingRepository {
 		w.Printf("  git diff\n")
-	} else {
+	} else if isNewClone {
 		w.Printf("  git init -b main                         # skip this in a clone\n")
 	}
-	w.Printf("  git add -A && git commit -m '%s'\n", message)
-	if !r.isExistingRepository {
+	if r.Path == "" {
+		w.Printf("  git add -A && git commit -m '%s'\n", message)
+	} else { // The rest of the working tree may have unrelated edits.
+		w.Printf("  git add -A . && git commit -m '%s' .\n", message)
+	}
+	if isNewClone {
 		w.Printf("  git remote add origin URL\n")
 	}
 	w.Printf("  git push origin HEAD:main\n")
 	if len(added) > 0 {
 		w.Printf("\nThen, as root on %s:\n\n  perch setup --url URL", strings.Join(added, ", "))
+		if r.Path != "" {
+			w.Printf(" --path %s", quoteShellWord(r.Path))
+		}
 		for _, key := range slices.Sorted(maps.Keys(r.labels)) {
 			w.Printf(" --label %s=%s", key, r.labels[key])
 		}

@@ -12,7 +12,9 @@ import (
 
 // InitResult is the output of perch init.
 type InitResult struct {
-	Dir  string `json:"folder"`
+	Dir string `json:"folder"`
+	// Path is the value for source.path. It is empty unless Dir is inside a Git working tree.
+	Path string `json:"path,omitempty"`
 	Node string `json:"node"`
 	// Overlay is the directory that renders the node's Pods: the base or the node's own overlay.
 	Overlay string   `json:"overlay"`

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"strings"
 
@@ -36,16 +36,15 @@ func runInitStandIn(cmd *cobra.Command, o *cli.Options, findPod PodFinder, pod, 
 	if err != nil {
 		return cli.WrapFailure(err)
 	}
-	existing, err := os.OpenRoot(dir)
+	existing, err := openForEditing(dir)
 	if err != nil {
 		return cli.WrapFailure(err)
 	}
-	defer existing.Close() //nolint:errcheck // The root is only read.
-	if _, err := existing.Stat(nodeselect.File); err != nil {
+	if _, err := fs.Stat(existing, nodeselect.File); err != nil {
 		return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("%s is not a fleet repository: %w", dir, err))
 	}
 	volumesDir := filepath.Join(c.Kubelet.RootDir, "pods", string(running.UID), "volumes")
-	standIn, err := scaffold.NewStandIn(cmd.Context(), existing.FS(), running, volumesDir)
+	standIn, err := scaffold.NewStandIn(cmd.Context(), existing, running, volumesDir)
 	if err != nil {
 		return cli.WrapFailure(fmt.Errorf("%w\nnothing was written", err))
 	}

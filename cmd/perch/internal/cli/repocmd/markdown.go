@@ -29,25 +29,34 @@ func (c Comparison) printMarkdown(out io.Writer) error {
 		headline = "the nodes would refuse this change"
 	}
 	w.Printf("### perch: %s\n\n%s → %s\n", escapeMarkdown(headline), escapeMarkdown(c.From.String()), escapeMarkdown(c.To.String()))
-	c.printMarkdownFindings(&text, "Refused by the nodes", c.Refusals, maxFindingsBytes)
-	c.printMarkdownFindings(&text, "Errors", c.Errors, maxFindingsBytes)
-	if len(c.Refusals) > 0 {
-		w.Printf("\n%s\n", escapeMarkdown(c.summary()))
-	}
-	c.printMarkdownFindings(&text, "Cannot be undone", c.Irreversible, maxCaveatsBytes)
-	c.printMarkdownFindings(&text, "Overrides", c.Overridden, maxCaveatsBytes)
-	c.printMarkdownTable(&text, groupChanges(c.Pods, describeSubjects))
-	c.printMarkdownFindings(&text, "Warnings", c.Warnings, maxWarningsBytes)
-	c.printMarkdownFindings(&text, "Downtime", downtimeFindings(c.Downtimes), maxWarningsBytes)
-	if len(c.Skipped) > 0 {
-		w.Printf("\n%s\n", escapeMarkdown(strings.TrimSpace(describeSkippedNodes(c.Skipped))))
-	}
-	c.printMarkdownDiffs(&text)
+	c.printMarkdownDetails(&text, maxCommentBytes)
 	_, err := io.WriteString(out, text.String())
 	return err
 }
 
-func (c Comparison) printMarkdownDiffs(text *strings.Builder) {
+// printMarkdownDetails prints everything below the headline. If maxBytes is less than a whole comment, all limits shrink
+// in proportion.
+func (c Comparison) printMarkdownDetails(text *strings.Builder, maxBytes int) {
+	w := &terminal.Writer{Out: text}
+	scale := func(limit int) int { return limit * maxBytes / maxCommentBytes }
+	c.printMarkdownFindings(text, "Refused by the nodes", c.Refusals, scale(maxFindingsBytes))
+	c.printMarkdownFindings(text, "Errors", c.Errors, scale(maxFindingsBytes))
+	if len(c.Refusals) > 0 {
+		w.Printf("\n%s\n", escapeMarkdown(c.summary()))
+	}
+	c.printMarkdownFindings(text, "Steps", c.describeSteps(), scale(maxCaveatsBytes))
+	c.printMarkdownFindings(text, "Cannot be undone", c.Irreversible, scale(maxCaveatsBytes))
+	c.printMarkdownFindings(text, "Overrides", c.Overridden, scale(maxCaveatsBytes))
+	c.printMarkdownTable(text, groupChanges(c.Pods, describeSubjects), scale)
+	c.printMarkdownFindings(text, "Warnings", c.Warnings, scale(maxWarningsBytes))
+	c.printMarkdownFindings(text, "Downtime", downtimeFindings(c.Downtimes), scale(maxWarningsBytes))
+	if len(c.Skipped) > 0 {
+		w.Printf("\n%s\n", escapeMarkdown(strings.TrimSpace(describeSkippedNodes(c.Skipped))))
+	}
+	c.printMarkdownDiffs(text, maxBytes)
+}
+
+func (c Comparison) printMarkdownDiffs(text *strings.Builder, maxBytes int) {
 	w := &terminal.Writer{Out: text}
 	var omitted []string
 	for _, group := range groupChanges(c.Pods, describeEffect) {
@@ -58,7 +67,7 @@ func (c Comparison) printMarkdownDiffs(text *strings.Builder) {
 		}
 		title := html.EscapeString(group[0].File + ", " + describeNodes(group.listNodes(), c.Nodes))
 		block := fmt.Sprintf("\n<details><summary>%s</summary>\n\n%sdiff\n%s\n%s\n\n</details>\n", title, fence, strings.TrimSuffix(diff, "\n"), fence)
-		if text.Len()+len(block) > maxCommentBytes {
+		if text.Len()+len(block) > maxBytes {
 			omitted = append(omitted, group[0].File)
 			continue
 		}
@@ -69,7 +78,7 @@ func (c Comparison) printMarkdownDiffs(text *strings.Builder) {
 	}
 }
 
-func (c Comparison) printMarkdownTable(text *strings.Builder, rows []changeGroup) {
+func (c Comparison) printMarkdownTable(text *strings.Builder, rows []changeGroup, scale func(limit int) int) {
 	if len(rows) == 0 {
 		return
 	}
@@ -78,7 +87,7 @@ func (c Comparison) printMarkdownTable(text *strings.Builder, rows []changeGroup
 	for i, row := range rows {
 		effect := row[0].Effect() + " " + escapeMarkdown(describeNodes(row.listNodes(), c.Nodes))
 		line := fmt.Sprintf("| %s | %s | %s | %s |\n", formatCodeSpan(row[0].Pod), effect, row.formatDetails(), row.formatDowntime())
-		if text.Len() > maxTableBytes || text.Len()+len(line) > maxWarningsBytes {
+		if text.Len() > scale(maxTableBytes) || text.Len()+len(line) > scale(maxWarningsBytes) {
 			w.Printf("\n%d more omitted.\n", len(rows)-i)
 			break
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -144,12 +143,11 @@ func (o *prepareJoinOptions) renderControlPlane(ctx context.Context, repository 
 	if _, err := os.Stat(installed); err == nil {
 		return nil, fmt.Errorf("%s exists, so this is already a control-plane node; run `perch setup` to manage it, or `kubeadm reset` to repeat a failed join", installed)
 	}
-	tree, err := os.OpenRoot(repository)
+	tree, err := openCluster(repository)
 	if err != nil {
 		return nil, err
 	}
-	defer tree.Close() //nolint:errcheck // The root is only read.
-	manifests, err := agent.RenderManifests(ctx, review.NewCheckout(tree), o.node)
+	manifests, err := agent.RenderManifests(ctx, tree.Files, o.node)
 	if err != nil {
 		return nil, err
 	}

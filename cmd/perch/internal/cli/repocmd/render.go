@@ -3,7 +3,6 @@ package repocmd
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
@@ -61,12 +60,11 @@ a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secr
 			if err := node.Validate(); err != nil {
 				return cli.WithExitCode(cli.ExitUsage, err)
 			}
-			tree, err := os.OpenRoot(args[0])
+			tree, err := openCluster(args[0])
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
-			defer tree.Close() //nolint:errcheck // The root is only read.
-			files := review.NewCheckout(tree)
+			files := tree.Files
 			if entry, isListed := review.ReadFleetFile(files).FindNode(node.Name); isListed && !cmd.Flags().Changed("label") {
 				node.Labels = entry.Labels
 			}

@@ -6,13 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
 type upgradeFlags struct {
@@ -31,12 +35,15 @@ func NewUpgrade(o *cli.Options) *cobra.Command {
 		Use:   "upgrade [DIR] --to VERSION",
 		Short: "Plan an upgrade of Kubernetes and etcd, and edit a fleet repository for its next step",
 		Long: `Print the remaining steps of an upgrade, edit the files in DIR for the first of them, and print the command that
-commits it. Run the command again after each commit. DIR is a clone of the fleet repository, and defaults to the current
-directory. The command needs no node or network access, so it does not check that the images exist.
+commits it. Run the command again after each commit, and open one pull request for each step. DIR is the directory of a
+fleet file in a clone without uncommitted changes, and defaults to the one that contains the current directory. A file that
+another cluster reads is never edited. The command needs no node or network access, so it does not check that the images
+exist.
 
 etcd is upgraded first, and both etcd and Kubernetes move one minor version at a time. A minor upgrade of Kubernetes has
 two steps. The first runs the new binaries with --emulated-version, and git revert undoes it. The second removes that
-flag, and is final.
+flag, and is final. In a kubeadm cluster, run the printed kubeadm commands before the next minor version, because kubeadm
+cannot catch up over three.
 
 Every edit is verified by rendering the repository before and after it. If a step cannot be made safely, the command
 changes nothing, explains why, and exits with code 4.`,
@@ -56,7 +63,7 @@ changes nothing, explains why, and exits with code 4.`,
 			if cmd.Flags().Changed("api-servers-first") {
 				options.APIServersFirst = &flags.apiServersFirst
 			}
-			dir := "."
+			dir, _ := findRepositoryDir()
 			if len(args) > 0 {
 				dir = args[0]
 			}
@@ -74,7 +81,7 @@ changes nothing, explains why, and exits with code 4.`,
 	cmd.Flags().BoolVar(&flags.apiServersFirst, "api-servers-first", false,
 		"upgrade the API servers in steps of their own (default: if a controller manager or scheduler may use a load balancer)")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "print the plan and the edits without changing any file")
-	cmd.Flags().StringVar(&flags.inventory.path, "nodes", "", "inventory `file` that lists the nodes (default: the nodes in the fleet file)")
+	cmd.Flags().StringVar(&flags.inventory.path, "nodes", "", "inventory `file` that lists the nodes to upgrade (default: all nodes and overlays)")
 	flags.inventory.samples.addFlag(cmd)
 	return cmd
 }
@@ -123,29 +130,37 @@ func parseReleaseFlag(name, text string, major uint) (upgrade.Release, error) {
 }
 
 func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags upgradeFlags) (UpgradeResult, error) {
-	root, err := os.OpenRoot(dir)
+	workTree, err := openCluster(dir)
+	if err != nil {
+		return UpgradeResult{}, err
+	}
+	if options.Shared, err = upgrade.FindSharedFiles(ctx, workTree.Repository(), workTree.Dir()); err != nil {
+		return UpgradeResult{}, err
+	}
+	rootDir, _ := clusterdir.Locate(dir)
+	root, err := os.OpenRoot(rootDir)
 	if err != nil {
 		return UpgradeResult{}, err
 	}
 	defer root.Close() //nolint:errcheck // Each file is closed when it has been written.
-	tree := review.NewCheckout(root)
-	engine, err := review.NewEngine(flags.inventory.toOptions())
-	if err != nil {
-		return UpgradeResult{}, err
-	}
-	renderFleet := upgrade.NewRenderer(engine)
-	current, err := renderFleet(ctx, tree)
+	tree := workTree.Files
+	renderFleet, err := upgrade.NewRenderer(flags.inventory.toOptions())
 	if err != nil {
 		return UpgradeResult{}, err
 	}
 
-	// Two steps in one commit would bypass the barrier between them, and could make a reversible upgrade final.
+	// The commit of a step holds only its edits, so they must be verified against HEAD. Two steps in one commit would also
+	// bypass the barrier between them, and could make a reversible upgrade final.
 	var warnings []string
-	if committed, err := renderHead(ctx, dir, renderFleet); err != nil {
-		warnings = append(warnings, fmt.Sprintf("cannot check that the previous step is committed: %v", err))
-	} else if component := upgrade.FindVersionChange(committed, current); component != "" {
-		reason := fmt.Sprintf("the version of %s has an uncommitted change, and each step needs a commit of its own; "+
-			"commit it with the trailer %q, or discard it with git restore", component, barrierTrailer)
+	canCommit := true
+	if head, err := review.OpenRevision(dir, "HEAD"); err != nil {
+		warnings = append(warnings, fmt.Sprintf("cannot check that all other changes are committed: %v", err))
+		canCommit = hasUnreadableRepository(rootDir)
+	} else if files, err := upgrade.ListUncommittedFiles(ctx, head.Files, tree, renderFleet); err != nil {
+		return UpgradeResult{}, err
+	} else if len(files) > 0 {
+		reason := fmt.Sprintf("each step needs a commit of its own, but there are uncommitted changes in %s; "+
+			"commit them, with the trailer %q if they are a step of an upgrade, or discard them", sanitizeLine(strings.Join(files, ", ")), barrierTrailer)
 		if !flags.dryRun {
 			return UpgradeResult{}, &upgrade.RefusalError{Reason: reason}
 		}
@@ -157,25 +172,25 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 		return UpgradeResult{}, err
 	}
 	if !flags.dryRun {
-		if err := plan.Edits.Write(root); err != nil {
+		if err := plan.Edits.InDir(workTree.Dir()).Write(root); err != nil {
 			return UpgradeResult{}, err
 		}
 	}
 	plan.Warnings = append(warnings, plan.Warnings...)
-	return newUpgradeResult(dir, plan, options, flags.dryRun), nil
+	result := newUpgradeResult(plan, options, flags.dryRun)
+	if canCommit && len(plan.Edits) > 0 && !flags.dryRun {
+		result.Commit = formatCommitCommand(dir, plan)
+	}
+	return result, nil
 }
 
-// renderHead renders the commit that is checked out in dir.
-func renderHead(ctx context.Context, dir string, renderFleet upgrade.Renderer) (upgrade.Fleet, error) {
-	head, err := review.OpenRevision(dir, "HEAD")
-	if err != nil {
-		return upgrade.Fleet{}, err
+// hasUnreadableRepository reports whether dir is a clone in a format that only Git can read, such as reftable.
+func hasUnreadableRepository(dir string) bool {
+	if _, err := os.Lstat(filepath.Join(dir, ".git")); err != nil {
+		return false
 	}
-	fleet, err := renderFleet(ctx, head.Files)
-	if err != nil {
-		return fleet, errors.New("HEAD is invalid")
-	}
-	return fleet, nil
+	_, err := gitsrc.OpenRepository(dir, gitsrc.Limits{})
+	return err != nil
 }
 
 func upgradeExitError(err error) error {

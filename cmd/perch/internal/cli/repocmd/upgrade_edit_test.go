@@ -106,6 +106,10 @@ func TestUpgrade_KeepsTheStyleOfEtcdTags(t *testing.T) {
 		{"3.6.8-1", "3.6.16", "3.6.16-0"},
 		{"3.6.8-0", "v3.6.16-2", "3.6.16-2"},
 		{"v3.6.8", "3.6.16-0", "v3.6.16"},
+		{"3.6.8-0", "3.6.8-1", "3.6.8-1"},
+		{"3.6.8-1", "3.6.8", "3.6.8-1"},
+		{"v3.6.8", "3.6.8-0", "v3.6.8"},
+		{"v3.6.8-arm64", "3.6.16-amd64", "v3.6.16-arm64"},
 		{"v3.6.8-vendor.1", "3.6.16-vendor.4", "v3.6.16-vendor.4"},
 	} {
 		r := newUpgradeRepo(t, controlPlaneFiles(map[string]string{"a/etcd.yaml": controlPlanePod("etcd", c.from)}))

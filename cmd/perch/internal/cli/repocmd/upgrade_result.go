@@ -23,12 +23,13 @@ type UpgradeResult struct {
 	// Steps lists the remaining steps, starting with the one that Files and Commit belong to.
 	Steps []upgrade.Step `json:"steps"`
 	Files []editedFile   `json:"files"`
-	// Commit is the shell command that commits the step. It is empty unless files were changed.
+	// Commit is the shell command that commits the step. It is empty unless files were changed in a clone with a commit.
 	Commit   string   `json:"commit,omitempty"`
 	DryRun   bool     `json:"dryRun"`
 	Warnings []string `json:"warnings"`
 
 	options upgrade.Options
+	kubeadm upgrade.KubeadmPart
 }
 
 type editedFile struct {
@@ -36,7 +37,7 @@ type editedFile struct {
 	Diff string `json:"diff"`
 }
 
-func newUpgradeResult(dir string, plan upgrade.Plan, options upgrade.Options, isDryRun bool) UpgradeResult {
+func newUpgradeResult(plan upgrade.Plan, options upgrade.Options, isDryRun bool) UpgradeResult {
 	// Empty lists must be encoded as [] in JSON.
 	r := UpgradeResult{
 		Steps:    append([]upgrade.Step{}, plan.Steps...),
@@ -44,20 +45,33 @@ func newUpgradeResult(dir string, plan upgrade.Plan, options upgrade.Options, is
 		Warnings: append([]string{}, plan.Warnings...),
 		DryRun:   isDryRun,
 		options:  options,
+		kubeadm:  plan.Kubeadm,
 	}
 	normalize := func(text string) []byte { return []byte(strings.ReplaceAll(text, "\r\n", "\n")) }
 	for _, edit := range plan.Edits {
 		r.Files = append(r.Files, editedFile{Path: edit.File, Diff: explain.DiffFile(edit.File, normalize(edit.Before), normalize(edit.After))})
 	}
-	if len(plan.Edits) > 0 && !isDryRun {
-		git := "git"
-		if dir != "." {
-			git += " -C " + quoteShellWord(dir)
-		}
-		// The whole working tree was verified, so the commit includes other modified files.
-		r.Commit = fmt.Sprintf("%s commit -a -m %s -m %s", git, quoteShellWord(plan.Steps[0].Subject), quoteShellWord(barrierTrailer))
-	}
 	return r
+}
+
+// formatCommitCommand returns the shell command that commits the edited files, and nothing else that is modified or staged.
+func formatCommitCommand(dir string, plan upgrade.Plan) string {
+	words := []string{"git"}
+	if dir != "." {
+		words = append(words, "-C", dir)
+	}
+	words = append(words, "commit", "-m", plan.Steps[0].Subject, "-m", barrierTrailer, "--")
+	for _, edit := range plan.Edits {
+		if plainShellWordPattern.MatchString(edit.File) {
+			words = append(words, edit.File)
+		} else {
+			words = append(words, ":(literal)"+edit.File) // Git would expand wildcards even in a quoted name.
+		}
+	}
+	for i, word := range words {
+		words[i] = quoteShellWord(word)
+	}
+	return strings.Join(words, " ")
 }
 
 var plainShellWordPattern = regexp.MustCompile(`^[\w./-]+$`)
@@ -81,8 +95,8 @@ func (r UpgradeResult) printText(out io.Writer) error {
 	if len(r.Steps) == 0 {
 		w.Printf("No steps remain: the repository has the requested versions.\n")
 		if !r.options.Kubernetes.IsZero() {
-			w.Printf("If you have not done so yet, upgrade the rest of the cluster once all nodes run the last step:\n")
-			printKubeadmCommands(w, "  ", r.options.Kubernetes.String())
+			w.Printf("If you have not done so yet, upgrade the rest of the cluster once all nodes run the last step. With kubeadm:\n")
+			printKubeadmCommands(w, "  ", r.kubeadm)
 		}
 	} else {
 		r.printSteps(w)
@@ -116,18 +130,22 @@ func (r UpgradeResult) printSteps(w *terminal.Writer) {
 		}
 		if step.Kubeadm != "" {
 			w.Printf("    Once all nodes run it, upgrade the add-ons and kubelets. With kubeadm:\n")
-			printKubeadmCommands(w, "      ", step.Kubeadm)
+			printKubeadmCommands(w, "      ", step.KubeadmPart)
 		}
 	}
 	changesKubernetes := slices.ContainsFunc(r.Steps, func(s upgrade.Step) bool { return s.Kubeadm != "" })
 	if changesKubernetes && r.options.Etcd.IsZero() {
-		w.Printf("\netcd is not changed. To upgrade it first, pass --etcd with the version from: kubeadm config images list --kubernetes-version %s\n", r.options.Kubernetes)
+		w.Printf("\netcd is not changed. To upgrade it first, pass --etcd with the version from: kubeadm config images list --kubernetes-version %s\n", r.kubeadm.Version)
 	}
 }
 
-func printKubeadmCommands(w *terminal.Writer, indent, version string) {
-	w.Printf("%skubeadm upgrade apply %s --skip-phases=control-plane    # on one control-plane node\n", indent, version)
-	w.Printf("%skubeadm upgrade node --skip-phases=control-plane    # on each node, with its new kubelet\n", indent)
+func printKubeadmCommands(w *terminal.Writer, indent string, part upgrade.KubeadmPart) {
+	if part.Apply == "" {
+		w.Printf("%s# Do not run \"upgrade apply\" of kubeadm %s, which would replace the manifests.\n", indent, part.Version)
+	} else {
+		w.Printf("%s%s    # on one control-plane node\n", indent, part.Apply)
+	}
+	w.Printf("%s%s    # on each node, with its new kubelet\n", indent, part.Node)
 }
 
 func (r UpgradeResult) printEdits(w *terminal.Writer) {
@@ -143,7 +161,11 @@ func (r UpgradeResult) printEdits(w *terminal.Writer) {
 		w.Printf("\nNo file was changed, because of --dry-run.\n")
 		return
 	}
-	w.Printf("\nCommit and push it:\n\n  %s\n\n", r.Commit)
+	if r.Commit == "" {
+		w.Printf("\nCommit only these edits, with the subject %q and the trailer %q.\n", r.Steps[0].Subject, barrierTrailer)
+	} else {
+		w.Printf("\nCommit and push it:\n\n  %s\n\n", r.Commit)
+	}
 	switch {
 	case !r.Steps[0].Reversible:
 		w.Printf("This step is final: do not revert it once a node has applied it.\n")
@@ -152,7 +174,13 @@ func (r UpgradeResult) printEdits(w *terminal.Writer) {
 	default:
 		w.Printf("git revert undoes this step.\n")
 	}
-	if len(r.Steps) > 1 {
+	if len(r.Steps) == 1 {
+		return
+	}
+	w.Printf("If you use pull requests, open one for each step, and keep the trailer when you merge it.\n")
+	if r.Steps[0].Kubeadm != "" {
+		w.Printf("Upgrade the add-ons and kubelets as shown above, and then run this command again for the next step.\n")
+	} else {
 		w.Printf("Run this command again for the next step.\n")
 	}
 }

@@ -134,8 +134,9 @@ func TestUpgrade_PlansStepsInOrder(t *testing.T) {
 	kubeconfigInGit := func(server string) map[string]string {
 		return map[string]string{
 			"a/kustomization.yaml": "resources: [api.yaml, scheduler.yaml]\nconfigMapGenerator: [{name: etc, namespace: kube-system, files: [scheduler.conf]}]\n",
-			"a/scheduler.conf":     "clusters: [{cluster: {server: '" + server + "'}}]\n",
-			"a/scheduler.yaml":     strings.Replace(controlPlaneFiles(nil)["a/scheduler.yaml"], "hostPath: {path: /etc/kubernetes}", "configMap: {name: etc}", 1),
+			"a/scheduler.conf": "current-context: a\ncontexts: [{name: a, context: {cluster: b}}]\n" +
+				"clusters: [{name: other, cluster: {server: 'https://192.0.2.1'}}, {name: b, cluster: {server: '" + server + "'}}]\n",
+			"a/scheduler.yaml": strings.Replace(controlPlaneFiles(nil)["a/scheduler.yaml"], "hostPath: {path: /etc/kubernetes}", "configMap: {name: etc}", 1),
 		}
 	}
 	oneStep := []string{"Upgrade Kubernetes to v1.37.2"}
@@ -151,15 +152,20 @@ func TestUpgrade_PlansStepsInOrder(t *testing.T) {
 			want: []string{"Upgrade etcd to 3.5.32", "Upgrade etcd to 3.6.16", "Upgrade etcd to 3.7.3"}},
 		"Kubernetes moves one minor version at a time": {files: both("v1.34.3"), args: "--to v1.37.2 --via v1.36.3 --no-emulation",
 			want: []string{"Upgrade Kubernetes to v1.35.0", "Upgrade Kubernetes to v1.36.3", "Upgrade Kubernetes to v1.37.2"}},
-		"a patch release needs one step":      {files: scheduler(), args: "--to v1.36.4", want: []string{"Upgrade Kubernetes to v1.36.4"}},
-		"nothing remains at the target":       {args: "--to v1.36.3 --etcd 3.6.8"},
-		"a release follows its candidate":     {files: both("v1.37.0-rc.1"), args: "--to v1.37.0", want: []string{"Upgrade Kubernetes to v1.37.0"}},
-		"1.30 cannot be emulated":             {files: both("v1.30.9"), args: "--to v1.31.4", want: []string{"Upgrade Kubernetes to v1.31.4"}},
-		"a local kubeconfig needs no order":   {files: kubeconfigInGit("https://127.0.0.1:6443"), args: "--to v1.37.2 --no-emulation", want: oneStep},
-		"another local port is a balancer":    {files: kubeconfigInGit("https://127.0.0.1:8443"), args: "--to v1.37.2 --no-emulation", want: serversFirst},
-		"an unknown kubeconfig may be remote": {files: scheduler("--kubeconfig=/etc/kubernetes/other"), args: "--to v1.37.2 --no-emulation", want: serversFirst},
-		"the user rules out a balancer":       {files: scheduler(), args: "--to v1.37.2 --no-emulation --api-servers-first=false", want: oneStep},
-		"the user reports a balancer":         {args: "--to v1.37.2 --no-emulation --api-servers-first", want: serversFirst},
+		"a patch release needs one step": {files: scheduler(), args: "--to v1.36.4", want: []string{"Upgrade Kubernetes to v1.36.4"}},
+		"another build needs one step": {files: both("v1.36.3-vendor-9"), args: "--to v1.36.3-vendor-10 --etcd 3.6.8-1",
+			want: []string{"Upgrade etcd to 3.6.8-1", "Upgrade Kubernetes to v1.36.3-vendor-10"}},
+		"another build keeps the upgrade reversible": {files: both("v1.37.2_vendor.1", "--emulated-version=1.36"), args: "--to v1.37.2+vendor.2",
+			want: []string{"Upgrade Kubernetes to v1.37.2_vendor.2, emulating 1.36", "Finalize the upgrade of Kubernetes to v1.37.2_vendor.2"}},
+		"any build satisfies a version without one": {files: both("v1.36.3-vendor-9"), args: "--to v1.36.3"},
+		"nothing remains at the target":             {args: "--to v1.36.3 --etcd 3.6.8"},
+		"a release follows its candidate":           {files: both("v1.37.0-rc.1"), args: "--to v1.37.0", want: []string{"Upgrade Kubernetes to v1.37.0"}},
+		"1.30 cannot be emulated":                   {files: both("v1.30.9"), args: "--to v1.31.4", want: []string{"Upgrade Kubernetes to v1.31.4"}},
+		"a local kubeconfig needs no order":         {files: kubeconfigInGit("https://127.0.0.1:6443"), args: "--to v1.37.2 --no-emulation", want: oneStep},
+		"another local port is a balancer":          {files: kubeconfigInGit("https://127.0.0.1:8443"), args: "--to v1.37.2 --no-emulation", want: serversFirst},
+		"an unknown kubeconfig may be remote":       {files: scheduler("--kubeconfig=/etc/kubernetes/other"), args: "--to v1.37.2 --no-emulation", want: serversFirst},
+		"the user rules out a balancer":             {files: scheduler(), args: "--to v1.37.2 --no-emulation --api-servers-first=false", want: oneStep},
+		"the user reports a balancer":               {args: "--to v1.37.2 --no-emulation --api-servers-first", want: serversFirst},
 		"a balancer splits both halves": {files: scheduler("--master=https://lb.example.com:6443"), args: "--to v1.37.2", want: []string{
 			"Upgrade the API servers to v1.37.2, emulating 1.36", "Upgrade the controller managers and schedulers to v1.37.2, emulating 1.36",
 			"Finalize the upgrade of the API servers to v1.37.2", "Finalize the upgrade of the controller managers and schedulers to v1.37.2"}},
@@ -264,8 +270,8 @@ func TestUpgrade_ReportsAnAlphaGateBeforeTheFirstStep(t *testing.T) {
 	if steps := r.step("--to v1.37.2 --no-emulation --dry-run").Steps; len(steps) != 1 {
 		t.Errorf("got steps %+v without emulation, want one", steps)
 	}
-	// The operator disables the gate in the working tree, and it becomes part of the same commit.
 	r.Edit("a/api.yaml", "OnExit=true", "OnExit=false")
+	r.CommitAll("Disable the gate")
 	if warnings := r.step("--to v1.37.2").Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "Unheard") {
 		t.Errorf("got warnings %q, want one about the unknown gate", warnings)
 	}

@@ -49,7 +49,8 @@ func NewValidate(o *cli.Options) *cobra.Command {
 		Short: "Validate the overlays of a fleet repository",
 		Long: `Render and validate every overlay listed in the fleet file (perch.yaml) in DIR, regardless of the nodes that it
 selects. The command needs no agent configuration or node, so it can run before a merge. It exits with code 1 if it finds
-errors. DIR defaults to the repository that contains the current directory.
+errors. DIR defaults to the cluster or repository that contains the current directory. If DIR has no fleet file, the
+command checks all fleet files below it, and groups the results by cluster.
 
 Whether overlays conflict depends on which of them a node combines. If there is an inventory, the complete set of
 manifests is rendered and validated for each of its nodes, and an error that affects many nodes is reported once. The
@@ -73,7 +74,10 @@ errors before a merge.
 With --since, the command also reports the changes since that revision that nodes would refuse, such as an etcd
 downgrade; two revisions can each be valid while the change between them is not. It also estimates the API server and
 etcd downtime that the changes cause, and lists those that cannot be undone or that an override allows. Without --since,
-it lists the settings that would reduce such downtime.`,
+it lists the settings that would reduce such downtime.
+
+If barriers divide the changes into steps, --since lists the steps and checks each of them. It fails if nodes could not
+keep their order, for example because they were squashed or the branch is behind that revision.`,
 		Example: `  perch validate
   perch validate examples/fleet
 
@@ -99,16 +103,15 @@ it lists the settings that would reduce such downtime.`,
 			} else if !isFound {
 				return errNotInRepository // An error without an exit code is a usage error.
 			}
-			report, err := runValidate(cmd, dir, flags)
+			result, err := runValidate(cmd, dir, flags)
+			if errors.Is(err, errInventoryOfSeveralClusters) {
+				return err
+			}
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
-			var result interface{ printText(io.Writer) error } = newFleetValidation(report)
-			if report.Nodes == 0 {
-				result = newValidation(report)
-			}
 			err = o.Print(cmd.OutOrStdout(), result, result.printText)
-			if err == nil && !report.IsValid() {
+			if err == nil && !result.isValid() {
 				return &cli.ExitError{Code: cli.ExitFailed}
 			}
 			return cli.WrapFailure(err)
@@ -124,30 +127,47 @@ it lists the settings that would reduce such downtime.`,
 
 var errNotInRepository = errors.New("the current directory is not in a fleet repository; change to one, or pass its directory as DIR")
 
-func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (review.Report, error) {
+func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validationResult, error) {
 	after, err := review.OpenRevision(dir, review.WorkTree)
 	if err != nil {
-		return review.Report{}, err
+		return nil, err
 	}
 	var before *review.Revision
 	if flags.since != "" {
 		since, err := review.OpenRevision(dir, flags.since)
 		if err != nil {
-			return review.Report{}, fmt.Errorf("--since: %w", err)
+			return nil, fmt.Errorf("--since: %w", err)
 		}
 		before = &since
 	}
+	clusters, warnings, err := findClusters(before, after, flags.inventory)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, review.CheckTrackedFiles(after)...)
+	if len(clusters) > 0 {
+		return validateClusters(cmd, clusters, flags, warnings)
+	}
+	return validateCluster(cmd, review.Cluster{Before: before, After: after}, flags, warnings)
+}
+
+// validateCluster checks one cluster, and adds the given warnings to the result.
+func validateCluster(cmd *cobra.Command, cluster review.Cluster, flags validateFlags, warnings []review.Finding) (validationResult, error) {
 	options := flags.inventory.toOptions()
 	options.KubeletVersion = string(flags.kubelet)
 	// The form of the output depends on the inventory, so it must not change with the nodes of the earlier revision.
-	usesListedNodes := !cmd.Flags().Changed("node") && len(review.ReadFleetFile(after.Files).Nodes) > 0
+	usesListedNodes := !cmd.Flags().Changed("node") && len(review.ReadFleetFile(cluster.After.Files).Nodes) > 0
 	options.OverlaysOnly = options.InventoryFile == "" && !usesListedNodes
 	if flags.node != review.PlaceholderNodeName {
 		options.NodeName = flags.node
 	}
-	report, err := runReview(cmd, options, before, after)
+	report, err := runReview(cmd, options, cluster.Before, cluster.After)
 	report.Warnings = append(report.Warnings, setRevision(flags.since, report.DescribeNotCompared())...)
-	return report, err
+	report.Warnings = append(report.Warnings, warnings...)
+	if report.Nodes == 0 {
+		return newValidation(report), err
+	}
+	return newFleetValidation(report), err
 }
 
 // runReview checks a revision, and shows the progress on a terminal.

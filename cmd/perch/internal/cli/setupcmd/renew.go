@@ -11,7 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/renewal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/renewal"
 	"github.com/perch-gitops/perch/sync/certificates"
 )
 

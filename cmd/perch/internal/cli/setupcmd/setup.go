@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/setup"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/setup"
 )
 
 // exitCodes maps the outcomes of a setup to exit codes.

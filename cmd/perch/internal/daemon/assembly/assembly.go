@@ -19,14 +19,17 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/stopgate"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -80,6 +83,10 @@ type Node struct {
 	cluster  *fleet.Cluster // This is nil if the agent has no identity in the cluster.
 	closers  []func() error
 
+	// These are nil unless a real kubelet and etcd are checked.
+	backups     *backup.Scheduler
+	etcdMonitor *monitor.Monitor
+
 	// podStartTimes is nil unless a real kubelet is checked.
 	podStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
 }
@@ -112,7 +119,7 @@ func (n *Node) assemble() (err error) {
 		Store:         store,
 		Log:           o.Log,
 		KubeletConfig: c.KubeletNode(),
-		Peers:         n.newPeerTracker(),
+		Cluster:       stopgate.Cluster{Peers: n.newPeerTracker()},
 		Volumes:       rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)},
 	}
 	r.KubeletPullsImages = !*c.Runtime.PullImages
@@ -123,6 +130,7 @@ func (n *Node) assemble() (err error) {
 	n.Agent = &agent.Agent{
 		Poller: &agent.Poller{
 			Source:      source,
+			Path:        c.Source.Path,
 			Node:        c.Node,
 			Store:       store,
 			Log:         o.Log,
@@ -149,16 +157,16 @@ func (n *Node) assemble() (err error) {
 		n.progress.recordStep(step)
 		n.Agent.PublishProgress()
 	}
-	if r.Peers != nil {
+	if r.Cluster.Peers != nil {
 		n.closers = append(n.closers, func() error {
-			r.Peers.Unregister()
+			r.Cluster.Peers.Unregister()
 			return nil
 		})
 	}
 	n.Agent.PodStartTimes = n.podStartTimes
 	n.wireEtcd(r)
 	n.wireCluster(r)
-	return nil
+	return n.wireBackups(r)
 }
 
 // Run runs the agent's loop until the context is canceled. A value on syncRequests triggers an immediate sync.
@@ -232,6 +240,10 @@ func (n *Node) openStore() (*state.Store, error) {
 	}
 	if !n.options.ReadOnly {
 		n.closers = append(n.closers, store.Close)
+		// The manifests of a restore are parked, and a repair of that drift would start etcd on the wrong data.
+		if err := state.CheckNoRestore(n.config.State.Dir); err != nil {
+			return nil, err
+		}
 	}
 	store.HoldFile = n.config.HoldFile
 	store.Limits = n.options.Limits.State
@@ -284,7 +296,7 @@ func (n *Node) wireCluster(r *rollout.Rollout) {
 			return etcd.WouldBootstrapCluster(next.Pod) && fleet.IsReachable(ctx, fleetConfig)
 		}
 	}
-	fleetConfig.EtcdRank = r.Peers.EtcdRank
+	fleetConfig.EtcdRank = r.Cluster.Peers.EtcdRank
 	n.cluster = fleet.New(fleetConfig, c.State.Dir)
 	n.Agent.Fleet = n.cluster
 }

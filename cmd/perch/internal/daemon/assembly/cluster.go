@@ -13,6 +13,7 @@ func ClusterConfig(c config.AgentConfiguration, version string) fleet.Config {
 		Kubeconfig: c.Kubernetes.Kubeconfig,
 		Namespace:  c.Kubernetes.Namespace,
 		Node:       c.Node.Name,
+		Path:       c.Source.Path,
 		Version:    version,
 		ReporterID: commitstatus.ReporterID(c.Notifications),
 	}

@@ -18,6 +18,7 @@ func (n *Node) startCommitStatuses(ctx context.Context, onResult func(string)) (
 		Version:   o.Version,
 		Dir:       c.State.Dir,
 		GitDir:    filepath.Join(c.State.Dir, "git"),
+		Path:      c.Source.Path,
 		Log:       o.Log,
 		OnResult:  onResult,
 		Transport: o.Dependencies.NotificationTransport,

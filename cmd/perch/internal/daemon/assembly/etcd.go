@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 // newEtcdClient returns the client for this node's etcd member, or nil if the agent configuration disables it. The log
@@ -30,25 +31,23 @@ func (n *Node) wireEtcd(r *rollout.Rollout) {
 	if members == nil {
 		return
 	}
-	r.Etcd = &rollout.EtcdHooks{
-		TimeSliceDelay: func(ctx context.Context, old render.Manifest) time.Duration {
+	r.Cluster.Etcd = &stopgate.Etcd{
+		TimeSliceDelay: func(ctx context.Context, member *corev1.Pod) time.Duration {
 			n.heartbeat()
-			delay := members.TimeSliceDelay(ctx, old.Pod)
+			delay := members.TimeSliceDelay(ctx, member)
 			n.heartbeatWithin(delay)
 			return delay
 		},
-		CheckRestart: func(ctx context.Context, old render.Manifest, next *render.Manifest) ([]guard.Objection, error) {
+		CheckRestart: func(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 			n.heartbeat()
-			var pod *corev1.Pod
-			if next != nil {
-				pod = next.Pod
-			}
-			return members.CheckRestart(ctx, old.Pod, pod)
+			return members.CheckRestart(ctx, old, next)
 		},
 		TransferLeadership: func(ctx context.Context, old, next *corev1.Pod) (string, error) {
 			n.heartbeat()
 			return members.TransferLeadership(ctx, old, next)
 		},
+	}
+	r.Etcd = &rollout.EtcdHooks{
 		RunningVersion: func(ctx context.Context, member render.Manifest) (string, error) {
 			n.heartbeat()
 			return members.RunningVersion(ctx, member.Pod)

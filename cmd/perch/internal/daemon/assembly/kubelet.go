@@ -57,6 +57,10 @@ func (n *Node) wireKubelet(r *rollout.Rollout) error {
 	r.NormalPods = kubelet.InspectNormalPods
 	r.Mirrors = n.newMirrors() // A preview needs them to determine whether a Pod can be updated in place.
 	r.Rehearser = n.newRehearser(r, kubelet)
+	if local, isReal := kubelet.(localKubelet); isReal {
+		r.Rehearser.Cluster = n.newRehearsalCluster(r, local.Node)
+		r.ReadKubeletView = local.ReadKubeletView
+	}
 	r.SkipRehearsals = !*c.Health.Rehearse
 	if n.options.ReadOnly {
 		return nil
@@ -101,6 +105,20 @@ func (n *Node) newRehearser(r *rollout.Rollout, kubelet Kubelet) *rehearsal.Rehe
 		Identities:       c.Secrets.Identities,
 		Heartbeat:        n.heartbeat,
 	}
+}
+
+// newRehearsalCluster returns the read-only access to the real cluster that the checks of a control plane need.
+func (n *Node) newRehearsalCluster(r *rollout.Rollout, node *health.Node) *rehearsal.Cluster {
+	cluster := &rehearsal.Cluster{
+		NodeName:          n.config.Node.Name,
+		KubeletKubeconfig: node.KubeletKubeconfig,
+		HasStarted:        node.HasStarted,
+		Volumes:           r.Volumes.Dir,
+	}
+	if members := n.newEtcdClient(nil); members != nil {
+		cluster.VisitEtcd = members.VisitValues
+	}
+	return cluster
 }
 
 // newMirrors returns the client for this node's mirror Pods, or nil if the kubelet's kubeconfig is unknown.

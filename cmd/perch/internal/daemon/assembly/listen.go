@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Listen starts the metrics, the notifications, the webhook and the socket, and connects them to the agent. If one
+// Listen starts the metrics, the backups, the notifications, the webhook and the socket, and connects them to the agent. If one
 // cannot be started, the error is logged and polling continues, because the agent must bring up the control plane.
 //
 // The servers stop when the context is canceled. Call the returned function after the agent has stopped to wait for
@@ -26,6 +26,10 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 	var servers sync.WaitGroup
 	updateTextfile := serveMetrics(ctx, c.Metrics, c.State.Dir, m, log, &servers)
 	servers.Go(func() { watchCertificates(ctx, c, m) })
+	if n.backups != nil {
+		servers.Go(func() { n.etcdMonitor.Run(ctx, m.SetEtcd) })
+		servers.Go(func() { n.runBackups(ctx) })
+	}
 	n.Subscribe(func(now status.Node, synced bool) {
 		m.Publish(now, synced)
 		if synced {

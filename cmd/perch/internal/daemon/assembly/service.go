@@ -17,10 +17,15 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
-// kubeletCheckInterval is how often the daemon checks whether the kubelet has restarted.
-const kubeletCheckInterval = 5 * time.Second
+const (
+	// kubeletCheckInterval is how often the daemon checks whether the kubelet has restarted.
+	kubeletCheckInterval = 5 * time.Second
+	// restoreCheckInterval is how often the daemon checks whether a restore of etcd has started or ended.
+	restoreCheckInterval = time.Second
+)
 
 // Service is the daemon. It runs an agent, and replaces that agent whenever the agent configuration is reloaded.
 type Service struct {
@@ -62,9 +67,15 @@ func (s *Service) runAgents(ctx context.Context, c config.AgentConfiguration) er
 	log := s.Options.Log
 	var previous *config.AgentConfiguration
 	for {
+		if !s.waitForRestore(ctx, c) {
+			notifySystemd(daemon.SdNotifyStopping)
+			return nil
+		}
 		next, started, err := s.runAgent(ctx, c)
 		canRestorePrevious := !started && previous != nil
 		switch {
+		case err != nil && state.CheckNoRestore(c.State.Dir) != nil: // A restore has just started.
+			continue
 		case err != nil && canRestorePrevious:
 			log.WithError(err).Error("failed to start with the new agent configuration; keeping the previous one")
 			c = *previous
@@ -80,6 +91,23 @@ func (s *Service) runAgents(ctx context.Context, c config.AgentConfiguration) er
 		previous = new(c)
 		c = *next
 	}
+}
+
+// waitForRestore waits while `perch etcd restore` has the node to itself. It returns false if the context is canceled first.
+func (s *Service) waitForRestore(ctx context.Context, c config.AgentConfiguration) bool {
+	err := state.CheckNoRestore(c.State.Dir)
+	if err == nil {
+		return true
+	}
+	s.Options.Log.WithError(err).Warn("the agent is suspended")
+	notifySystemd(daemon.SdNotifyReady)
+	for state.CheckNoRestore(c.State.Dir) != nil {
+		s.watchdog.feed(0)
+		if !wait.Sleep(ctx, restoreCheckInterval) {
+			return false
+		}
+	}
+	return true
 }
 
 // runAgent runs one agent. It returns the next configuration after a reload, or nil if the context was canceled.
@@ -115,10 +143,13 @@ func (s *Service) runAgent(ctx context.Context, c config.AgentConfiguration) (ne
 }
 
 // waitForReload returns the next valid configuration. The configuration is reloaded on SIGHUP, and when the kubelet
-// restarts with different settings. The result is nil if the context is canceled first.
+// restarts with different settings. It is returned unchanged when a restore begins. The result is nil if
+// the context is canceled first.
 func (s *Service) waitForReload(ctx context.Context, c config.AgentConfiguration) *config.AgentConfiguration {
 	ticker := time.NewTicker(kubeletCheckInterval)
 	defer ticker.Stop()
+	restoreTicker := time.NewTicker(restoreCheckInterval)
+	defer restoreTicker.Stop()
 	for {
 		var next *config.AgentConfiguration
 		select {
@@ -126,6 +157,10 @@ func (s *Service) waitForReload(ctx context.Context, c config.AgentConfiguration
 			return nil
 		case <-ticker.C:
 			next = s.reloadKubeletSettings(&c)
+		case <-restoreTicker.C:
+			if state.CheckNoRestore(c.State.Dir) != nil {
+				next = &c
+			}
 		case <-s.reloadRequests:
 			next = s.reloadConfig()
 		}

@@ -2,10 +2,12 @@ package assembly
 
 import (
 	"context"
+	"errors"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -14,7 +16,10 @@ func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.
 	now, err := status.Read(c.State.Dir, c.HoldFile)
 	now.Name = c.Node.Name
 	if err == nil {
-		now.Certificates = listCertificates(c, now.ObservePods(ctx, c.Kubelet.StaticPodPath, report))
+		pods := now.ObservePods(ctx, c.Kubelet.StaticPodPath, report)
+		now.Certificates = listCertificates(c, pods)
+		_, memberErr := etcd.SelectMember(pods)
+		now.HasExternalEtcd = errors.Is(memberErr, etcd.ErrExternal)
 	}
 	return now, err
 }

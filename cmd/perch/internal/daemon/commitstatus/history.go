@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
 // maxSkippedCommits limits the commits between two polls that get a status.
@@ -14,12 +15,14 @@ const maxSkippedCommits = 10
 // as "unrelated", and a history is used for only one pass.
 type history struct {
 	// repository is nil if the cache cannot be opened.
-	repository  *gitsrc.Repository
+	repository *gitsrc.Repository
+	// scope is nil if every commit concerns the cluster.
+	scope       *gitsrc.Scope
 	descendants map[[2]string]bool
 }
 
-func openHistory(dir string) *history {
-	h := &history{descendants: map[[2]string]bool{}}
+func openHistory(dir, path string) *history {
+	h := &history{scope: clusterdir.NewScope(path), descendants: map[[2]string]bool{}}
 	if repository, err := gitsrc.OpenRepository(dir, gitsrc.Limits{}); err == nil {
 		h.repository = repository
 	}
@@ -41,6 +44,9 @@ func (h *history) listSkipped(ctx context.Context, previous, commit string) []st
 	var skipped []string
 	for h.repository != nil && len(skipped) < maxSkippedCommits {
 		parent, err := h.repository.Commit(commit + "^")
+		if err == nil && h.scope != nil {
+			parent, err = h.scope.LastChange(ctx, parent, gitsrc.Accepted{})
+		}
 		if err != nil || parent.Hash == previous || !h.isDescendant(ctx, parent.Hash, previous) {
 			break
 		}

@@ -38,6 +38,8 @@ type Options struct {
 	Node, Version string
 	// Dir is the agent's state directory, and GitDir is its cache of the repository.
 	Dir, GitDir string
+	// Path is source.path. The commits that do not concern that directory get no status.
+	Path string
 	// Cluster is nil if the node uses no rollout slots. It then reports for itself.
 	Cluster *fleet.Config
 	Log     logrus.FieldLogger

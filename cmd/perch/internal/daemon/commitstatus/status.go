@@ -125,10 +125,14 @@ func describeWait(v fleet.Verdict) string {
 		return slices.ContainsFunc(v.Remaining, func(m fleet.Member) bool { return slices.Contains(checks, m.WaitingFor) })
 	}
 	switch {
-	case isWaitingFor("hold", "podHold"):
+	case isWaitingFor(lifecycle.CheckHold, lifecycle.CheckPodHold):
 		return "; held by an operator"
-	case isWaitingFor("window"):
+	case isWaitingFor(lifecycle.CheckWindow):
 		return "; waiting for a maintenance window"
+	case len(v.Steps) == 1:
+		return "; step " + v.Steps[0] + " comes first"
+	case len(v.Steps) > 1:
+		return fmt.Sprintf("; %d steps come first, starting with %s", len(v.Steps), v.Steps[0])
 	}
 	return ""
 }

@@ -29,7 +29,7 @@ func (r *Reporter) updateStatuses(ctx context.Context) (time.Duration, error) {
 	if len(state.Open) == 0 || r.isStandby(ctx, state.IsStandby) {
 		return untilWoken, nil
 	}
-	o := observation{self: self, fleet: r.readFleet(ctx, self), history: openHistory(r.options.GitDir)}
+	o := observation{self: self, fleet: r.readFleet(ctx, self), history: openHistory(r.options.GitDir, r.options.Path)}
 	for _, commit := range state.Open {
 		if commit.PreviousHead != "" {
 			r.tracker.addSkipped(commit.Hash, o.history.listSkipped(ctx, commit.PreviousHead, commit.Hash))

@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -22,10 +21,10 @@ type completedChange struct {
 // changeTracker detects each completed change exactly once. A change that leaves the node degraded is counted when the
 // node becomes degraded.
 type changeTracker struct {
-	// initialized is false until the first update, whose records were counted by an earlier process.
+	// initialized is false until the first update, whose events were counted by an earlier process.
 	initialized bool
-	// lastRecord is the most recent record that was counted.
-	lastRecord state.Record
+	// clock is the tick up to which events have been counted.
+	clock state.Tick
 	// degraded is the change that was counted as degraded.
 	degraded *state.Transaction
 	// lastCompletedAt is when the last change finished. It is zero if no change is recorded.
@@ -35,23 +34,16 @@ type changeTracker struct {
 // collectCompleted returns the changes that have finished since the last call.
 func (c *changeTracker) collectCompleted(node status.Node, now time.Time) []completedChange {
 	var completed []completedChange
-	for _, r := range slices.Backward(node.Records) {
-		if !c.initialized || isSameRecord(r, c.lastRecord) {
-			break
-		}
-		if hasChangedNode := r.Outcome != lifecycle.Adopted && r.Outcome != lifecycle.Refused; hasChangedNode && !c.isCounted(r.Digest, r.Started) {
-			completed = append(completed, completedChange{changeOutcome(r), r.Ended.Sub(r.Started), r.Downtime})
+	for _, event := range node.Facts.EventsAfter(c.clock) {
+		hasChangedNode := event.Outcome != lifecycle.Adopted && event.Outcome != lifecycle.Refused
+		if c.initialized && hasChangedNode && !c.isCounted(event.Revision.Digest, event.Started) {
+			completed = append(completed, completedChange{changeOutcome(event.Outcome), event.Ended.Sub(event.Started), event.Downtime})
 		}
 	}
-	slices.Reverse(completed)
-	if n := len(node.Records); n > 0 && !isSameRecord(node.Records[n-1], c.lastRecord) {
-		c.lastRecord = node.Records[n-1]
-		for _, r := range node.Records {
-			if r.Outcome != lifecycle.Refused {
-				c.lastCompletedAt = r.Ended
-			}
-		}
+	if !c.initialized || len(node.Facts.EventsAfter(c.clock)) > 0 {
+		c.lastCompletedAt = node.Facts.LastChangeEnd()
 	}
+	c.clock = node.Facts.Clock
 	inProgress := node.InProgress
 	isDegraded := inProgress != nil && !node.IsChanging()
 	if isDegraded && !c.isCounted(inProgress.To.Digest, inProgress.Started) {
@@ -70,13 +62,9 @@ func (c *changeTracker) isCounted(digest string, started time.Time) bool {
 	return c.degraded != nil && c.degraded.To.Digest == digest && c.degraded.Started.Equal(started)
 }
 
-func isSameRecord(a, b state.Record) bool {
-	return a.Digest == b.Digest && a.Outcome == b.Outcome && a.Started.Equal(b.Started) && a.Ended.Equal(b.Ended)
-}
-
-// changeOutcome maps a history record to one of ChangeOutcomes.
-func changeOutcome(r state.Record) string {
-	if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Healed || r.Outcome == lifecycle.Restarted {
+// changeOutcome maps the outcome of a change to one of ChangeOutcomes.
+func changeOutcome(outcome lifecycle.Outcome) string {
+	if outcome == lifecycle.Confirmed || outcome == lifecycle.Healed || outcome == lifecycle.Restarted {
 		return string(lifecycle.Confirmed)
 	}
 	// This includes changes that a newer commit replaced during the rollback.

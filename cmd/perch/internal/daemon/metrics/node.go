@@ -10,7 +10,6 @@ import (
 
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -22,8 +21,9 @@ var (
 		string(lifecycle.PhaseRollingBack), string(lifecycle.PhaseDegraded)}
 	// WaitReasons lists the reasons why a valid revision can be waiting.
 	WaitReasons = []string{
-		rollout.CheckWindow, rollout.CheckHold, rollout.CheckPodHold, rollout.CheckSlot, rollout.CheckEtcd, rollout.CheckPeers,
-		rollout.CheckVersion, rollout.CheckStandIn, rollout.CheckBarrier, rollout.CheckSkew, "deferral",
+		lifecycle.CheckWindow, lifecycle.CheckHold, lifecycle.CheckPodHold, lifecycle.CheckSlot, lifecycle.CheckEtcd, lifecycle.CheckPeers,
+		lifecycle.CheckVersion, lifecycle.CheckStandIn, lifecycle.CheckBarrier, lifecycle.CheckSkew, lifecycle.CheckEdits,
+		lifecycle.CheckImages, "deferral",
 	}
 )
 
@@ -45,6 +45,7 @@ type snapshot struct {
 
 	// certificate is the next certificate due for renewal, or the zero value if there is none.
 	certificate certificates.Certificate
+	etcd        state.EtcdObservation
 }
 
 func (s *snapshotCollector) update(mutate func(*snapshot)) {
@@ -109,6 +110,7 @@ func (s *snapshotCollector) Collect(ch chan<- prometheus.Metric) {
 	sendGauge(ch, float64(len(n.Rejected)), "perch_rejected_revisions", "Number of revisions that are blocked on this node after a rollback or a failed rehearsal.")
 	sendGauge(ch, float64(len(n.Deferred)), "perch_deferred_revisions", "Number of revisions that were rolled back on this node for an external cause and will be retried after a backoff.")
 	sendGauge(ch, float64(len(valueOrZero(n.LastSync).Drift)), "perch_drifted_manifests", "Number of manifests on this node that have drifted from the confirmed revision.")
+	collectData(ch, snap.etcd, n.Backups)
 	collectWarnings(ch, valueOrZero(n.LastSync).Warnings)
 	sendGauge(ch, unixSeconds(last.VerifiedAt), "perch_source_last_verified_timestamp_seconds",
 		"Time at which the primary Git server last served a trusted commit as a Unix timestamp, or 0 if it has not since the agent started.")

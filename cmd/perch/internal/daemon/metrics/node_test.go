@@ -19,7 +19,7 @@ func TestWhereTheNodeStandsIsShown(t *testing.T) {
 		return &state.Origin{Commit: commit, Digest: digest, Time: time.Unix(1000, 0)}
 	}
 	m.Publish(status.Node{State: "TurningBack", Confirmed: runs("c1", "d1"), InProgress: &state.Transaction{Started: time.Unix(2000, 500_000_000)},
-		Records: []state.Record{{Ended: time.Unix(3000, 0)}}, Rejected: make([]status.Rejection, 2), Deferred: make([]status.Rejection, 3),
+		Facts: state.Facts{Events: []state.Event{{Tick: 1, Ended: time.Unix(3000, 0)}}, Clock: 1}, Rejected: make([]status.Rejection, 2), Deferred: make([]status.Rejection, 3),
 		LastSync: &state.LastSync{Drift: make([]string, 4)}, Held: &state.Hold{}, HeldPods: map[string]state.Hold{"a": {}, "b": {}}, Wait: &state.Wait{Check: "window"}}, false)
 	has(t, scrape(t, m), `perch_node_state{state="TurningBack"} 1`, `perch_node_state{state="Confirmed"} 0`, `perch_revision_info{commit="c1",digest="d1"} 1`,
 		"perch_revision_commit_timestamp_seconds 1000", "perch_flight_started_timestamp_seconds 2000.5", "perch_last_change_timestamp_seconds 3000",
@@ -28,6 +28,14 @@ func TestWhereTheNodeStandsIsShown(t *testing.T) {
 	m.Publish(status.Node{State: "Confirmed", Confirmed: runs("c2", "d2")}, false)
 	has(t, scrape(t, m), `perch_node_state{state="TurningBack"} 0`, `perch_node_state{state="Confirmed"} 1`, `perch_revision_info{commit="c2",digest="d2"} 1`,
 		"perch_flight_started_timestamp_seconds 0", "perch_held 0", `perch_waiting{for="window"} 0`)
+}
+
+func TestMetrics_ReportsWaitsForEditsAndImages(t *testing.T) {
+	m := metrics.New("v1")
+	for _, check := range []string{lifecycle.CheckEdits, lifecycle.CheckImages} {
+		m.Publish(status.Node{Wait: &state.Wait{Check: check}}, false)
+		has(t, scrape(t, m), `perch_waiting{for="`+check+`"} 1`)
+	}
 }
 
 // A revision that backs off waits, too, as long as Git names it.

@@ -15,8 +15,8 @@ import (
 type Memory struct {
 	// Confirmed is the digest of the last reported confirmed revision.
 	Confirmed string `json:"confirmed,omitempty"`
-	// ConfirmedAt is when that revision was confirmed, according to the node's history.
-	ConfirmedAt time.Time `json:"since,omitzero"`
+	// Clock is the tick of the node's facts up to which changes have been reported. Older releases do not store it.
+	Clock *state.Tick `json:"clock,omitempty"`
 	// Adopted is true if that revision was adopted from the node and does not have a commit yet.
 	Adopted  bool `json:"found,omitempty"`
 	Degraded bool `json:"degraded,omitempty"`
@@ -66,7 +66,7 @@ func NewWatcher(memory *Memory, node status.Node) *Watcher {
 		return w
 	}
 	w.memory.Confirmed = digestOrEmpty(node.Confirmed)
-	w.memory.ConfirmedAt = w.lastConfirmedAt()
+	w.memory.Clock = new(node.Facts.Clock)
 	for _, rejection := range w.rolledBackRevisions() {
 		w.memory.RolledBack = append(w.memory.RolledBack, rejectionKey(rejection))
 	}
@@ -85,7 +85,7 @@ func (w *Watcher) Next(node status.Node) []Event {
 	w.node = node
 	w.events = nil
 	reported := w.memory.Confirmed
-	since := w.memory.ConfirmedAt
+	since := w.memory.Clock
 	w.emitRollbacks()
 	w.emitConfirmation()
 	w.emitHealthTransition()
@@ -151,76 +151,39 @@ func (w *Watcher) emitConfirmation() {
 	}
 	w.memory.Confirmed = digestOrEmpty(confirmed)
 	w.memory.Adopted = confirmed != nil && confirmed.Commit == ""
-	w.memory.ConfirmedAt = w.lastConfirmedAt()
+	w.memory.Clock = new(w.node.Facts.Clock)
 }
 
-// lastConfirmedAt returns when the node last confirmed or adopted a revision. It falls back to the stored time if that
-// record has been pruned from the history.
-func (w *Watcher) lastConfirmedAt() time.Time {
-	for _, r := range slices.Backward(w.node.Records) {
-		if r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Adopted {
-			return r.Ended
-		}
-	}
-	return w.memory.ConfirmedAt
-}
-
-// findMissedConfirmations returns events for the unreported revisions that were confirmed after the last reported one,
-// oldest first. This happens when the agent crashes before reporting a revision and applies a newer commit after the
-// restart.
-func (w *Watcher) findMissedConfirmations(reported string, since time.Time) (missed []Event) {
-	confirmed := digestOrEmpty(w.node.Confirmed)
-	if reported == confirmed {
-		return w.findRevertedConfirmations(confirmed, since)
-	}
-	for _, r := range slices.Backward(w.node.Records) {
-		if r.Outcome == lifecycle.Confirmed && r.Digest != reported && (r.Digest != confirmed || w.findEmitted(Confirmed) == nil) {
-			missed = slices.Insert(missed, 0, w.newConfirmedEvent(r))
-		}
-		if r.Digest == reported || r.From == reported {
-			return missed
-		}
-	}
-	if reported != "" { // The history does not reach back to the reported revision.
+// findMissedConfirmations returns events for the revisions that were confirmed after the reported one, oldest first, unless
+// this sync has reported them. The agent may have crashed before a report, and applied a newer commit after its restart.
+func (w *Watcher) findMissedConfirmations(reported string, since *state.Tick) (missed []Event) {
+	if since == nil {
 		return nil
 	}
-	return missed
-}
-
-// findRevertedConfirmations returns the missed events for a node that runs the last reported revision. The node may
-// have run another revision in the meantime that has since been reverted.
-func (w *Watcher) findRevertedConfirmations(confirmed string, since time.Time) (missed []Event) {
-	at := slices.IndexFunc(w.node.Records, func(r state.Record) bool { return r.Digest == confirmed && r.Ended.Equal(since) })
-	later := w.node.Records[at+1:]
-	isKnown := at >= 0 || w.isHistoryNewerThan(since)
-	if !isKnown || !slices.ContainsFunc(later, func(r state.Record) bool { return r.Outcome == lifecycle.Confirmed && r.Digest != confirmed }) {
-		return nil
+	var confirmations []state.Event
+	for _, event := range w.node.Facts.EventsAfter(*since) {
+		if event.Outcome == lifecycle.Confirmed && event.Revision.Digest != reported {
+			confirmations = append(confirmations, event)
+		}
+		if event.Outcome == lifecycle.Confirmed || event.Outcome == lifecycle.Adopted {
+			reported = event.Revision.Digest
+		}
 	}
-	for _, r := range later {
-		if r.Outcome == lifecycle.Confirmed && (r.Digest != confirmed || w.findEmitted(Confirmed) == nil) {
-			missed = append(missed, w.newConfirmedEvent(r))
+	for i, event := range confirmations {
+		isCurrent := i == len(confirmations)-1 && event.Revision.Digest == w.memory.Confirmed
+		if revision := newRevision(&event.Revision); !isCurrent || w.findEmitted(Confirmed) == nil {
+			missed = append(missed, newEvent(w.node.Name, Confirmed, event.Ended, "", w.healthCheckNotice(), revision, revision))
 		}
 	}
 	return missed
-}
-
-// isHistoryNewerThan reports whether every record in the history is newer than since. It returns
-// false if since is zero.
-func (w *Watcher) isHistoryNewerThan(since time.Time) bool {
-	return !since.IsZero() && len(w.node.Records) > 0 && w.node.Records[0].Ended.After(since)
-}
-
-func (w *Watcher) newConfirmedEvent(confirmed state.Record) Event {
-	revision := newRevision(&confirmed.Origin)
-	return newEvent(w.node.Name, Confirmed, confirmed.Ended, "", w.healthCheckNotice(), revision, revision)
 }
 
 // isLastChangeConfirmed reports whether the last change reached its target without being rolled back. It ignores
 // restarts and drift repairs, which can follow a change in the same sync and keep its revision.
 func (w *Watcher) isLastChangeConfirmed() bool {
-	for _, r := range slices.Backward(w.node.Records) {
-		if r.Kind != state.KindRestart && r.Outcome != lifecycle.Healed {
-			return r.Outcome == lifecycle.Confirmed && r.Digest == w.node.Confirmed.Digest
+	for _, event := range slices.Backward(w.node.Facts.Events) {
+		if event.Kind != state.KindRestart && event.Outcome != lifecycle.Healed {
+			return event.Outcome == lifecycle.Confirmed && event.Revision.Digest == w.node.Confirmed.Digest
 		}
 	}
 	return false
@@ -313,7 +276,7 @@ func (w *Watcher) emitStaleAlarm() {
 // emitNewWarnings emits an event for each warning that was not present in the previous sync.
 func (w *Watcher) emitNewWarnings() {
 	for _, warning := range w.node.LastSync.Warnings {
-		if !slices.Contains(w.memory.Warnings, warning) {
+		if !slices.ContainsFunc(w.memory.Warnings, warning.IsSame) {
 			w.emit(Warning, w.syncTime(), string(warning.Kind), warning.Message, nil)
 		}
 	}

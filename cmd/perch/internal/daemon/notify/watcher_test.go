@@ -59,21 +59,27 @@ func (s Seen) mirrored(reason, commit string) Seen {
 }
 
 func (s Seen) arrived() Seen {
-	s.Records = []state.Record{{Origin: state.Origin{Digest: "d-before"}, Outcome: lifecycle.Replaced}, {Origin: *s.Confirmed, Outcome: lifecycle.Confirmed}}
+	return s.withRecord(state.Record{Origin: state.Origin{Digest: "d-before"}, Outcome: lifecycle.Replaced}).
+		withRecord(state.Record{Origin: *s.Confirmed, Outcome: lifecycle.Confirmed})
+}
+
+func (s Seen) withRecord(record state.Record) Seen {
+	stored := state.State{Facts: s.Facts, Records: slices.Clone(s.Records)}
+	stored.AddRecord(record)
+	s.Facts = stored.Facts
+	s.Records = stored.Records
 	return s
 }
 
 // went adds the record of a change, which has ended a minute after the one before.
 func (s Seen) went(from, to, outcome string) Seen {
 	ended := start.Add(time.Duration(len(s.Records)) * time.Minute)
-	s.Records = append(slices.Clone(s.Records), state.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: lifecycle.Outcome(outcome), Ended: ended})
-	return s
+	return s.withRecord(state.Record{Origin: *origin(to), From: origin(from).Digest, Outcome: lifecycle.Outcome(outcome), Ended: ended})
 }
 
 // restarted adds the record of a restart.
 func (s Seen) restarted() Seen {
-	s.Records = append(slices.Clone(s.Records), state.Record{Origin: *s.Confirmed, From: s.Confirmed.Digest, Kind: state.KindRestart, Outcome: lifecycle.Restarted})
-	return s
+	return s.withRecord(state.Record{Origin: *s.Confirmed, From: s.Confirmed.Digest, Kind: state.KindRestart, Outcome: lifecycle.Restarted})
 }
 
 func (s Seen) withoutOldestRecord() Seen {
@@ -124,7 +130,7 @@ var stories = []struct {
 	{"a node that stays healthy says nothing", []step{{seen: healthy("a")}, {healthy("a"), "", "Confirmed d-a"}, {healthy("a"), "", ""}}},
 	{"its first revision", []step{{seen: empty}, {empty.failed(), "", "Waiting "}, {healthy("a"), "Confirmed", "Confirmed d-a"}, {healthy("a"), "", ""}}},
 	{"another revision", []step{{seen: healthy("a")}, {healthy("b"), "Confirmed", "Confirmed d-b"}, {healthy("b"), "", ""}}},
-	{"an agent died before it reported a revision, and the next one goes on", []step{{seen: healthy("a")},
+	{"an agent died before it reported a revision, and the next one goes on", []step{{seen: healthy("a").went("y", "z", "Confirmed")},
 		{healthy("c").went("y", "z", "Confirmed").went("a", "b", "Confirmed").went("b", "c", "Confirmed"), "Confirmed Confirmed", "Confirmed d-c"},
 		{healthy("c").went("a", "b", "Confirmed").went("b", "c", "Confirmed"), "", ""}}},
 	{"or rolls a newer one back", []step{{seen: healthy("a")},

@@ -6,7 +6,6 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
-	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -24,7 +23,7 @@ func TestThePageHasEveryStateOfANode(t *testing.T) {
 
 func TestPage_UsesTheDisplayNamesOfTheCLI(t *testing.T) {
 	_, model := started(t, quick).asks(t, "GET", "/model.js", "", nil)
-	for _, identifier := range []string{string(lifecycle.PhaseRollingBack), string(lifecycle.Healed), rule.WaitingForSlot} {
+	for _, identifier := range []string{string(lifecycle.PhaseRollingBack), string(lifecycle.Healed), lifecycle.CheckSlot} {
 		if entry := "['" + identifier + "', '" + cli.DisplayName(identifier) + "']"; !strings.Contains(model, entry) {
 			t.Errorf("model.js has no %s", entry)
 		}

@@ -12,16 +12,13 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// waitingForBarrier is rollout.CheckBarrier.
-const waitingForBarrier = "barrier"
-
 // explainWait returns the reason why a member is not running the target commit of the fleet. It returns an empty string
 // if the member is about to run it.
 func (v *view) explainWait(m fleet.Member) string {
 	hasErrorMessage := m.Message != "" && m.Outcome != lifecycle.Confirmed
 	hasTargetCommit := m.DesiredCommit != "" && m.DesiredCommit == v.commit
 	switch {
-	case m.WaitingFor == rule.WaitingForFix && hasErrorMessage && !hasTargetCommit:
+	case m.WaitingFor == lifecycle.WaitingForFix && hasErrorMessage && !hasTargetCommit:
 		return "cannot apply the latest commit it has fetched: " + m.Message
 	case m.DesiredCommit == "":
 		return "the agent has not fetched any commit yet; check that it is running"
@@ -31,28 +28,28 @@ func (v *view) explainWait(m fleet.Member) string {
 			return text + ": " + m.Message
 		}
 		return text
-	case m.WaitingFor == waitingForBarrier && hasTargetCommit:
+	case m.WaitingFor == lifecycle.CheckBarrier && hasTargetCommit:
 		return "waiting at a barrier until all nodes run commit " + sanitize.ShortHash(m.Commit) + "; run `perch status` on the node for details"
 	case m.DesiredCommit != v.commit:
 		text := "the agent has not fetched commit " + sanitize.ShortHash(v.commit) + " yet"
-		if m.WaitingFor == rule.WaitingForFix {
+		if m.WaitingFor == lifecycle.WaitingForFix {
 			text += " (run `perch status` on the node for details)"
 		}
 		if !m.Ready {
 			text += ", and the node is not ready"
 		}
 		return text
-	case m.IsBackingOff(m.DesiredCommit) && m.WaitingFor != rule.WaitingForSlot:
+	case m.IsBackingOff(m.DesiredCommit) && m.WaitingFor != lifecycle.CheckSlot:
 		return fmt.Sprintf("commit %s was rolled back on this node at %s but may not be at fault; it will be retried after %s, or when you run `perch retry` on the node. Cause: %s",
 			sanitize.ShortHash(m.DesiredCommit), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Until.UTC().Format(time.RFC3339), m.Blocked.Reason)
-	case hasBlockedTarget(m) && m.WaitingFor != rule.WaitingForSlot:
+	case hasBlockedTarget(m) && m.WaitingFor != lifecycle.CheckSlot:
 		return fmt.Sprintf("commit %s %s on this node at %s: %s", sanitize.ShortHash(m.DesiredCommit), m.Blocked.Verb(), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Reason)
-	case m.WaitingFor == rule.WaitingForSlot:
+	case m.WaitingFor == lifecycle.CheckSlot:
 		if err := rule.Decide(v.buildSlotRequest(m), v.ruleInput).Err; err != nil {
 			return err.Error()
 		}
 		return v.explainNextInLine(m)
-	case m.WaitingFor == rule.WaitingForFix:
+	case m.WaitingFor == lifecycle.WaitingForFix:
 		// Unless the fleet refuses the commit, the node itself does, and its own message applies.
 		if refused, ok := errors.AsType[*rule.RefusedError](rule.Decide(v.buildSlotRequest(m), v.ruleInput).Err); ok {
 			return refused.Error()
@@ -88,13 +85,14 @@ func (v *view) explainNextInLine(m fleet.Member) string {
 // defaultWaitReasons maps the condition that a node is waiting for to the reason that is shown if the node has not
 // published a message.
 var defaultWaitReasons = map[string]string{
-	"etcd":             "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
-	"peers":            "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
-	"skew":             "waiting until the versions on the other nodes allow this one; run `perch status` on the node for details",
-	"window":           "waiting for its maintenance window",
-	"hold":             "held by an operator; run `perch release` on the node to continue",
-	"podHold":          "a Pod is held by an operator; run `perch release` on the node to continue",
-	"version":          "a control plane version was changed outside of Git, for example by kubeadm upgrade; run `perch status` on the node for next steps",
-	"standIn":          "waiting for a regular Pod to start or terminate; run `perch status` on the node for details",
-	rule.WaitingForFix: "the commit cannot be applied; run `perch status` on the node for details",
+	lifecycle.CheckEtcd:     "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
+	lifecycle.CheckPeers:    "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
+	lifecycle.CheckSkew:     "waiting until the versions and keys on the other nodes allow this change; run `perch status` on the node for details",
+	lifecycle.CheckWindow:   "waiting for its maintenance window",
+	lifecycle.CheckHold:     "held by an operator; run `perch release` on the node to continue",
+	lifecycle.CheckPodHold:  "a Pod is held by an operator; run `perch release` on the node to continue",
+	lifecycle.CheckVersion:  "a control plane version was changed outside of Git, for example by kubeadm upgrade; run `perch status` on the node for next steps",
+	lifecycle.CheckStandIn:  "waiting for a regular Pod to start or terminate; run `perch status` on the node for details",
+	lifecycle.CheckEdits:    "another process keeps editing the manifest directory; run `perch status` on the node for details",
+	lifecycle.WaitingForFix: "the commit cannot be applied; run `perch status` on the node for details",
 }

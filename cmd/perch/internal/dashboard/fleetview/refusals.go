@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -13,7 +12,7 @@ import (
 // trusted, the node keeps its previous target, so the refusal may be the only sign that there was a push.
 func isRefusing(m fleet.Member) bool {
 	hasFailed := m.Outcome == lifecycle.Refused || m.Outcome == lifecycle.Failed
-	return m.WaitingFor == rule.WaitingForFix && hasFailed
+	return m.WaitingFor == lifecycle.WaitingForFix && hasFailed
 }
 
 func (v *view) listRefusingMembers() []fleet.Member {

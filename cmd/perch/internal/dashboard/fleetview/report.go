@@ -26,6 +26,7 @@ func NewReport(f fleet.Fleet) Report {
 		r.Groups = append(r.Groups, g)
 	}
 	r.Kubernetes = findNewestKubernetes(f.Members)
+	r.Backups = mergeBackups(f.Members)
 	r.Blocked = v.listBlockedCommits()
 	r.Newest = v.findCommitBehindBarrier()
 	allUpdated := r.Nodes > 0 && r.Running == r.Nodes && r.Newest == ""
@@ -71,7 +72,7 @@ func (v *view) buildGroup(spec groupSpec) Group {
 func (v *view) buildNode(m fleet.Member) Node {
 	slot := rule.FindHeldSlot(m.Name, v.Slots)
 	// The last status that a node publishes before it acquires a slot still reports that it is waiting for one.
-	hasAcquiredSlot := slot != nil && slot.Commit == m.DesiredCommit && m.WaitingFor == rule.WaitingForSlot
+	hasAcquiredSlot := slot != nil && slot.Commit == m.DesiredCommit && m.WaitingFor == lifecycle.CheckSlot
 	if hasAcquiredSlot {
 		m.WaitingFor = ""
 	}
@@ -89,6 +90,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 		Blocked:      m.Blocked,
 		APIServer:    m.APIServer,
 		Kubernetes:   m.Kubernetes,
+		Backups:      m.Backups,
 		AgentVersion: m.AgentVersion,
 		History:      m.History,
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 var (
@@ -22,7 +23,7 @@ func ago(d time.Duration) time.Time { return noon.Add(-d) }
 // member is a healthy node that runs the old commit and waits for a slot for the new one. A test changes the part that it is
 // about.
 func member(name, group string, change func(*fleet.Member)) fleet.Member {
-	m := fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: oldCommit, RunningSince: ago(48 * time.Hour), DesiredCommit: newCommit, WaitingFor: rule.WaitingForSlot, Outcome: "Confirmed"},
+	m := fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: oldCommit, RunningSince: ago(48 * time.Hour), DesiredCommit: newCommit, WaitingFor: lifecycle.CheckSlot, Outcome: "Confirmed"},
 		Place: fleet.Place{MaxUnavailable: "1"}, Since: ago(48 * time.Hour)}
 	if group == "rest" {
 		m.Place.Index = 1
@@ -64,7 +65,9 @@ func backsOff(m *fleet.Member) {
 
 // cannotRun what Git names now.
 func cannotRun(message string) func(*fleet.Member) {
-	return func(m *fleet.Member) { m.WaitingFor, m.Outcome, m.Message = rule.WaitingForFix, "Refused", message }
+	return func(m *fleet.Member) {
+		m.WaitingFor, m.Outcome, m.Message = lifecycle.WaitingForFix, "Refused", message
+	}
 }
 
 func mark(reason string) rule.OperatorAction {
@@ -120,12 +123,12 @@ func TestWhyANodeWaits(t *testing.T) {
 		"its time has come to try the commit again": {three(func(f *fleet.Fleet) {
 			backsOff(&f.Members[0])
 			backsOff(&f.Members[1])
-			f.Members[1].WaitingFor = rule.WaitingForSlot
+			f.Members[1].WaitingFor = lifecycle.CheckSlot
 		}), "cp-2", StateBlocked, "next in line"},
 		"another node tries the commit again before it": {three(func(f *fleet.Fleet) {
 			for i := range f.Members {
 				backsOff(&f.Members[i])
-				f.Members[i].Place.MaxUnavailable, f.Members[i].WaitingFor = "2", rule.WaitingForSlot
+				f.Members[i].Place.MaxUnavailable, f.Members[i].WaitingFor = "2", lifecycle.CheckSlot
 			}
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}
 			f.Slots[0].IsRetry = true

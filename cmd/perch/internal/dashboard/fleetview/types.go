@@ -31,6 +31,8 @@ type Report struct {
 	Done bool `json:"done"`
 	// Kubernetes is the version of the API server that has advanced furthest, and whether its upgrade is reversible.
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
+	// Backups holds the newest backups of any node, and the warnings of all nodes about them and about etcd.
+	Backups *fleet.Backups `json:"backups,omitempty"`
 	// Paused is set if an operator has paused all groups.
 	Paused *rule.OperatorAction `json:"paused,omitempty"`
 	// Retry is the most recent fleet-wide retry.
@@ -115,6 +117,8 @@ type Node struct {
 	APIServer string `json:"apiServer,omitempty"`
 	// Kubernetes is the version of the node's own API server, if it has published one.
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
+	// Backups is nil if the node has no etcd member.
+	Backups *fleet.Backups `json:"backups,omitempty"`
 	// AgentVersion is the version of perch on the node, if the agent has published it.
 	AgentVersion string `json:"agentVersion,omitempty"`
 	// History lists the node's recent changes, oldest first.

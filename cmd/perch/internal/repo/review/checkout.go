@@ -1,6 +1,7 @@
 package review
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -28,7 +29,7 @@ func NewCheckout(root *os.Root) fs.FS {
 func (c *checkout) Open(name string) (fs.File, error) {
 	info, err := fs.Lstat(c.FS, name)
 	isSymlink := err == nil && info.Mode()&fs.ModeSymlink != 0
-	if name == nodeselect.File && isSymlink {
+	if path.Base(name) == nodeselect.File && isSymlink {
 		return nil, fmt.Errorf("%q is a symbolic link, and links are not followed; commit the file itself", name)
 	}
 	file, err := c.FS.Open(name)
@@ -60,7 +61,7 @@ func (submoduleEntry) Type() fs.FileMode { return fs.ModeIrregular }
 // warnAboutLargeFiles warns about each file of a working tree that nodes reject unless their size limit is raised. The
 // files of a commit are read with that limit, so they cause errors instead.
 func warnAboutLargeFiles(c *comparison) {
-	tree, isCheckout := c.after.revision.Files.(*checkout)
+	tree, isCheckout := cmp.Or(c.after.revision.repository, c.after.revision.Files).(*checkout)
 	if !isCheckout {
 		return
 	}
@@ -69,4 +70,5 @@ func warnAboutLargeFiles(c *comparison) {
 			"reduce the file's size, or raise source.limits.fileBytes on the nodes first", tree.largeFiles[name], gitsrc.DefaultFileBytes)
 		c.warnings.add(Finding{File: name, Message: message})
 	}
+	clear(tree.largeFiles) // The next cluster may not read them.
 }

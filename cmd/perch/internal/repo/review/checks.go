@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // check adds findings to a comparison.
@@ -127,7 +128,8 @@ func warnAboutIneffectiveGuards(c *comparison) {
 		set := result.Manifests
 		digest := set.Digest()
 		if _, isCached := byDigest[digest]; !isCached {
-			byDigest[digest] = slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set), guard.EmulationWarnings(set))
+			advice := slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set))
+			byDigest[digest] = slices.Concat(lifecycle.FormatAdvice(advice), guard.EmulationWarnings(set))
 		}
 		for _, message := range byDigest[digest] {
 			c.warnings.addFor(result.Target, Finding{Message: message})

@@ -19,6 +19,8 @@ type Report struct {
 	Groups []Group
 	// Results is like Fleet.Results, but includes the errors that the checks have found.
 	Results []Result
+	// Steps lists the commits that barriers make the nodes run between the two revisions.
+	Steps []Step
 	// RepositoryErr is a problem in the fleet file or the base. It is also part of Errors.
 	RepositoryErr error
 
@@ -66,6 +68,8 @@ type comparison struct {
 	before, after *Fleet
 	transitions   []transition
 	notCompared   []Target
+	// hop is set if the transitions are only a part of the change.
+	hop *hop
 
 	errors, warnings, refusals, overridden, irreversible findingSet
 

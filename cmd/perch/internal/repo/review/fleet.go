@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
 // Fleet is a revision that has been rendered for a list of targets.
@@ -57,6 +58,9 @@ func (e *Engine) openFleet(revision Revision) (*Fleet, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		f.isFileMissing = true
 		f.FileErr = newFleetFileError("fleet file not found at the root of the repository")
+		if revision.dir != clusterdir.Root {
+			f.FileErr = newFleetFileError("fleet file not found in " + revision.dir)
+		}
 	case err != nil:
 		f.FileErr = newFleetFileError(err.Error())
 	default:

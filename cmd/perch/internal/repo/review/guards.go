@@ -8,6 +8,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
@@ -32,6 +33,9 @@ func checkGuards(c *comparison) {
 			case c.suppress(t.Target, o):
 			case dependsOnKubeletLabels(o, t.after):
 				c.warnings.addFor(t.Target, Finding{Message: "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String()})
+			case c.hop != nil:
+				message := fmt.Sprintf("nodes would refuse the change from %s to %s, which barriers require: %s; %s", c.hop.from, c.hop.to, o, route.AdviseCancellation(c.hop.barriers...))
+				c.refusals.addFor(t.Target, Finding{Message: message, Objection: &o})
 			default:
 				c.refusals.addFor(t.Target, Finding{Message: "nodes would refuse this change: " + describeWithOverride(o), Objection: &o})
 			}

@@ -20,6 +20,8 @@ import (
 type Options struct {
 	// InventoryFile lists the nodes to check instead of those in the fleet file.
 	InventoryFile string
+	// IncludeOmittedNodes adds the nodes that the fleet file lists and InventoryFile does not.
+	IncludeOmittedNodes bool
 	// RequireInventory causes ErrNoInventory if no nodes are listed.
 	RequireInventory bool
 	// OverlaysOnly checks each overlay on its own, even if nodes are listed.
@@ -55,13 +57,18 @@ func NewEngine(o Options) (*Engine, error) {
 	return e, err
 }
 
-// Review checks the revision after, and the change to it from before, which may be nil.
+// Review checks the revision after, and the change to it from before, which may be nil. If barriers divide that change
+// into steps, it checks each of them.
 func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (Report, error) {
 	old, next, err := e.renderRevisions(ctx, before, after)
 	if err != nil {
 		return Report{}, err
 	}
-	return Compare(old, next)
+	report, err := Compare(old, next)
+	if err == nil && old != nil {
+		err = e.reviewSteps(ctx, old, next, &report)
+	}
+	return report, err
 }
 
 // Render renders a revision for its targets, without checking the result.

@@ -23,6 +23,8 @@ type Target struct {
 	Node nodeselect.Node
 	// Overlay is empty for a node.
 	Overlay string
+	// IsOmitted is true if there is an inventory file, and it lists neither this node nor one that uses this overlay.
+	IsOmitted bool
 
 	// kubeletVersion is empty if it is unknown.
 	kubeletVersion string
@@ -76,13 +78,23 @@ func (e *Engine) selectTargets(ctx context.Context, old, next *Fleet) (selection
 		version := cmp.Or(e.options.KubeletVersion, s.kubeletVersions[node.Name])
 		s.targets = append(s.targets, Target{Node: node, kubeletVersion: version, knownNodes: 1})
 	}
-	isUsed := findUsedOverlays(next.File, s.nodes)
+	var omitted []nodeselect.Node
+	if e.options.IncludeOmittedNodes {
+		omitted = slices.DeleteFunc(e.selectListedNodes(old, next), func(listed nodeselect.Node) bool {
+			return slices.ContainsFunc(s.nodes, func(node nodeselect.Node) bool { return node.Name == listed.Name })
+		})
+	}
+	for _, node := range omitted {
+		s.targets = append(s.targets, Target{Node: node, IsOmitted: true, kubeletVersion: e.options.KubeletVersion, knownNodes: 1})
+	}
+	isUsed := findUsedOverlays(next.File, slices.Concat(s.nodes, omitted))
 	for _, overlay := range next.File.Overlays {
 		if isUsed[overlay.Path] {
 			continue
 		}
 		node := nodeselect.Node{Name: cmp.Or(e.options.NodeName, defaultNodeName(overlay))}
 		target := Target{Node: ApplySamples(node, e.options.Samples), Overlay: overlay.Path, kubeletVersion: e.options.KubeletVersion}
+		target.IsOmitted = e.options.InventoryFile != ""
 		if len(s.nodes) == 0 {
 			target.knownNodes = len(slices.DeleteFunc(slices.Clone(overlay.NodeNames), isPattern))
 		}

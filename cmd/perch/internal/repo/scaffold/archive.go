@@ -2,7 +2,6 @@ package scaffold
 
 import (
 	"archive/tar"
-	"bufio"
 	"bytes"
 	"compress/gzip"
 	"errors"
@@ -16,40 +15,67 @@ import (
 	"strings"
 )
 
-// maxArchiveBytes limits the uncompressed size of an archive of a manifest directory.
+// maxArchiveBytes limits the uncompressed size of an archive of a manifest directory, and the size of its files.
 const maxArchiveBytes = 64 << 20
 
-// archiveEntry is a file in an archive. Only a regular file has data.
+// tarTrailerBytes is the size of the two blocks of zeros that end a tar archive.
+const tarTrailerBytes = 1024
+
+// archive/tar has no names for these entry types of GNU tar (https://www.gnu.org/software/tar/manual/html_node/Standard.html).
+const (
+	typeGNUDumpDir     = 'D'
+	typeGNUVolumeLabel = 'V'
+)
+
+const gzipMagic = "\x1f\x8b"
+
+// unsupportedFormats holds the names of other archive and compression formats by their first bytes.
+var unsupportedFormats = map[string]string{
+	"BZh91AY&SY":       "bzip2",
+	"\xfd7zXZ\x00":     "xz",
+	"\x28\xb5\x2f\xfd": "zstd",
+	"PK\x03\x04":       "zip",
+}
+
+var errArchiveTooLarge = fmt.Errorf("the archive exceeds %d MiB; it must contain only the manifest directory", maxArchiveBytes>>20)
+
+// archiveEntry is a file or directory in an archive. Only a regular file has data.
 type archiveEntry struct {
 	data      []byte
 	isRegular bool
+	isDir     bool
 }
 
 // ExtractArchive copies a manifest directory from a tar archive, which may be compressed with gzip, into the empty directory
-// dir. The archive may have the manifest directory at any depth, as long as it has nothing outside it. ExtractArchive
-// returns the links and special files, which it does not extract.
+// dir. The archive may have the manifest directory at any depth, as long as it has no files outside it other than metadata
+// of macOS. ExtractArchive returns that metadata, and the links and special files, which it does not extract.
 func ExtractArchive(archive io.Reader, dir string) ([]SkippedFile, error) {
 	entries, err := readArchive(archive)
 	if err != nil {
 		return nil, err
 	}
 	names := slices.Sorted(maps.Keys(entries))
-	prefix := findCommonDir(names)
+	prefix := findCommonDir(slices.DeleteFunc(slices.Clone(names), func(name string) bool { return entries[name].isDir || isMacMetadata(name) }))
 	var skipped []SkippedFile
 	for _, name := range names {
-		file, _, isNested := strings.Cut(strings.TrimPrefix(name, prefix), "/")
+		entry := entries[name]
+		relative, isInside := strings.CutPrefix(name, prefix)
+		file, _, isNested := strings.Cut(relative, "/")
 		switch {
+		case entry.isDir && (!isInside || file == ""):
+		case !isInside:
+			skipped = append(skipped, SkippedFile{File: name, Reason: "macOS metadata outside the manifest directory"})
 		case isNested && file == "manifests":
 			return nil, errors.New("the archive contains more than the manifest directory; create it with `tar -C /etc/kubernetes/manifests -cf - .` on the node")
 		case !filepath.IsLocal(file):
 			return nil, fmt.Errorf("the archive has the invalid file name %q", name)
-		case isNested:
-			// The kubelet does not read subdirectories.
+		case isNested || entry.isDir:
+			// The kubelet does not read subdirectories. ScanDir reports each as a whole.
 			err = os.MkdirAll(filepath.Join(dir, file), 0o700)
-		case !entries[name].isRegular:
+		case !entry.isRegular:
 			skipped = append(skipped, SkippedFile{File: file, Reason: notRegularReason})
 		default:
-			err = os.WriteFile(filepath.Join(dir, file), entries[name].data, 0o600)
+			err = os.WriteFile(filepath.Join(dir, file), entry.data, 0o600)
 		}
 		if err != nil {
 			return nil, err
@@ -58,7 +84,13 @@ func ExtractArchive(archive io.Reader, dir string) ([]SkippedFile, error) {
 	return skipped, nil
 }
 
-// readArchive returns the entries of an archive other than directories, by their clean relative paths.
+// isMacMetadata reports whether macOS has added a file. Its tar stores the extended attributes of each file and directory
+// in a sibling named ._NAME, and the Finder leaves .DS_Store in the directories that it shows.
+func isMacMetadata(name string) bool {
+	return strings.HasPrefix(path.Base(name), "._") || path.Base(name) == ".DS_Store"
+}
+
+// readArchive returns the entries of an archive by their clean relative paths.
 func readArchive(archive io.Reader) (map[string]archiveEntry, error) {
 	data, err := readUncompressed(archive)
 	if err != nil {
@@ -69,7 +101,8 @@ func readArchive(archive io.Reader) (map[string]archiveEntry, error) {
 		return nil, errors.New("the archive is empty" + hint)
 	}
 	entries := map[string]archiveEntry{}
-	reader := tar.NewReader(bytes.NewReader(data))
+	unread := bytes.NewBuffer(data)
+	reader := tar.NewReader(unread)
 	remaining := int64(maxArchiveBytes)
 	for {
 		header, err := reader.Next()
@@ -81,10 +114,20 @@ func readArchive(archive io.Reader) (map[string]archiveEntry, error) {
 		}
 		name := cleanArchivePath(header.Name)
 		switch header.Typeflag {
-		case tar.TypeDir, tar.TypeXGlobalHeader:
+		case tar.TypeXGlobalHeader, typeGNUVolumeLabel:
+		case tar.TypeDir, typeGNUDumpDir:
+			entries[name] = archiveEntry{isDir: true}
 		case tar.TypeLink:
-			entries[name] = entries[cleanArchivePath(header.Linkname)]
-		case tar.TypeReg:
+			target, found := entries[cleanArchivePath(header.Linkname)]
+			if !found {
+				return nil, fmt.Errorf("%q is a hard link to %q, which is not in the archive"+hint, name, header.Linkname)
+			}
+			// A hard link is extracted as a copy.
+			if remaining -= int64(len(target.data)); remaining < 0 {
+				return nil, errArchiveTooLarge
+			}
+			entries[name] = target
+		case tar.TypeReg, tar.TypeGNUSparse:
 			// A sparse file can be larger than its archive.
 			if remaining -= header.Size; remaining < 0 {
 				return nil, errArchiveTooLarge
@@ -98,6 +141,9 @@ func readArchive(archive io.Reader) (map[string]archiveEntry, error) {
 			entries[name] = archiveEntry{}
 		}
 	}
+	if !isPadding(unread.Bytes()) {
+		return nil, errors.New("the archive is followed by other data, such as a second archive" + hint)
+	}
 	// archive/tar accepts an archive that is cut off between two files, which would look like a node without some Pods.
 	if !bytes.HasSuffix(data, make([]byte, tarTrailerBytes)) {
 		return nil, errors.New("the archive is incomplete" + hint)
@@ -105,28 +151,46 @@ func readArchive(archive io.Reader) (map[string]archiveEntry, error) {
 	return entries, nil
 }
 
-// tarTrailerBytes is the size of the two blocks of zeros that end a tar archive.
-const tarTrailerBytes = 1024
-
-var errArchiveTooLarge = fmt.Errorf("the archive exceeds %d MiB; it must contain only the manifest directory", maxArchiveBytes>>20)
-
 func readUncompressed(archive io.Reader) ([]byte, error) {
-	buffered := bufio.NewReader(archive)
-	var reader io.Reader = buffered
-	if magic, err := buffered.Peek(2); err == nil && string(magic) == "\x1f\x8b" {
-		if reader, err = gzip.NewReader(buffered); err != nil {
-			return nil, fmt.Errorf("decompress the archive: %w", err)
-		}
-	}
-	data, err := io.ReadAll(io.LimitReader(reader, maxArchiveBytes+1))
+	data, err := io.ReadAll(io.LimitReader(archive, maxArchiveBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read the archive: %w", err)
 	}
 	if len(data) > maxArchiveBytes {
 		return nil, errArchiveTooLarge
 	}
+	for magic, format := range unsupportedFormats {
+		if bytes.HasPrefix(data, []byte(magic)) {
+			return nil, fmt.Errorf("the %s format is not supported; unpack the archive, and pass the directory", format)
+		}
+	}
+	if bytes.HasPrefix(data, []byte(gzipMagic)) {
+		return decompress(bytes.NewBuffer(data))
+	}
 	return data, nil
 }
+
+// decompress reads all members of a gzip file. On standard output, the tar of macOS and BSD pads the compressed data with
+// zeros, which compress/gzip would take for an invalid member.
+func decompress(compressed *bytes.Buffer) ([]byte, error) {
+	var data bytes.Buffer
+	var reader gzip.Reader
+	for !isPadding(compressed.Bytes()) {
+		if err := reader.Reset(compressed); err != nil {
+			return nil, fmt.Errorf("decompress the archive: %w", err)
+		}
+		reader.Multistream(false)
+		if _, err := data.ReadFrom(io.LimitReader(&reader, int64(maxArchiveBytes+1-data.Len()))); err != nil {
+			return nil, fmt.Errorf("decompress the archive: %w", err)
+		}
+		if data.Len() > maxArchiveBytes {
+			return nil, errArchiveTooLarge
+		}
+	}
+	return data.Bytes(), nil
+}
+
+func isPadding(data []byte) bool { return len(bytes.TrimLeft(data, "\x00")) == 0 }
 
 func cleanArchivePath(name string) string { return strings.TrimPrefix(path.Clean("/"+name), "/") }
 

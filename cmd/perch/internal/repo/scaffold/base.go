@@ -67,7 +67,7 @@ func generateBasePod(m render.Manifest, identity nodeselect.Vars) ([]byte, error
 			if at.isNameLike() || isProgram {
 				item.Value = render.Escape(item.Value)
 			} else {
-				item.Value = insertReferences(item.Value, identity)
+				item.Value = at.guessTemplate(item.Value, identity)
 			}
 		}
 		if node.Kind == kyaml.SequenceNode {
@@ -84,7 +84,7 @@ func generateBasePod(m render.Manifest, identity nodeselect.Vars) ([]byte, error
 func insertMembershipReferences(list *kyaml.Node, at site) {
 	findFlag := func(flag string) int {
 		return slices.IndexFunc(list.Content, func(item *kyaml.Node) bool {
-			return at.isMembershipFlag(item.Value) && flagPattern.FindString(item.Value) == flag+"="
+			return at.isMembershipFlag(item.Value) && flagPrefix(item.Value) == flag+"="
 		})
 	}
 	cluster := findFlag(initialClusterFlag)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -71,7 +72,9 @@ func (r *Repository) updateComponents(ctx context.Context, existing fs.FS) error
 		previous := componentGenerators[dir](before.listPods())
 		current := componentGenerators[dir](after.listPods())
 		data, err := fs.ReadFile(r.tree, path.Join(dir, kustomizationFile))
-		if isUnedited := err == nil && normalizeText(data) == previous; isUnedited && current != previous {
+		// Earlier releases referred to another page of the manual.
+		text := strings.Replace(normalizeText(data), "see graceful-upgrades.md", "see upgrade.md", 1)
+		if isUnedited := err == nil && text == previous; isUnedited && current != previous {
 			r.putComponent(ctx, dir, current, after)
 		}
 	}

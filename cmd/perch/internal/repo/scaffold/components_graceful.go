@@ -13,7 +13,7 @@ import (
 )
 
 const gracefulHeader = `# Settings that keep clients from noticing the restart of a control-plane node. They need several nodes, and a load balancer
-# that removes an API server within 3 seconds of a failing /readyz; see graceful-upgrades.md in perch's manual.
+# that removes an API server within 3 seconds of a failing /readyz; see upgrade.md in perch's manual.
 #
 # This component takes effect once ../../base/kustomization.yaml lists it, which restarts each API server:
 #   components: [../` + GracefulDir + `]

@@ -3,8 +3,11 @@ package scaffold
 import (
 	"context"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +16,12 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
+
+// TestMain collects garbage less often. Parsing YAML allocates so much that the default takes a third of the tests' time.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	m.Run()
+}
 
 // sharedCache serves all tests, most of which start from the same few repositories. They therefore cannot run in parallel.
 var sharedCache = newRenderCache()
@@ -31,6 +40,25 @@ func importOne(ctx context.Context, existing fs.FS, node string, manifests rende
 		return Repository{}, err
 	}
 	return results[0], nil
+}
+
+// importTogether imports nodes, which are given with their files, in the order of their names.
+func (f testFleet) importTogether(files map[string]map[string]string) ([]Repository, error) {
+	f.Helper()
+	var existing fs.FS
+	if _, err := os.Stat(f.directory); err == nil {
+		existing = os.DirFS(f.directory)
+	}
+	var all []Node
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		_, manifests := pods(f.T, name, files[name])
+		all = append(all, Node{Node: nodeselect.Node{Name: name}, Manifests: manifests})
+	}
+	results, err := importNodes(f.Context(), withSharedCache(existing), all)
+	if err != nil {
+		return nil, err
+	}
+	return results, results[0].Write(f.directory)
 }
 
 // grow imports a node into the repository in dir, which it creates if necessary.

@@ -97,10 +97,20 @@ func (id nodeIdentity) isMentionedIn(value string) bool {
 	})
 }
 
+// isOwnValue reports whether a node's value differs from the repository's by naming that node, as in node-cp-2.pem. Such a
+// difference in a new node is no loss, and the repository's value must not be recommended for it.
+func (id nodeIdentity) isOwnValue(desired, running string) bool {
+	mentionsNode := func(value string) bool { return containsWord(value, id.name, "") || id.isMentionedIn(value) }
+	return mentionsNode(running) && !mentionsNode(desired)
+}
+
 // containsWord reports whether text contains word with no adjacent letter, digit or character from wordChars.
 func containsWord(text, word, wordChars string) bool {
+	if word == "" || !strings.Contains(text, word) {
+		return false
+	}
 	edge := "[^0-9A-Za-z" + regexp.QuoteMeta(wordChars) + "]"
-	return word != "" && regexp.MustCompile("(^|"+edge+")"+regexp.QuoteMeta(word)+"($|"+edge+")").MatchString(text)
+	return regexp.MustCompile("(^|" + edge + ")" + regexp.QuoteMeta(word) + "($|" + edge + ")").MatchString(text)
 }
 
 // FindKubeadmNodeName returns the name of a node's etcd member if kubeadm wrote its manifest, or "". kubeadm names the member

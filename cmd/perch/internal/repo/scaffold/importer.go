@@ -27,6 +27,9 @@ type importer struct {
 	selector map[string]string
 	running  render.Manifests
 
+	// isNewRepository is true if the repository holds only the values of the nodes that are imported with this one.
+	isNewRepository bool
+
 	home             string // home is the result of findHome before the import.
 	mayRemoveOverlay bool
 	// changedVariables holds the node's previous value of each variable that the import has changed or added.
@@ -61,8 +64,8 @@ func (i *importer) run(ctx context.Context) error {
 	if err != nil {
 		return explainRenderError(err, i.node.Name)
 	}
-	i.addMissing(previous, adopted)
-	i.addMissing(unpatched, adopted)
+	i.addMissing(previous, adopted, nil)
+	i.addMissing(unpatched, adopted, i.isOwnValue)
 	if err := i.splitPods(ctx, o, o.readSources(), unpatched, changed); err != nil {
 		return err
 	}
@@ -79,6 +82,15 @@ func (i *importer) run(ctx context.Context) error {
 		i.upgrade = &podVersions{previous: previous, unpatched: unpatched, running: adopted}
 	}
 	return nil
+}
+
+// isOwnValue reports whether a new node is expected to have another value than the repository. In a new repository, the
+// first node's values are no more correct than those of the others.
+func (i *importer) isOwnValue(desired, running string) bool {
+	if i.IsUpdate || running == "" {
+		return false
+	}
+	return i.isNewRepository || newNodeIdentity(i.node.Name, i.running).isOwnValue(desired, running)
 }
 
 // openNode lists the node in the fleet file if it is not there yet, and opens its overlay.
@@ -240,7 +252,7 @@ func (i *importer) recordReplaced(ctx context.Context, adopted render.Manifests)
 	vars := fleet.Variables(i.node)
 	maps.Copy(vars, replaced)
 	if restored, err := i.tree.cache.render(ctx, i.tree, selectOverlays(fleet, i.node), i.node.Name, vars); err == nil {
-		i.addMissing(restored, adopted)
+		i.addMissing(restored, adopted, nil)
 	}
 	return nil
 }

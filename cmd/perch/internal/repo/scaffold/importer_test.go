@@ -52,6 +52,15 @@ func editedKubeadmFiles(t *testing.T, version, node, old, next string) map[strin
 	return files
 }
 
+// renameNode returns the files of one node as kubeadm would write them for another name.
+func renameNode(files map[string]string, old, next string) map[string]string {
+	renamed := map[string]string{}
+	for name, text := range files {
+		renamed[name] = strings.ReplaceAll(text, old, next)
+	}
+	return renamed
+}
+
 func TestImport_JoinedNodeMayComeFirst(t *testing.T) {
 	f := newTestFleet(t, "1.37", "cp-2", "cp-1")
 	f.wantNoOverlays()
@@ -377,4 +386,97 @@ func TestImport_KeepsTextLiteral(t *testing.T) {
 		f.adopt(node, map[string]string{"a.yaml": podWith("    args: " + string(args) + "\n")})
 	}
 	f.wantNoOverlays()
+}
+
+func TestImport_RecommendsNoValueOfAnotherNode(t *testing.T) {
+	withCertificate := func(name string) map[string]string {
+		return map[string]string{"a.yaml": podWith("    args: [--cert=/ssl/" + name + ".pem]\n" +
+			"  volumes: [{name: ssl, hostPath: {path: /ssl/" + name + "}}]\n")}
+	}
+	wantNoAdvice := func(t *testing.T, f testFleet, r Repository, want Omissions) {
+		t.Helper()
+		if !reflect.DeepEqual(r.Omissions, want) || strings.Contains(f.read("perch.yaml"), replacesPrefix) {
+			t.Errorf("omissions %+v, want %+v; the fleet file is\n%s", r.Omissions, want, f.read("perch.yaml"))
+		}
+	}
+	t.Run("in a new repository, the first node is no authority", func(t *testing.T) {
+		f := newTestFleet(t, "")
+		results, err := f.importTogether(map[string]map[string]string{"cp-1": withCertificate("red"), "cp-2": withCertificate("blue")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantNoAdvice(t, f, results[1], Omissions{})
+	})
+	t.Run("a value that names the added node is its own", func(t *testing.T) {
+		f := newTestFleet(t, "")
+		f.adopt("cp-1", withCertificate("node-cp-1"))
+		for range 2 {
+			wantNoAdvice(t, f, f.adopt("cp-2", withCertificate("node-cp-2")), Omissions{})
+		}
+	})
+	t.Run("a missing flag is reported without the value of another node", func(t *testing.T) {
+		f := newTestFleet(t, "")
+		f.adopt("cp-1", apiServerFiles("--v=2, --etcd-certfile=/ssl/node-cp-1.pem"))
+		wantNoAdvice(t, f, f.adopt("cp-2", apiServerFiles("--v=2")), Omissions{LostFlags: []string{"kube-apiserver --etcd-certfile"}})
+	})
+	t.Run("an added node that lacks an edit of the base is still reported", func(t *testing.T) {
+		f := newTestFleet(t, "")
+		f.adopt("cp-1", apiServerFiles("--event-ttl=1h"))
+		f.replace("base/a.yaml", "=1h", "=2h")
+		if r := f.adopt("cp-2", apiServerFiles("--event-ttl=1h")); len(r.ChangedFlags) != 1 || len(r.ReplacingVariables) != 1 {
+			t.Errorf("omissions %+v, replacing %v", r.Omissions, r.ReplacingVariables)
+		}
+	})
+}
+
+func TestImport_TakesNoCommonWordForNodeName(t *testing.T) {
+	golden := filesOf(t, "testdata/golden/1.37")
+	for _, name := range []string{"kubernetes", "etcd", "server", "ca", "true", "front-proxy-client", "1"} {
+		t.Run(name, func(t *testing.T) {
+			_, manifests := pods(t, name, renameNode(kubeadmFiles(t, "1.37", "cp-1"), "cp-1", name))
+			for _, m := range manifests {
+				if got, err := generateBasePod(m, newIdentityVariables(name, manifests)); err != nil || string(got) != golden["base/"+m.File] {
+					t.Errorf("error %v, %s is\n%s", err, m.File, got)
+				}
+			}
+		})
+	}
+	const node = "kubernetes"
+	withConfig := func(file string) map[string]string {
+		return map[string]string{"a.yaml": podWith("    args: [--config=/etc/kubernetes/" + file + ", --id=kubernetes, '--url=https://kubernetes:1']\n" +
+			"    env: [{name: NODE, value: kubernetes}]\n")}
+	}
+	f := newTestFleet(t, "")
+	t.Run("a value that is exactly the name still refers to it", func(t *testing.T) {
+		f.adopt(node, withConfig("a"))
+		f.wantText("base/a.yaml", "--config=/etc/kubernetes/a", "--id=${node.name}", "https://${node.name}:1", "value: ${node.name}")
+	})
+	t.Run("an update of the only node keeps the directory", func(t *testing.T) {
+		f.adopt(node, withConfig("b"))
+		f.replace("perch.yaml", " # replaces: /etc/kubernetes/a", "")
+		f.replace("perch.yaml", "/etc/kubernetes/b", `""`)
+		f.adopt(node, withConfig("b"))
+		f.wantText("base/a.yaml", "--config=/etc/kubernetes/b")
+	})
+}
+
+func TestImport_NamesDetachedObjects(t *testing.T) {
+	f := newTestFleet(t, "")
+	pod := func(volume, env string) string {
+		return podWith("    volumeMounts: [{name: policy, mountPath: /policy}]\n" + env + "  volumes: [{name: policy, " + volume + "}]\n")
+	}
+	onHost := map[string]string{"a.yaml": pod("hostPath: {path: /etc/policy}", "")}
+	f.adopt("cp-1", onHost)
+	f.write("base/a.yaml", pod("configMap: {name: policy}", "    envFrom: [{configMapRef: {name: tuning}}]\n"))
+	f.extend(baseFile, "configMapGenerator:\n- {name: policy, namespace: kube-system, literals: [a=1]}\n- {name: tuning, namespace: kube-system, literals: [B=2]}\n")
+	if r := f.adopt("cp-1", f.installed("cp-1")); len(r.DetachedObjects) > 0 {
+		t.Errorf("an unchanged node has detached %q", r.DetachedObjects)
+	}
+	// The second import must repeat the warning, because the objects remain detached.
+	for range 2 {
+		want := []string{"ConfigMap policy in a", "ConfigMap tuning in a"}
+		if r := f.adopt("cp-1", onHost); !slices.Equal(r.DetachedObjects, want) {
+			t.Errorf("detached %q, want %q", r.DetachedObjects, want)
+		}
+	}
 }

@@ -105,6 +105,7 @@ func (in *inliner) findSharedText(t template, at site) (string, bool) {
 		return "", false
 	}
 	var literals, templates []string
+	var users []nodeselect.Vars
 	sample := t.literals[0] + previous
 	for _, node := range in.fleet.Nodes {
 		vars := in.fleet.Variables(node)
@@ -112,11 +113,15 @@ func (in *inliner) findSharedText(t template, at site) (string, bool) {
 			addOnce(&literals, render.Escape(text))
 			addOnce(&templates, insertReferences(text, vars))
 			sample = cmp.Or(text, sample)
+			users = append(users, vars)
 		}
 	}
 	switch {
 	case !at.isGeneratedName(key, sample), at.isMembershipFlag(sample):
 		return "", false
+	case len(users) == 1 && !at.isNameLike():
+		text, _ := t.expand(users[0])
+		return at.guessTemplate(text, users[0]), true
 	case len(templates) == 1 && !at.isNameLike():
 		return templates[0], true
 	case len(literals) == 1:

@@ -120,8 +120,8 @@ func isKubeadmDefault(pod *corev1.Pod, field string, item any) bool {
 			return slices.Contains(kubeadmVolumes, itemName(item)) && !hasReference(item)
 		}
 		word, _ := item.(string)
-		flag, value, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
-		hasDefaultValue := value != "" && kubeadmFlags[component.Name][flag] == value
+		flag, _ := parseFlag(word)
+		hasDefaultValue := flag.HasValue && flag.Value != "" && kubeadmFlags[component.Name][flag.Name] == flag.Value
 		if hasDefaultValue || slices.Contains(retiredKubeadmFlags[component.Name], word) {
 			return true
 		}
@@ -257,7 +257,7 @@ func findCertificatesDir(set render.Manifests) string {
 // nodes share one ClusterConfiguration.
 func findExtraArgs(c corev1.Container, defaults map[string]string, certificatesDir string, isExcluded func(value string) bool) []kubeadmArg {
 	var extra []kubeadmArg
-	all := parseArgs(c)
+	all := listFlags(c)
 	count := map[string]int{}
 	for _, arg := range all {
 		count[arg.Name]++
@@ -269,26 +269,19 @@ func findExtraArgs(c corev1.Container, defaults map[string]string, certificatesD
 		if isSetByKubeadm || isExcluded(arg.Value) {
 			continue
 		}
-		extra = append(extra, arg)
+		extra = append(extra, kubeadmArg{arg.Name, arg.Value})
 	}
 	return extra
 }
 
-// parseArgs returns the long flags of a container in order.
-func parseArgs(c corev1.Container) []kubeadmArg {
-	var all []kubeadmArg
-	for _, word := range slices.Concat(c.Command, c.Args) {
-		if flag, isFlag := strings.CutPrefix(word, "--"); isFlag {
-			name, value, hasValue := strings.Cut(flag, "=")
-			if !hasValue {
-				value = "true" // The next word replaces this if it is not a flag.
-			}
-			all = append(all, kubeadmArg{name, value})
-		} else if len(all) > 0 {
-			all[len(all)-1].Value = word
-		}
-	}
-	return all
+// listFlags returns the flags that are items of a container's command or args, in order and with unexpanded variables. It
+// omits the short options of a shell that starts the program.
+func listFlags(c corev1.Container) []controlplane.Flag {
+	words := slices.Concat(c.Command, c.Args)
+	programFlags := controlplane.ParseSettings(c).Flags()
+	return slices.DeleteFunc(controlplane.ParseFlags(words), func(flag controlplane.Flag) bool {
+		return !strings.HasPrefix(words[flag.Start], "--") && !slices.Contains(programFlags, flag.Name)
+	})
 }
 
 // findExtraVolumes returns the hostPath volumes that kubeadm does not mount by default.

@@ -31,12 +31,12 @@ func ListKubeadmOmissions(node string, set render.Manifests) []string {
 					addOnce(&omitted, fmt.Sprintf("%s --%s: contains this node's name or address", c.Name, arg.Name))
 				}
 			}
-			args := parseArgs(c.Container)
+			args := listFlags(c.Container)
 			for _, flag := range c.Flags() {
 				value, isDefault := defaults[flag]
 				isDefault = isDefault && (value == "" || value == c.Get(flag))
-				if !isDefault && !slices.ContainsFunc(args, func(arg kubeadmArg) bool { return normalizeFlag(arg.Name) == flag }) {
-					addOnce(&omitted, fmt.Sprintf("%s --%s: is set in a script or with a single dash", c.Name, flag))
+				if !isDefault && !slices.ContainsFunc(args, func(arg controlplane.Flag) bool { return arg.Name == flag }) {
+					addOnce(&omitted, fmt.Sprintf("%s --%s: is set in a script", c.Name, flag))
 				}
 			}
 			for _, volume := range m.Pod.Spec.Volumes {

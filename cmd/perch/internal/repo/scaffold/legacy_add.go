@@ -110,7 +110,7 @@ func (r *Repository) createLegacyOverlay(ctx context.Context, node string, runni
 	if err := o.adopt(fromBase, running); err != nil {
 		return err
 	}
-	r.addMissing(fromBase, running)
+	r.addMissing(fromBase, running, newNodeIdentity(node, running).isOwnValue)
 	return o.save(ctx, running)
 }
 

@@ -38,7 +38,7 @@ func TestAnOverlayForAllNodesIsLookedAtFirst(t *testing.T) {
 	}
 }
 
-// docs/adopt-kubeadm.md has people remove a node's overlay and its entry, to make it anew: it may have been the only one.
+// People may remove a node's overlay and its entry, to make it anew: it may have been the only one.
 func TestTheOnlyNodeIsMadeAnew(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "fleet")
 	inPlace, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith("    args: [--node=cp-1]\n")})

@@ -163,7 +163,7 @@ func TestConvert_Refuses(t *testing.T) {
 func TestImport_KeepsLayoutOfReleasedRepository(t *testing.T) {
 	for _, release := range []string{"477bb69", "2796997"} {
 		f := copyFixture(t, release+"/1.37")
-		f.adopt("cp-4", kubeadmFiles(t, "1.37", "cp-3"))
+		f.adopt("cp-4", renameNode(kubeadmFiles(t, "1.37", "cp-3"), "cp-3", "cp-4"))
 		if fleet := f.read("perch.yaml"); strings.Contains(fleet, "\nnodes:") || f.read("overlays/cp-4/values.yaml") == "" {
 			t.Errorf("%s: the fleet file is\n%s", release, fleet)
 		}

@@ -121,8 +121,8 @@ func itemSelector(item any, i int) string {
 		}
 	}
 	if text, ok := item.(string); ok {
-		if flag := flagPattern.FindStringSubmatch(text); flag != nil {
-			return "[=" + flag[1] + "=]"
+		if flagPrefix(text) != "" {
+			return "[=" + flagName(text) + "=]"
 		}
 	}
 	return fmt.Sprint("#", i) // This element matches nothing, which makes the item unaddressable.

@@ -46,6 +46,11 @@ patches:
 `
 )
 
+// generatedObjects lists the objects of generators as they are reported once userPatch has no effect.
+func generatedObjects() []string {
+	return []string{"ConfigMap audit in kube-apiserver", "ConfigMap tuning in kube-apiserver", "Secret encryption in kube-apiserver"}
+}
+
 // customize gives cp-1 generators, a patch with the name that init would choose, a Pod, a stand-in and an unused file.
 func (f testFleet) customize() {
 	f.extend("perch.yaml", "allowPlainSecrets: true\n")
@@ -86,9 +91,10 @@ func TestAdd_KeepsUserFilesAfterUpgradeOnNewDisk(t *testing.T) {
 				}
 			}
 			want := Omissions{
-				LostFlags:     []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config", "kube-scheduler --v"},
-				LostVolumes:   []string{"kube-apiserver audit", "kube-apiserver encryption"},
-				LostVariables: []string{"kube-apiserver GOGC"},
+				LostFlags:       []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config", "kube-scheduler --v"},
+				LostVolumes:     []string{"kube-apiserver audit", "kube-apiserver encryption"},
+				LostVariables:   []string{"kube-apiserver GOGC"},
+				DetachedObjects: generatedObjects(),
 			}
 			if !reflect.DeepEqual(r.Omissions, want) || !slices.Equal(r.PodsToStart, []string{"kube-system/kube-vip"}) || !r.BaseUpgraded {
 				t.Errorf("omissions %+v, starts %v, moved %v", r.Omissions, r.PodsToStart, r.BaseUpgraded)
@@ -179,7 +185,7 @@ func TestAdd_NeverWritesPrivatePaths(t *testing.T) {
 		f.wantRefusal("cp-1", edited, `mounts volume "audit" from a ConfigMap or Secret`)
 	})
 	t.Run("a new node is refused", func(t *testing.T) {
-		f.wantRefusal("cp-2", files, `mounts volume "audit"`)
+		f.wantRefusal("cp-2", renameNode(files, "cp-1", "cp-2"), `mounts volume "audit"`)
 	})
 	t.Run("a new repository is refused", func(t *testing.T) {
 		_, running := pods(t, "cp-1", files)
@@ -209,10 +215,11 @@ func TestAdd_NamesOmissionsOfNewNode(t *testing.T) {
 	files["kube-apiserver.yaml"] = replaceOnce(t, files["kube-apiserver.yaml"], "  volumes:\n", "  volumes:\n  - {name: audit, hostPath: {path: /etc/audit}}\n")
 	r := f.adopt("cp-2", files)
 	want := Omissions{
-		LostFlags:     []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config"},
-		ChangedFlags:  []string{"kube-apiserver --enable-admission-plugins"},
-		LostVolumes:   []string{"kube-apiserver audit", "kube-apiserver encryption"},
-		LostVariables: []string{"kube-apiserver GOGC"},
+		LostFlags:       []string{"kube-apiserver --audit-policy-file", "kube-apiserver --encryption-provider-config"},
+		ChangedFlags:    []string{"kube-apiserver --enable-admission-plugins"},
+		LostVolumes:     []string{"kube-apiserver audit", "kube-apiserver encryption"},
+		LostVariables:   []string{"kube-apiserver GOGC"},
+		DetachedObjects: generatedObjects(),
 	}
 	if err := CheckBase(os.DirFS(f.directory)); err != nil {
 		t.Errorf("base with a JSON patch: %v", err)

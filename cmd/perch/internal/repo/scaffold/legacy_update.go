@@ -82,8 +82,8 @@ func (r *Repository) updateLegacyOverlay(ctx context.Context, node string, previ
 			r.PodsToStart = append(r.PodsToStart, m.String())
 		}
 	}
-	r.addMissing(previous, adopted)
-	r.addMissing(unpatched, adopted)
+	r.addMissing(previous, adopted, nil)
+	r.addMissing(unpatched, adopted, nil)
 	return unpatched, o.save(ctx, adopted)
 }
 

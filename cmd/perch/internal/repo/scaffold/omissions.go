@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -24,17 +23,26 @@ type Omissions struct {
 	LostVariables []string `json:"lostVariables,omitempty"`
 	// LostContainers lists the missing containers, such as sidecars.
 	LostContainers []string `json:"lostContainers,omitempty"`
+	// DetachedObjects lists the ConfigMaps and Secrets that a Pod no longer uses, so that edits of them do not reach it.
+	DetachedObjects []string `json:"detached,omitempty"`
 }
 
-// addMissing records the items of the desired Pods that the running Pods lack.
-func (o *Omissions) addMissing(desired, running render.Manifests) {
+// addMissing records the items of the desired Pods that the running Pods lack. It ignores the changed values that
+// isOwnValue accepts, which may be nil.
+func (o *Omissions) addMissing(desired, running render.Manifests, isOwnValue func(desired, running string) bool) {
+	isEquivalent := func(desired, running string) bool {
+		return desired == running || (isOwnValue != nil && isOwnValue(desired, running))
+	}
 	for _, want := range desired {
 		got := running.Of(want.File)
 		if got == nil || got.Digest == want.Digest {
 			continue
 		}
+		for _, object := range listDetachedObjects(want, *got) {
+			addOnce(&o.DetachedObjects, object+" in "+want.Name)
+		}
 		for _, volume := range want.Pod.Spec.Volumes {
-			if !hasVolume(got.Pod, volume) {
+			if !hasVolume(got.Pod, volume, isEquivalent) {
 				addOnce(&o.LostVolumes, want.Name+" "+volume.Name)
 			}
 		}
@@ -45,12 +53,12 @@ func (o *Omissions) addMissing(desired, running render.Manifests) {
 				addOnce(&o.LostContainers, want.Name+" "+container.Name)
 				continue
 			}
-			o.addMissingFromContainer(want, container, containers[at])
+			o.addMissingFromContainer(want, container, containers[at], isEquivalent)
 		}
 	}
 }
 
-func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev1.Container) {
+func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev1.Container, isEquivalent func(desired, running string) bool) {
 	program := pod.Name
 	for _, component := range controlplane.Detect(pod.Pod) {
 		if component.Container.Name == want.Name {
@@ -61,9 +69,12 @@ func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev
 	gotFlags := flagValues(got)
 	for _, flag := range slices.Sorted(maps.Keys(wantFlags)) {
 		values, found := gotFlags[flag]
+		isMissing := func(desired string) bool {
+			return !slices.ContainsFunc(values, func(running string) bool { return isEquivalent(desired, running) })
+		}
 		if !found {
 			addOnce(&o.LostFlags, program+" --"+flag)
-		} else if slices.ContainsFunc(wantFlags[flag], func(value string) bool { return !slices.Contains(values, value) }) {
+		} else if slices.ContainsFunc(wantFlags[flag], isMissing) {
 			addOnce(&o.ChangedFlags, program+" --"+flag)
 		}
 	}
@@ -79,29 +90,27 @@ func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev
 	}
 }
 
-// flagValues returns all values of each flag of a container. It combines parseArgs with controlplane.Settings, which also
-// parses shell scripts but keeps only the last value of a flag.
+// flagValues returns all values of each flag of a container, including the flags in a shell script.
 func flagValues(c corev1.Container) map[string][]string {
 	values := map[string][]string{}
-	for _, arg := range parseArgs(c) {
-		name := normalizeFlag(arg.Name)
-		values[name] = append(values[name], arg.Value)
+	for _, flag := range listFlags(c) {
+		values[flag.Name] = append(values[flag.Name], flag.Value)
 	}
 	settings := controlplane.ParseSettings(c)
 	for _, flag := range settings.Flags() {
 		if values[flag] == nil {
-			values[flag] = []string{settings.Get(flag)}
+			values[flag] = settings.Values(flag)
 		}
 	}
 	return values
 }
 
-// normalizeFlag normalizes a flag name in the same way as controlplane.Settings.
-func normalizeFlag(name string) string { return strings.ReplaceAll(name, "_", "-") }
-
-func hasVolume(pod *corev1.Pod, want corev1.Volume) bool {
+func hasVolume(pod *corev1.Pod, want corev1.Volume, isEquivalent func(desired, running string) bool) bool {
 	return slices.ContainsFunc(pod.Spec.Volumes, func(got corev1.Volume) bool {
-		return got.Name == want.Name && volumeHostPath(got) == volumeHostPath(want)
+		if isConfigMap(want.HostPath) {
+			return got.Name == want.Name && volumeHostPath(got) == volumeHostPath(want)
+		}
+		return got.Name == want.Name && isEquivalent(volumeHostPath(want), volumeHostPath(got))
 	})
 }
 
@@ -164,7 +173,7 @@ func (r omissionRestorer) restoreList(field string, desired, running []any) []an
 	expectsValue := false
 	for _, item := range desired {
 		word, isWord := item.(string)
-		isFlag := strings.HasPrefix(word, "-")
+		flag, isFlag := parseFlag(word)
 		isValue := expectsValue && !isFlag
 		expectsValue = false
 		at := findItem(field, result, item)
@@ -184,7 +193,7 @@ func (r omissionRestorer) restoreList(field string, desired, running []any) []an
 			}
 			result = slices.Insert(result, next, item)
 			next++
-			expectsValue = isFlag && !strings.Contains(word, "=")
+			expectsValue = isFlag && !flag.HasValue
 		}
 	}
 	return result
@@ -200,9 +209,8 @@ func findItem(field string, list []any, item any) int {
 
 // itemKey identifies an item of a Pod's list across versions of the Pod.
 func itemKey(field string, item any) string {
-	if word, isWord := item.(string); isWord && strings.HasPrefix(word, "-") {
-		flag, _, _ := strings.Cut(word, "=")
-		return flag
+	if word, isWord := item.(string); isWord && flagName(word) != "" {
+		return flagName(word)
 	}
 	if field == "volumeMounts" {
 		return fmt.Sprint(asMap(item)["mountPath"])

@@ -143,7 +143,7 @@ func (u podUpgrader) upgradeList(node *kyaml.Node, field string, v fieldVersions
 // replace another one rather than extend the list.
 func isPositionalArgument(item any) bool {
 	word, isWord := item.(string)
-	return isWord && !flagPattern.MatchString(word)
+	return isWord && flagPrefix(word) == ""
 }
 
 // newSharedNode returns a field as a YAML node if the upgrade added it and it is valid for all nodes, and nil otherwise.

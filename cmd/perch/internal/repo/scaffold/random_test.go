@@ -3,9 +3,11 @@ package scaffold
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"sigs.k8s.io/yaml"
@@ -30,7 +32,10 @@ func testAddingRandomNodes(t *testing.T, rounds int, grow func(*testing.T, strin
 	for round := range rounds {
 		node := fmt.Sprintf("cp-%d", round+2)
 		files := map[string]string{}
-		for name, text := range filesOf(t, "testdata/kubeadm/1.37-ipv6/cp-2") {
+		renamed := renameNode(filesOf(t, "testdata/kubeadm/1.37-ipv6/cp-2"), "cp-2", node)
+		for _, name := range slices.Sorted(maps.Keys(renamed)) {
+			// Manifests with the address of another node are refused.
+			text := strings.ReplaceAll(renamed[name], "2001:db8::12", fmt.Sprintf("2001:db8::%d", 12+round))
 			if random.IntN(8) == 0 && name != "etcd.yaml" {
 				continue
 			}

@@ -23,7 +23,9 @@ func sourceDocument(m render.Manifest) (map[string]any, error) {
 		return decodePod(m.Content())
 	}
 	document, err := decodePod(m.Source)
-	removeNameHashes("", document)
+	visitReferences("", document, func(_ string, reference map[string]any, key string) {
+		reference[key] = nameHashPattern.ReplaceAllString(fmt.Sprint(reference[key]), "")
+	})
 	return document, err
 }
 
@@ -32,20 +34,23 @@ func sourceDocument(m render.Manifest) (map[string]any, error) {
 // edit of the object.
 var nameHashPattern = regexp.MustCompile(`-[2456789bcdfghkmt]{10}$`)
 
-func removeNameHashes(field string, value any) {
+// referenceKinds holds the kind of object that each field of a Pod refers to.
+var referenceKinds = map[string]string{"configMap": "ConfigMap", "configMapRef": "ConfigMap", "configMapKeyRef": "ConfigMap", "secret": "Secret"}
+
+// visitReferences calls visit for each reference in part of a Pod, with the key that holds the name of the object.
+func visitReferences(field string, value any, visit func(kind string, reference map[string]any, key string)) {
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
-			removeNameHashes(field, item)
+			visitReferences(field, item, visit)
 		}
 	case map[string]any:
-		isReference := slices.Contains([]string{"configMap", "configMapRef", "configMapKeyRef", "secret"}, field)
 		for key, child := range value {
-			isNameField := isReference && (key == "name" || key == "secretName")
-			if name, isString := child.(string); isString && isNameField {
-				value[key] = nameHashPattern.ReplaceAllString(name, "")
+			isNameField := referenceKinds[field] != "" && (key == "name" || key == "secretName")
+			if _, isString := child.(string); isString && isNameField {
+				visit(referenceKinds[field], value, key)
 			}
-			removeNameHashes(key, child)
+			visitReferences(key, child, visit)
 		}
 	}
 }
@@ -87,6 +92,30 @@ func restoreReferences(rendered, running render.Manifest) (map[string]any, error
 		}
 	}
 	return pod, nil
+}
+
+// listDetachedObjects returns the ConfigMaps and Secrets that a Pod uses in the repository but not on the node.
+func listDetachedObjects(rendered, running render.Manifest) []string {
+	source, err := sourceDocument(rendered)
+	if err != nil {
+		return nil
+	}
+	restored, err := restoreReferences(rendered, running)
+	if err != nil {
+		return nil // The import fails with this error.
+	}
+	kept := listReferences(restored)
+	return slices.DeleteFunc(listReferences(source), func(object string) bool { return slices.Contains(kept, object) })
+}
+
+// listReferences returns the kind and name of each ConfigMap and Secret that a Pod refers to.
+func listReferences(pod map[string]any) []string {
+	var objects []string
+	visitReferences("", pod, func(kind string, reference map[string]any, key string) {
+		objects = append(objects, fmt.Sprint(kind, " ", reference[key]))
+	})
+	slices.Sort(objects)
+	return slices.Compact(objects)
 }
 
 // checkNoPrivatePaths returns an error if a Pod mounts a directory that perch wrote for a ConfigMap or Secret. Such a

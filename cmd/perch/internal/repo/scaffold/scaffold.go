@@ -98,6 +98,9 @@ func Import(ctx context.Context, existing fs.FS, nodes []Node) ([]Repository, er
 
 // importNodes implements Import. The lower tree of existing is nil for a new repository.
 func importNodes(ctx context.Context, existing layeredFS, nodes []Node) ([]Repository, error) {
+	if err := checkOrigins(ctx, existing, nodes); err != nil {
+		return nil, err
+	}
 	results := make([]Repository, len(nodes))
 	var last Repository
 	current := existing
@@ -143,7 +146,9 @@ func importNode(ctx context.Context, existing layeredFS, node Node, isNewReposit
 	if IsLegacy(r.tree) {
 		return addToLegacy(ctx, existing, node)
 	}
-	err := newImporter(&r, node).run(ctx)
+	i := newImporter(&r, node)
+	i.isNewRepository = isNewRepository
+	err := i.run(ctx)
 	return r, err
 }
 

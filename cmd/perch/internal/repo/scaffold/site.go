@@ -1,7 +1,6 @@
 package scaffold
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -45,15 +44,30 @@ func (s site) isNameLike() bool {
 // isArgumentList reports whether a field holds the flags of a container.
 func isArgumentList(field string) bool { return field == "command" || field == "args" }
 
-var flagPattern = regexp.MustCompile(`^(--?[A-Za-z][A-Za-z0-9_.-]*)=`)
+// parseFlag parses one item of an argument list, and returns false if it is not a flag.
+func parseFlag(argument string) (controlplane.Flag, bool) {
+	flags := controlplane.ParseFlags([]string{argument})
+	if len(flags) == 0 {
+		return controlplane.Flag{}, false
+	}
+	return flags[0], true
+}
 
-// flagName returns the flag of an argument, such as --v for --v=2, or "" if the argument is positional.
+// flagName returns the flag of an argument as it is spelled, such as --v for --v=2, or "" if the argument is positional.
 func flagName(argument string) string {
-	if !strings.HasPrefix(argument, "-") {
+	if _, isFlag := parseFlag(argument); !isFlag {
 		return ""
 	}
 	name, _, _ := strings.Cut(argument, "=")
 	return name
+}
+
+// flagPrefix returns the flag of an argument with its equals sign, or "" if the argument does not have that form.
+func flagPrefix(argument string) string {
+	if flag, _ := parseFlag(argument); flag.HasValue {
+		return strings.TrimSuffix(argument, flag.Value)
+	}
+	return ""
 }
 
 // valuePrefix returns the part of a string that stays in the manifest if the rest becomes a variable: the flag with its
@@ -62,7 +76,7 @@ func (s site) valuePrefix(text string) string {
 	if prefix := imageRepository(text) + ":"; s.field() == "image" && strings.HasPrefix(text, prefix) {
 		return prefix
 	}
-	return flagPattern.FindString(text)
+	return flagPrefix(text)
 }
 
 // maxGeneratedKeyLength leaves room for a number within the limit on the length of a variable's key.
@@ -130,11 +144,31 @@ func (s site) isDisposable(old, replacement string) bool {
 	if s.field() == "image" {
 		return imageRepository(old) == imageRepository(replacement)
 	}
-	field := s.field()
-	if flagName(old) != "" {
-		field = "[=" + flagName(old) + "=]"
+	return old == "" || s.isMembershipFlag(old) || s.isIdentity(old) || isKubeadmDefault(s.pod.Pod, s.field(), old)
+}
+
+// isIdentity reports whether kubeadm derives a string from the node's name or address.
+func (s site) isIdentity(text string) bool {
+	if flagName(text) != "" {
+		return isIdentityField(s.pod, "[="+flagName(text)+"=]")
 	}
-	return old == "" || s.isMembershipFlag(old) || isIdentityField(s.pod, field) || isKubeadmDefault(s.pod.Pod, s.field(), old)
+	return isIdentityField(s.pod, s.field())
+}
+
+// expectsNodeName reports whether a string has a node's name as the host of a URL, or is an argument or a value that
+// equals that name. kubeadm's other flags are the same on all nodes, even if they read --cluster-name=kubernetes.
+func (s site) expectsNodeName(text, name string) bool {
+	flag, isFlag := parseFlag(text)
+	switch {
+	case s.isIdentity(text) && flag.Value == name, strings.Contains(text, "://"+name+":"):
+		return true
+	case !isFlag:
+		return text == name && (s.field() == "value" || s.field() == "hostname" || isArgumentList(s.field()))
+	}
+	return flag.Value == name && !slices.ContainsFunc(controlplane.Detect(s.pod.Pod), func(c controlplane.Component) bool {
+		_, isSetByKubeadm := kubeadmFlags[c.Name][flag.Name]
+		return isSetByKubeadm
+	})
 }
 
 // walkStrings calls visit for each string and each list of strings in the source of a Pod. For each of the documents, it

@@ -83,10 +83,11 @@ func tryTogether[T any](items []T, try func([]T) bool) {
 
 // splitter edits the source of one Pod and the fleet file, such that one node gets its own values and the others keep theirs.
 type splitter struct {
-	node      string
-	isNewNode bool
-	vars      nodeselect.Vars
-	listed    []nodeselect.Node // listed holds the entries of the fleet file.
+	node       string
+	isNewNode  bool
+	isOwnValue func(desired, running string) bool
+	vars       nodeselect.Vars
+	listed     []nodeselect.Node // listed holds the entries of the fleet file.
 	// others returns the other nodes that run the Pod, with all their variables.
 	others           func() []nodeselect.Node
 	hasUnlistedUsers bool
@@ -107,6 +108,7 @@ func (i *importer) newSplitter(tree fs.FS, file string, pod render.Manifest, ren
 	s := &splitter{
 		node:             i.node.Name,
 		isNewNode:        !i.IsUpdate,
+		isOwnValue:       i.isOwnValue,
 		vars:             fleet.Variables(i.node),
 		listed:           fleet.Nodes,
 		hasUnlistedUsers: hasUnlistedUsers(tree, fleet, file),
@@ -260,7 +262,8 @@ func (s *splitter) splitString(node *kyaml.Node, at site, desired, running strin
 	replaced := ""
 	// For a new node, the expansion of references is only a guess, except for an item that all other nodes have.
 	isGuess := s.isNewNode && len(t.keys) > 0 && (!isExclusive || t.soleKey() == "")
-	if keepsRecord && !isGuess {
+	isForOtherNode := s.isOwnValue(desired, running) || (s.isNewNode && running == "" && s.namesOtherNode(desired))
+	if keepsRecord && !isGuess && !isForOtherNode {
 		replaced = strings.TrimPrefix(desired, prefix)
 	}
 	value := strings.TrimPrefix(running, prefix)
@@ -283,6 +286,13 @@ func (s *splitter) splitString(node *kyaml.Node, at site, desired, running strin
 		delete(s.references, key)
 	}
 	s.defineVariable(node, at.variableName(desired), prefix, t, value, replaced)
+}
+
+// namesOtherNode reports whether text contains the name of another listed node.
+func (s *splitter) namesOtherNode(text string) bool {
+	return slices.ContainsFunc(s.listed, func(other nodeselect.Node) bool {
+		return other.Name != s.node && containsWord(text, other.Name, "")
+	})
 }
 
 // defineVariable sets a string of the source to a prefix and a new variable. This node gets value, and every other node

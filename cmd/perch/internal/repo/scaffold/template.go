@@ -1,7 +1,9 @@
 package scaffold
 
 import (
+	"context"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -98,6 +100,21 @@ func (t template) soleKey() string {
 // addressKeyPattern matches the variables that init generates for a node's IP addresses.
 var addressKeyPattern = regexp.MustCompile(`^ip\d*$`)
 
+// distinctiveNamePattern matches a numbered or qualified host name, such as cp-1 or alpha.example.com, which text is unlikely
+// to contain by chance.
+var distinctiveNamePattern = regexp.MustCompile(`[a-z][a-z-]*\d+($|[.-])|[a-z]\.[a-z]`)
+
+// guessTemplate is like insertReferences, for text that only one node is known to have. A name such as kubernetes or server
+// is also part of paths that all nodes share, so it is replaced only where a node's name is expected.
+func (s site) guessTemplate(text string, vars nodeselect.Vars) string {
+	name := vars[nameVariable]
+	if !distinctiveNamePattern.MatchString(name) && !s.expectsNodeName(text, name) {
+		vars = maps.Clone(vars)
+		delete(vars, nameVariable)
+	}
+	return insertReferences(text, vars)
+}
+
 // insertReferences returns a template for text that refers to the node's name and addresses wherever text has them as
 // whole words.
 func insertReferences(text string, vars nodeselect.Vars) string {
@@ -158,13 +175,26 @@ func escapeFile(tree fs.FS, data []byte) []byte {
 // countReferences returns how often the files of a repository refer to each variable, except for its README.
 func countReferences(tree fs.FS) map[string]int {
 	counts := map[string]int{}
-	visitFiles(tree, ".", func(name string, data []byte) {
+	count := func(name string, data []byte) {
 		if name == readmeFile || name == nodeselect.File {
 			return
 		}
 		for _, match := range referencePattern.FindAllSubmatch(data, -1) {
 			counts[string(match[1])]++
 		}
-	})
+	}
+	visitFiles(tree, ".", count)
+	for _, name := range listSharedFiles(tree) {
+		if data, err := fs.ReadFile(tree, name); err == nil {
+			count(name, data)
+		}
+	}
 	return counts
+}
+
+// listSharedFiles returns the files outside a cluster's directory that its overlays use.
+func listSharedFiles(tree fs.FS) []string {
+	fleet, _ := readFleet(tree)                                                     //nolint:errcheck // An invalid fleet file has no overlays.
+	names, _ := render.ListInputs(context.Background(), tree, fleet.OverlayPaths()) //nolint:errcheck // Rendering reports the error.
+	return slices.DeleteFunc(names, fs.ValidPath)
 }

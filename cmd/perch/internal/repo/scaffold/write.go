@@ -18,6 +18,11 @@ import (
 // file comes last: without it the directory is not a repository, and an overlay that it does not list has no effect. Each
 // file is replaced atomically. If a step fails, the earlier steps are undone.
 func (r Repository) Write(dir string) error {
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(r.tree.files)), slices.Sorted(maps.Keys(r.tree.removed))) {
+		if !fs.ValidPath(name) {
+			return fmt.Errorf("%s would have to change, but it is outside %s, and other clusters may use it; nothing was written", name, dir)
+		}
+	}
 	created, err := createDirs(dir)
 	if err == nil {
 		err = r.writeFiles(dir)

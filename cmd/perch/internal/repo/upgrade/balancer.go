@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
@@ -44,31 +42,15 @@ func (p *planner) explainAPIServersFirst() string {
 // findServerURL returns the URL to which a client connects, or "" if the repository does not contain it. isKubeadm is
 // true if the client uses a kubeconfig that kubeadm has written on the node.
 func findServerURL(client instance) (server string, isKubeadm bool) {
-	if master := client.Get("master"); master != "" {
-		return master, false
-	}
-	kubeconfig := client.Get("kubeconfig")
-	// The scheduler ignores --kubeconfig if it has a configuration file.
-	if file := client.Get("config"); file != "" {
-		var config struct{ ClientConnection struct{ Kubeconfig string } }
+	server, kubeconfig := controlplane.FindClientServer(client.Component, func(file string) []byte {
 		data, _ := readMountedFile(client, file)
-		if yaml.Unmarshal(data, &config) != nil {
-			return "", false
-		}
-		kubeconfig = config.ClientConnection.Kubeconfig
+		return data
+	})
+	if _, isInRepository := readMountedFile(client, kubeconfig); isInRepository || server != "" {
+		return server, false
 	}
-	data, isInRepository := readMountedFile(client, kubeconfig)
-	if !isInRepository {
-		onHost, err := controlplane.HostFile(client.manifest.Pod, client.Container, kubeconfig)
-		return "", err == nil && slices.Contains(kubeadmKubeconfigs, path.Base(onHost))
-	}
-	var config struct {
-		Clusters []struct{ Cluster struct{ Server string } }
-	}
-	if yaml.Unmarshal(data, &config) != nil || len(config.Clusters) != 1 {
-		return "", false
-	}
-	return config.Clusters[0].Cluster.Server, false
+	onHost, err := controlplane.HostFile(client.manifest.Pod, client.Container, kubeconfig)
+	return "", err == nil && slices.Contains(kubeadmKubeconfigs, path.Base(onHost))
 }
 
 // readMountedFile returns the content of a file that comes from a ConfigMap or Secret. It is empty if it is encrypted.

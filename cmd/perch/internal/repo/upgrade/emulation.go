@@ -49,7 +49,7 @@ func checkEmulationSupport(tree editedTree, all goals) (warnings []string, err e
 	}
 	if len(unsupported) > 0 {
 		return nil, refuse("%s, which Kubernetes does not support together with --%s; remove that setting or its kustomize component, "+
-			"run the command again, and restore it once the upgrade is final; or %s", strings.Join(unsupported, " and "), emulationFlagName, noEmulationAdvice)
+			"commit, run the command again, and restore it once the upgrade is final; or %s", strings.Join(unsupported, " and "), emulationFlagName, noEmulationAdvice)
 	}
 	return warnings, nil
 }

@@ -49,7 +49,7 @@ func newGoals(fleet Fleet, step Step) (all goals, warnings []string, err error) 
 
 // chooseImage sets the new image, which has the registry and the tag style of the old one.
 func (g *goal) chooseImage() error {
-	if !g.from.release.isOlderThan(g.to.release) {
+	if !g.to.release.replaces(g.from.release) {
 		g.to.release = g.from.release
 		return nil
 	}
@@ -62,7 +62,7 @@ func (g *goal) chooseImage() error {
 	tagged, _, isPinned := strings.Cut(g.image, "@")
 	g.image = strings.TrimSuffix(tagged, g.from.release.number()+g.from.release.Suffix) + release.number() + release.Suffix
 	if isPinned {
-		return refuse("the image of %s is pinned to a digest, which would keep the old release under the new tag; remove the digest "+
+		return refuse("the image of %s is pinned to a digest, which would keep the old release under the new tag; remove the digest, commit, "+
 			"and run the command again, or make this step by hand: %s, and look up the new digest", g.instance, g.describe())
 	}
 	return nil
@@ -121,8 +121,11 @@ func (all goals) findSideEffect(before, after Fleet) string {
 		}
 		for _, old := range before.Sets[recipient] {
 			edited := after.Sets[recipient].Of(old.File)
-			if edited == nil || (edited.Digest != old.Digest && !all.allowChange(recipient, old, *edited)) {
-				return fmt.Sprintf("Pod %s of %s", old, recipient)
+			if edited != nil && edited.Digest == old.Digest {
+				continue
+			}
+			if edited == nil || before.isOmitted[recipient] || !all.allowChange(recipient, old, *edited) {
+				return fmt.Sprintf("Pod %s of %s", old, before.describeRecipient(recipient))
 			}
 		}
 	}

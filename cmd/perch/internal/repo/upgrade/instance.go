@@ -31,9 +31,12 @@ func (i instance) String() string {
 	return fmt.Sprintf("%s (Pod %s of %s)", i.Name, i.manifest, i.recipient)
 }
 
-// findInstances returns the instances of the named components in a stable order.
+// findInstances returns the instances of the named components in a stable order, except those of omitted recipients.
 func findInstances(fleet Fleet, names ...string) (found []instance) {
 	for _, recipient := range slices.Sorted(maps.Keys(fleet.Sets)) {
+		if fleet.isOmitted[recipient] {
+			continue
+		}
 		for _, manifest := range fleet.Sets[recipient] {
 			for _, component := range controlplane.Detect(manifest.Pod) {
 				if slices.Contains(names, component.Name) {
@@ -133,21 +136,4 @@ func (all states) changedBy(change func(state) state) states {
 		}
 	}
 	return changed
-}
-
-// FindVersionChange describes a component whose image or emulated version differs between two renderings, such as an
-// uncommitted step. It returns "" if there is none. Components that only one rendering has are ignored.
-func FindVersionChange(before, after Fleet) string {
-	names := append([]string{controlplane.Etcd}, kubernetesComponents...)
-	old := map[instanceID]instance{}
-	for _, i := range findInstances(before, names...) {
-		old[i.id()] = i
-	}
-	for _, i := range findInstances(after, names...) {
-		o, exists := old[i.id()]
-		if exists && (o.Release() != i.Release() || emulatedMinor(o.Component) != emulatedMinor(i.Component)) {
-			return i.String()
-		}
-	}
-	return ""
 }

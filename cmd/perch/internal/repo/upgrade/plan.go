@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/standin"
@@ -20,6 +21,8 @@ type Step struct {
 	// Kubeadm is the version to pass to kubeadm upgrade once all nodes run the commit. It is empty if kubeadm and the
 	// kubelets must wait for a later step.
 	Kubeadm string `json:"kubeadm,omitempty"`
+	// KubeadmPart holds the commands for that version.
+	KubeadmPart KubeadmPart `json:"-"`
 	// Problem explains why the files cannot be edited for this step. Later steps are not checked.
 	Problem string `json:"problem,omitempty"`
 
@@ -72,7 +75,24 @@ func (p *planner) readCurrent(target Release, names ...string) (states, error) {
 			p.warn("Pod %s is a stand-in: upgrade the workload that it stands in for separately", i.manifest)
 		}
 	}
+	p.warnAboutOmitted(names)
 	return current, nil
+}
+
+// warnAboutOmitted names the recipients that run one of the components, but are not upgraded.
+func (p *planner) warnAboutOmitted(names []string) {
+	var recipients []string
+	for _, i := range findInstances(p.fleet.onlyOmitted(), names...) {
+		recipients = appendUnique(recipients, i.recipient)
+	}
+	const maxNamed = 10
+	if len(recipients) > maxNamed {
+		recipients = append(recipients[:maxNamed], fmt.Sprintf("and %d more", len(recipients)-maxNamed))
+	}
+	if len(recipients) > 0 {
+		p.warn("the plan covers only the inventory, and omits %s; it holds only if the inventory lists all control-plane nodes of the cluster",
+			strings.Join(recipients, ", "))
+	}
 }
 
 func adviseOnDowngrade(i instance, s state, target Release) string {
@@ -104,10 +124,10 @@ func (p *planner) findVia(major, minor uint) (Release, bool) {
 	return p.Via[i], true
 }
 
-// raiseTo returns a change that moves older instances to a release, and leaves their flags as they are.
+// raiseTo returns a change that moves older instances and other builds to a release, and leaves their flags as they are.
 func raiseTo(release Release) func(state) state {
 	return func(s state) state {
-		if s.release.isOlderThan(release) {
+		if release.replaces(s.release) {
 			s.release = release
 		}
 		return s

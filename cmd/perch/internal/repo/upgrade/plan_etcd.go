@@ -14,10 +14,10 @@ func (p *planner) planEtcd() error {
 		return err
 	}
 	for {
-		oldest := current.releases()[0]
-		if !oldest.isOlderThan(p.Etcd) {
+		if len(current.changedBy(raiseTo(p.Etcd))) == 0 {
 			return nil
 		}
+		oldest := current.releases()[0]
 		rule := guard.EtcdPatchRules[oldest.minorString()]
 		needsPatch := oldest.Patch < rule.MinPatch
 		minor := oldest.Minor

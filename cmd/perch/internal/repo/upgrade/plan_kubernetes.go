@@ -3,6 +3,8 @@ package upgrade
 import (
 	"fmt"
 	"slices"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 const (
@@ -24,8 +26,10 @@ func (p *planner) planKubernetes() error {
 		p.planMinorUpgrade(current, current.lowestEffectiveMinor()+1)
 	}
 	if patched := current.changedBy(raiseTo(p.Kubernetes)); len(patched) > 0 {
-		p.addStep(current, Step{Subject: "Upgrade Kubernetes to " + p.Kubernetes.String(), Reversible: true, Kubeadm: p.Kubernetes.String(), desired: patched})
+		p.addStep(current, Step{Subject: "Upgrade Kubernetes to " + p.Kubernetes.String(), Reversible: true, desired: patched})
+		p.addKubeadmPart(current)
 	}
+	p.plan.Kubeadm = newKubeadmPart(current.releases()[0])
 	return nil
 }
 
@@ -33,9 +37,10 @@ func (p *planner) planKubernetes() error {
 func (p *planner) planMinorUpgrade(current states, minor uint) {
 	release := p.chooseKubernetesRelease(current, minor)
 	previous := formatMinor(KubernetesMajor, minor-1)
-	servers, _ := current.splitAPIServers()
-	// Once the API servers use the new storage formats, emulation in their clients makes nothing reversible.
-	isAlreadyFinal := servers.lowestEffectiveMinor() >= minor
+	firstStep := len(p.plan.Steps)
+	hasBegun := slices.ContainsFunc(current.releases(), func(r Release) bool { return r.Minor >= minor })
+	// Once one API server uses the new storage formats, emulation in other components makes nothing reversible.
+	finalServer, isAlreadyFinal := p.findFinalAPIServer(current, minor)
 	canEmulate := minor > minEmulatedMinor
 
 	if !p.NoEmulation && canEmulate && !isAlreadyFinal {
@@ -65,9 +70,36 @@ func (p *planner) planMinorUpgrade(current states, minor uint) {
 	if !p.NoEmulation && !canEmulate {
 		first.Notes = append(first.Notes, fmt.Sprintf("Kubernetes cannot emulate %s.", previous))
 	}
-	if !keepsEmulating {
-		p.plan.Steps[len(p.plan.Steps)-1].Kubeadm = release.String()
+	if servers, _ := first.desired.splitAPIServers(); isAlreadyFinal && len(servers) > 0 {
+		first.Notes = append(first.Notes, fmt.Sprintf("The upgrade is already final on %s, so there is no emulation. "+
+			"If that is another cluster, list the nodes of this one with --nodes.", finalServer.recipient))
 	}
+	if !hasBegun {
+		// kubeadm refuses a version that is two minor versions below the API server, and a cluster whose recorded version is
+		// two below its own. See EnforceVersionPolicies and NormalizeKubernetesVersion in k8s.io/kubernetes/cmd/kubeadm.
+		step := &p.plan.Steps[firstStep]
+		step.Notes = append(step.Notes, fmt.Sprintf("With kubeadm, finish its upgrade to %s first: it cannot catch up over three minor versions.", previous))
+	}
+	if !keepsEmulating {
+		p.addKubeadmPart(current)
+	}
+}
+
+// findFinalAPIServer returns an API server that uses the storage formats of a minor version, or of a later one.
+func (p *planner) findFinalAPIServer(current states, minor uint) (instance, bool) {
+	for _, server := range findInstances(p.fleet, controlplane.APIServer) {
+		if current[server.id()].effectiveMinor() >= minor {
+			return server, true
+		}
+	}
+	return instance{}, false
+}
+
+// addKubeadmPart makes kubeadm follow the last step, after which the instances have the current states.
+func (p *planner) addKubeadmPart(current states) {
+	step := &p.plan.Steps[len(p.plan.Steps)-1]
+	step.KubeadmPart = newKubeadmPart(current.releases()[0])
+	step.Kubeadm = step.KubeadmPart.Version
 }
 
 // upgradeBinary returns a change that moves older instances to a release, and keeps their effective version.
@@ -135,7 +167,7 @@ func (p *planner) chooseKubernetesRelease(current states, minor uint) Release {
 	releases := current.releases()
 	for _, release := range slices.Backward(releases) {
 		if release.Minor == minor {
-			return release
+			return release.withoutImageSuffix()
 		}
 	}
 	if releases[0].Minor < minor {

@@ -32,9 +32,10 @@ var (
 	architecturePattern  = regexp.MustCompile(`^-(amd64|arm64|arm|ppc64le|s390x)$`)
 )
 
-// ParseRelease parses a version such as v1.37.2 or 3.7.3-0.
+// ParseRelease parses a version such as v1.37.2 or 3.7.3-0. An image tag cannot contain a plus, so v1.37.2+vendor.1 has the
+// tag v1.37.2_vendor.1 (KubernetesVersionToImageTag in k8s.io/kubernetes/cmd/kubeadm/app/util). Both forms are accepted.
 func ParseRelease(text string) (Release, error) {
-	match := releasePattern.FindStringSubmatch(text)
+	match := releasePattern.FindStringSubmatch(strings.Replace(text, "+", "_", 1))
 	if match == nil {
 		return Release{}, errors.New("must be a version with a patch number, such as v1.37.2 or 3.7.3")
 	}
@@ -79,17 +80,40 @@ func (r Release) compare(other Release) int {
 
 func (r Release) isOlderThan(other Release) bool { return r.compare(other) < 0 }
 
+// replaces reports whether an image of the current release must change to reach r: r is newer, or it names another build
+// of the same version. Builds have no order, and a release that names none is satisfied with any.
+func (r Release) replaces(current Release) bool {
+	if order := r.compare(current); order != 0 || r.build() == "" {
+		return order > 0
+	}
+	styled, _ := r.inStyleOf(current) // A release with a suffix is always predictable.
+	return styled != current
+}
+
+// build returns the suffix without the pre-release.
+func (r Release) build() string { return preReleasePattern.ReplaceAllString(r.Suffix, "") }
+
+// withoutImageSuffix returns r without a suffix that describes the image rather than the program.
+func (r Release) withoutImageSuffix() Release {
+	if build := r.build(); imageRevisionPattern.MatchString(build) || architecturePattern.MatchString(build) {
+		r.Suffix = strings.TrimSuffix(r.Suffix, build)
+	}
+	return r
+}
+
 // inStyleOf returns r with the suffix that it has in the registry of an older release. It returns false if the older
 // release has a vendor's suffix, which cannot be predicted, and r has none.
 func (r Release) inStyleOf(older Release) (Release, bool) {
-	olderSuffix := preReleasePattern.ReplaceAllString(older.Suffix, "")
-	switch {
-	case imageRevisionPattern.MatchString(olderSuffix):
-		if preReleasePattern.ReplaceAllString(r.Suffix, "") == "" {
+	switch olderBuild := older.build(); {
+	case imageRevisionPattern.MatchString(olderBuild):
+		if r.build() == "" {
 			r.Suffix += "-0"
 		}
-	case olderSuffix == "" || architecturePattern.MatchString(olderSuffix):
-		r.Suffix = imageRevisionPattern.ReplaceAllString(strings.TrimSuffix(r.Suffix, olderSuffix), "") + olderSuffix
+	case architecturePattern.MatchString(olderBuild):
+		r = r.withoutImageSuffix()
+		r.Suffix = strings.TrimSuffix(r.Suffix, olderBuild) + olderBuild
+	case olderBuild == "":
+		r = r.withoutImageSuffix()
 	case r.Suffix == "":
 		return r, false
 	}

@@ -2,15 +2,23 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
-// NewRenderer returns a function that renders the same targets as perch validate.
-func NewRenderer(engine *review.Engine) Renderer {
+// NewRenderer returns a function that renders the same targets as perch validate, and the nodes of the fleet file that an
+// inventory file omits.
+func NewRenderer(o review.Options) (Renderer, error) {
+	o.IncludeOmittedNodes = true
+	engine, err := review.NewEngine(o)
+	if err != nil {
+		return nil, err
+	}
 	return func(ctx context.Context, tree fs.FS) (Fleet, error) {
 		rendered, err := engine.Render(ctx, review.Revision{Files: tree})
 		if err != nil {
@@ -19,15 +27,20 @@ func NewRenderer(engine *review.Engine) Renderer {
 		if rendered.FileErr != nil {
 			return Fleet{}, newInvalidRepositoryError(rendered.FileErr)
 		}
-		fleet := Fleet{Sets: map[string]render.Manifests{}, Overrides: rendered.File.Overrides, rendered: rendered}
+		fleet := Fleet{Sets: map[string]render.Manifests{}, Overrides: rendered.File.Overrides, isOmitted: map[string]bool{}, rendered: rendered}
 		for _, result := range rendered.Results {
+			// An overlay may select an omitted node by a label that only its kubelet has. That overlay is a target of its own.
+			if result.IsOmitted && errors.As(result.Err, new(*nodeselect.NoMatchError)) {
+				continue
+			}
 			if result.Err != nil {
 				return fleet, newInvalidRepositoryError(result.Err)
 			}
 			fleet.Sets[result.Target.String()] = result.Manifests
+			fleet.isOmitted[result.Target.String()] = result.IsOmitted
 		}
 		return fleet, nil
-	}
+	}, nil
 }
 
 func newInvalidRepositoryError(cause error) error {

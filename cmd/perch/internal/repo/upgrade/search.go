@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -40,6 +41,10 @@ func (w *workspace) searchEdit(ctx context.Context, all goals, g goal, isReached
 		}
 		// Most proposals that fail concern another component or a value that an overlay replaces.
 		if err != nil || !isReached(fleet) {
+			continue
+		}
+		if conflict := w.shared.explainConflict(p); conflict != "" {
+			obstacle = cmp.Or(obstacle, conflict)
 			continue
 		}
 		sideEffect := all.findSideEffect(w.fleet, fleet)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"testing/fstest"
 
@@ -37,7 +38,7 @@ func (t editedTree) Open(name string) (fs.File, error) {
 		}
 		t.original[name] = string(data)
 	}
-	return fstest.MapFS{name: {Data: []byte(t.text(name))}}.Open(name)
+	return fstest.MapFS{path.Base(name): {Data: []byte(t.text(name))}}.Open(path.Base(name))
 }
 
 // ReadDir implements fs.ReadDirFS. Edits neither add nor remove files.
@@ -72,6 +73,15 @@ type Edit struct{ File, Before, After string }
 
 // Edits is a list of edits, sorted by file name.
 type Edits []Edit
+
+// InDir returns the edits with the directory of their cluster added to each name.
+func (edits Edits) InDir(dir string) Edits {
+	edits = slices.Clone(edits)
+	for i := range edits {
+		edits[i].File = path.Join(dir, edits[i].File)
+	}
+	return edits
+}
 
 // Write applies the edits to the repository in root. Files keep their mode and owner. If a file has changed since it was
 // read, or cannot be written, the earlier files are restored.

@@ -34,6 +34,8 @@ type Options struct {
 	// APIServersFirst determines whether API servers change in steps of their own. If it is nil, they do unless all
 	// their clients are known to use the API server of their own node.
 	APIServersFirst *bool
+	// Shared holds the files that must not be edited.
+	Shared SharedFiles
 }
 
 // Fleet is a rendered repository.
@@ -42,7 +44,23 @@ type Fleet struct {
 	Sets      map[string]render.Manifests
 	Overrides []nodeselect.Override
 
-	rendered *review.Fleet
+	// isOmitted holds the recipients that the inventory file does not cover. Their manifests must not change.
+	isOmitted map[string]bool
+	rendered  *review.Fleet
+}
+
+// onlyOmitted returns a fleet that consists of the omitted recipients.
+func (f Fleet) onlyOmitted() Fleet {
+	sets := maps.Clone(f.Sets)
+	maps.DeleteFunc(sets, func(recipient string, _ render.Manifests) bool { return !f.isOmitted[recipient] })
+	return Fleet{Sets: sets}
+}
+
+func (f Fleet) describeRecipient(recipient string) string {
+	if f.isOmitted[recipient] {
+		return recipient + ", which the inventory does not cover,"
+	}
+	return recipient
 }
 
 // Renderer renders a repository. It must read all files of the repository through tree.
@@ -54,12 +72,14 @@ type Plan struct {
 	// Edits is empty if there are no steps, or if the first step has a problem.
 	Edits    Edits
 	Warnings []string
+	// Kubeadm is the part that follows the last step. It is the zero value if Kubernetes is not upgraded.
+	Kubeadm KubeadmPart
 }
 
 // Prepare plans the upgrade of the repository in tree. It carries out all steps in memory, so that the problem of a
 // later step is known before the first is pushed. It writes nothing.
 func Prepare(ctx context.Context, tree fs.FS, renderFleet Renderer, o Options) (Plan, error) {
-	work := &workspace{tree: newEditedTree(tree), render: renderFleet}
+	work := &workspace{tree: newEditedTree(tree), render: renderFleet, shared: o.Shared}
 	var err error
 	if work.fleet, err = renderFleet(ctx, work.tree); err != nil {
 		return Plan{}, err
@@ -100,6 +120,7 @@ func refuse(format string, args ...any) error {
 type workspace struct {
 	tree   editedTree
 	render Renderer
+	shared SharedFiles
 	// fleet is the result of rendering tree.
 	fleet Fleet
 }
@@ -135,13 +156,16 @@ func checkGuards(before, after Fleet) error {
 	if len(reasons) == 0 {
 		return nil
 	}
-	return refuse("nodes would refuse this step: %s; correct this in the working tree, and run the command again", strings.Join(reasons, "; "))
+	return refuse("nodes would refuse this step: %s; commit a correction, and run the command again", strings.Join(reasons, "; "))
 }
 
 // warnAboutOldImages reports the containers, such as backup jobs, that keep an image that the components have left.
 func warnAboutOldImages(fleet Fleet, goals goals) (warnings []string) {
 	replacements := goals.imageReplacements()
 	for _, recipient := range slices.Sorted(maps.Keys(fleet.Sets)) {
+		if fleet.isOmitted[recipient] {
+			continue
+		}
 		for _, manifest := range fleet.Sets[recipient] {
 			for _, container := range listContainers(manifest.Pod) {
 				if _, isOld := replacements[container.Image]; isOld {

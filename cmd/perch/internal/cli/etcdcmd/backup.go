@@ -1,0 +1,129 @@
+package etcdcmd
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/sync/backup"
+	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// backupResult is the output of `perch etcd backup`.
+type backupResult struct {
+	state.StoredBackup
+	// Path is the unencrypted file in the state directory.
+	Path string `json:"path"`
+	// Copies lists the paths and URLs of the encrypted copies.
+	Copies []string `json:"copies"`
+	// Omitted lists the files that the backup should contain but does not, each with the reason.
+	Omitted []string `json:"omitted,omitempty"`
+}
+
+func newBackupCommand(o *cli.Options) *cobra.Command {
+	return cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "backup",
+		Short: "Back up the control plane",
+		Long: `Write one file with a verified snapshot of etcd, this node's manifests, and the
+certificates, keys and configuration files that they use. The file is stored
+unencrypted in the state directory, and encrypted in each of backup.destinations
+in the agent configuration. Older backups are pruned as backup.retention says.
+
+The command fails if any destination does. It is refused while the agent
+replaces Pods.`,
+		Example: `  perch etcd backup
+
+  # Take a backup, and prove that it restores
+  perch etcd backup && perch etcd verify`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, manager, err := openManager(o, cmd)
+			if err != nil {
+				return err
+			}
+			stored, takeErr := manager.Take(cmd.Context())
+			if stored.Name == "" {
+				return toExitError(takeErr)
+			}
+			copied, copyErr := manager.Copy(cmd.Context(), c.Backup.Destinations)
+			result := backupResult{StoredBackup: stored, Path: filepath.Join(manager.Dir(), stored.Name), Copies: []string{}}
+			for _, destination := range copied {
+				result.Copies = append(result.Copies, destination+"/"+stored.Name+archive.EncryptedExtension)
+			}
+			if record := manager.Record(); record != nil {
+				result.Omitted = record.Omitted
+			}
+			return cli.WrapFailure(errors.Join(o.Print(cmd.OutOrStdout(), result, result.printText), takeErr, copyErr))
+		},
+	})
+}
+
+func (r backupResult) printText(out io.Writer) error {
+	w := &terminal.Writer{Out: out}
+	w.Printf("Saved %s (%s, not encrypted)\n", r.Path, terminal.FormatBytes(r.SizeBytes))
+	for _, location := range r.Copies {
+		w.Printf("Copied to %s\n", location)
+	}
+	for _, file := range r.Omitted {
+		w.Printf("Warning: the backup lacks %s\n", file)
+	}
+	return w.Err
+}
+
+// backupList is the output of `perch etcd backups`.
+type backupList struct {
+	Backups []backup.Entry `json:"backups"`
+}
+
+func newBackupsCommand(o *cli.Options) *cobra.Command {
+	return cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "backups",
+		Short: "List the backups on this node and in its destinations",
+		Long: `List the backups in the state directory and in backup.destinations, newest first,
+including those of other nodes. PROVEN marks the ones that have passed a restore
+drill on this node. If a destination cannot be listed, the command prints the
+other backups and fails.`,
+		Example: `  perch etcd backups
+
+  # Print the name of the newest backup
+  perch etcd backups -o json | jq -r '.backups[0].name'`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, manager, err := newManager(o, cmd, true)
+			if err != nil {
+				return err
+			}
+			entries, listErr := manager.List(cmd.Context())
+			if len(entries) == 0 && listErr != nil {
+				return cli.WrapFailure(listErr)
+			}
+			list := backupList{entries}
+			return cli.WrapFailure(errors.Join(o.Print(cmd.OutOrStdout(), list, list.printText), listErr))
+		},
+	})
+}
+
+func (l backupList) printText(out io.Writer) error {
+	w := &terminal.Writer{Out: out}
+	if len(l.Backups) == 0 {
+		w.Printf("No backups. To take one, run: perch etcd backup\n")
+		return w.Err
+	}
+	rows := [][]string{{"NAME", "AGE", "SIZE", "PROVEN", "LOCATION"}}
+	for _, entry := range l.Backups {
+		proven := "-"
+		if entry.IsProven {
+			proven = "yes"
+		}
+		rows = append(rows, []string{entry.Name, duration.HumanDuration(time.Since(entry.Time)), terminal.FormatBytes(entry.SizeBytes), proven, entry.Location})
+	}
+	w.PrintTable(rows, 0, nil, func([]string) {})
+	return w.Err
+}

@@ -1,0 +1,59 @@
+package etcdcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/maintenance"
+)
+
+func newRemoveMemberCommand(o *cli.Options) *cobra.Command {
+	return withCluster(o, &cobra.Command{
+		Use:   "remove-member NAME",
+		Short: "Remove a member from the etcd cluster",
+		Long: `Remove the member with this name or ID, and print the remaining steps to replace or
+retire its node. Run it on a node that stays. The command is refused if the other
+members would have no quorum.`,
+		Example: `  perch etcd remove-member cp-3`,
+		Args:    cobra.ExactArgs(1),
+	}, func(cmd *cobra.Command, cluster maintenance.Cluster, args []string) error {
+		return cluster.RemoveMember(cmd.Context(), args[0])
+	})
+}
+
+func newDefragCommand(o *cli.Options) *cobra.Command {
+	return withCluster(o, &cobra.Command{
+		Use:   "defrag",
+		Short: "Defragment etcd, and recover a full database",
+		Long: `Give the unused space of each member's database back, one member at a time and the
+leader last. A member serves nothing meanwhile, so requests to it stall. The
+command waits while a snapshot of the member is being taken.
+
+If the database is full, the command compacts it first, and disarms the alarms
+afterward. For a defragmentation without a stall, see etcd.defragment in the agent
+configuration.`,
+		Example: `  perch etcd defrag --dry-run
+  perch etcd defrag`,
+		Args: cobra.NoArgs,
+	}, func(cmd *cobra.Command, cluster maintenance.Cluster, _ []string) error {
+		return cluster.Defragment(cmd.Context())
+	})
+}
+
+// withCluster completes a command that maintains the cluster of this node's member.
+func withCluster(o *cli.Options, cmd *cobra.Command, run func(*cobra.Command, maintenance.Cluster, []string) error) *cobra.Command {
+	var flags planFlags
+	flags.addTo(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		_, manager, err := openManager(o, cmd)
+		if err != nil {
+			return err
+		}
+		_, member, err := manager.FindMember()
+		if err != nil {
+			return toExitError(err)
+		}
+		return toExitError(run(cmd, maintenance.Cluster{Etcd: manager.Etcd, Member: member, Operator: flags.newOperator(cmd), IsDryRun: flags.isDryRun}, args))
+	}
+	return cmd
+}

@@ -1,0 +1,72 @@
+package etcdcmd
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/restore"
+)
+
+func newRestoreCommand(o *cli.Options) *cobra.Command {
+	var request restore.Request
+	var identityFiles identityFlag
+	var flags planFlags
+	cmd := &cobra.Command{
+		Use:   "restore BACKUP | --from-member | --undo",
+		Short: "Restore etcd from a backup, or after a lost quorum",
+		Long: `Replace the data of this node's etcd member. BACKUP is a backup or a plain snapshot,
+by its path or by a name that "perch etcd backups" lists. Run the command on one
+node; it prints the command for the others.
+
+Before it stops anything, perch restores the snapshot beside the old data, tests it
+in a drill, and shows its plan. It then suspends the agent, stops the control plane
+and keeps the old data under a dated name. No API server starts while a member of
+the old cluster answers. Afterward, the node stays held until "perch release".
+
+After a failure or a reboot, run the same command again to continue. On a new
+machine, it first installs the certificates and manifests from the backup.`,
+		Example: `  perch etcd restore cp-1_3f9a0c1e_20261229T060000Z.tar.zst.age --identity key.txt
+
+  # Continue with this member alone after two others were lost
+  perch etcd restore --from-member --confirm-off cp-2,cp-3
+
+  # Put the old data back
+  perch etcd restore --undo`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			request.Backup = strings.Join(args, "")
+			if (request.Backup != "") == (request.FromMember || request.Undo) {
+				return cli.WithExitCode(cli.ExitUsage, errors.New("specify one of BACKUP, --from-member and --undo; see `perch etcd backups`"))
+			}
+			if request.Identities, err = identityFiles.read(); err != nil {
+				return err
+			}
+			request.IdentityFiles = identityFiles
+			request.IsDryRun = flags.isDryRun
+			runner := &restore.Runner{
+				LoadConfig: func() (config.AgentConfiguration, error) { return config.Load(o.ConfigPath) },
+				Version:    cli.Version,
+				Operator:   flags.newOperator(cmd),
+				Log:        newLogger(o, cmd),
+			}
+			return toExitError(runner.Run(cmd.Context(), request))
+		},
+	}
+	identityFiles.addTo(cmd)
+	flags.addTo(cmd)
+	set := cmd.Flags()
+	set.BoolVar(&request.FromMember, "from-member", false, "make a new cluster from this member's data, after the quorum is lost")
+	set.BoolVar(&request.Undo, "undo", false, "put the data from before the last restore back")
+	set.StringSliceVar(&request.Members, "members", nil, "members of the new cluster, each as `NAME` or NAME=PEER-URL (default: those in the backup)")
+	set.StringVar(&request.Join, "join", "", "take part in the restore with this `ID`, which the first node prints")
+	set.StringSliceVar(&request.ConfirmedOff, "confirm-off", nil, "confirm that the unreachable members with these `names` are off")
+	set.BoolVar(&request.IgnoresDrill, "ignore-drill", false, "restore the data even if it fails the drill")
+	for _, other := range []string{"members", "join"} {
+		cmd.MarkFlagsMutuallyExclusive("from-member", "undo", other)
+	}
+	return cmd
+}

@@ -1,0 +1,101 @@
+package etcdcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/etcd/monitor"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+func newStatusCommand(o *cli.Options) *cobra.Command {
+	return cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "status",
+		Short: "Show the members of the etcd cluster",
+		Long: `Query every member of this node's etcd cluster, and show its role, version,
+revision, size, size in use and quota, and the cluster's alarms. An asterisk
+marks the member on this node, which must be running.`,
+		Example: `  perch etcd status
+
+  # Print the name of the leader
+  perch etcd status -o json | jq -r '.members[] | select(.leader).name'`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, manager, err := openManager(o, cmd)
+			if err != nil {
+				return err
+			}
+			_, member, err := manager.FindMember()
+			if err != nil {
+				return toExitError(err)
+			}
+			status, err := manager.Etcd.Status(cmd.Context(), member.Pod)
+			if err != nil {
+				return cli.WrapFailure(err)
+			}
+			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
+				return printStatus(out, status, width)
+			})))
+		},
+	})
+}
+
+func printStatus(out io.Writer, status etcd.ClusterStatus, width int) error {
+	w := terminal.NewFieldWriter(out, width, "perch etcd status -o json")
+	colors := terminal.NewColorizer(out)
+	w.PrintField("Cluster", status.ID)
+	if !status.HasQuorum {
+		w.PrintColoredField("Quorum", "lost, or this member cannot reach it", colors.Red)
+	}
+	w.PrintField("Alarms", cmp.Or(strings.Join(status.Alarms, ", "), "none"))
+	rows := [][]string{{" ", "MEMBER", "ID", "ROLE", "VERSION", "REVISION", "SIZE", "IN USE", "QUOTA"}}
+	fullest := state.EtcdUsage{}
+	for _, m := range status.Members {
+		rows = append(rows, formatMember(m))
+		if m.Error != "" {
+			w.PrintColoredField("Problem", sanitize.Text(m.Name+": "+m.Error, 2*maxCellBytes), colors.Red)
+		}
+		if m.QuotaBytes > 0 && m.QuotaBytes-m.SizeBytes <= cmp.Or(fullest.QuotaBytes-fullest.SizeBytes, m.QuotaBytes) {
+			fullest = m.EtcdUsage
+		}
+	}
+	fullest.Alarms = status.Alarms
+	for _, advice := range monitor.AdviseOnUsage(fullest) {
+		w.PrintColoredField("Warning", advice.String(), colors.Yellow)
+	}
+	w.Printf("\n")
+	const idColumn, revisionColumn = 2, 5
+	w.PrintTable(rows, width, []int{idColumn, revisionColumn}, func([]string) {})
+	return w.Err
+}
+
+func formatMember(m etcd.MemberStatus) []string {
+	row := []string{" ", sanitize.Text(m.Name, maxCellBytes), m.ID}
+	if m.IsLocal {
+		row[0] = "*"
+	}
+	role := "follower"
+	switch {
+	case m.Error != "":
+		return append(row, "unknown", "-", "-", "-", "-", "-")
+	case m.IsLeader:
+		role = "leader"
+	case m.IsLearner:
+		role = "learner"
+	}
+	quota := "-"
+	if m.QuotaBytes > 0 {
+		quota = fmt.Sprintf("%s (%d%%)", terminal.FormatBytes(m.QuotaBytes), m.SizeBytes*100/m.QuotaBytes)
+	}
+	return append(row, role, sanitize.Text(m.Version, maxCellBytes), strconv.FormatInt(m.Revision, 10),
+		terminal.FormatBytes(m.SizeBytes), terminal.FormatBytes(m.InUseBytes), quota)
+}

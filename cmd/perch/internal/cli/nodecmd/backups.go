@@ -1,0 +1,18 @@
+package nodecmd
+
+import (
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+)
+
+// printData prints the size of etcd's database and the age of its backups. Their problems are among the warnings.
+func (v statusView) printData() {
+	if v.Etcd != nil {
+		v.PrintField("etcd", explain.DescribeUsage(v.Etcd.EtcdUsage))
+	}
+	switch {
+	case v.HasExternalEtcd:
+		v.PrintField("Backups", "none: perch takes no backups of an external etcd")
+	case v.Etcd != nil || v.Backups != nil:
+		v.PrintField("Backups", explain.DescribeBackups(v.Backups.Times(), v.now))
+	}
+}

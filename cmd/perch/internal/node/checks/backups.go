@@ -1,0 +1,86 @@
+package checks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/backup"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+func checkBackups(ctx context.Context, n *Node) Result {
+	member, err := etcd.SelectMember(n.installed)
+	if errors.Is(err, etcd.ErrExternal) {
+		return skip("perch takes no backups of an external etcd")
+	}
+	if err != nil {
+		return skip(err.Error())
+	}
+	c := n.Config
+	if c.NewEtcd(etcd.Config{}) == nil {
+		return skip("the agent configuration disables access to etcd")
+	}
+	var problems []Result
+	if c.Backup.Schedule == "" {
+		problems = append(problems, warn("this node takes no scheduled backups",
+			fmt.Sprintf("add `backup: {schedule: %q}` to %s", backup.RecommendedSchedule, n.options.ConfigPath)))
+	}
+	problems = slices.Concat(problems, n.checkRestoreTool(member), n.checkBackupDirectories(ctx))
+	record := state.ReadBackups(c.State.Dir)
+	for _, a := range c.Backup.Advise(record) {
+		problems = append(problems, warn(a.Problem, a.Fix))
+	}
+	if record.Times().Backup.IsZero() {
+		return combine(problems, pass("scheduled; none has been taken yet"))
+	}
+	return combine(problems, pass("%s", explain.DescribeBackups(record.Times(), time.Now())))
+}
+
+// checkRestoreTool finds out before an outage whether this node could restore a backup.
+func (n *Node) checkRestoreTool(member render.Manifest) []Result {
+	if path := n.Config.Etcd.Etcdutl; path != "" {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Mode()&0o100 == 0 {
+			return []Result{warn("etcd.etcdutl: "+path+" is not an executable file", etcd.RestoreToolFix)}
+		}
+		return nil
+	}
+	component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
+	if _, err := etcd.FindRestoreTool(component); err != nil {
+		return []Result{warn(err.Error()+", so this node can neither drill nor restore a backup", etcd.RestoreToolFix)}
+	}
+	return nil
+}
+
+// checkBackupDirectories reports the destinations that the service cannot write to.
+func (n *Node) checkBackupDirectories(ctx context.Context) (problems []Result) {
+	checkWritable := func(string) error { return nil }
+	if n.unit != nil && len(n.Config.Backup.Destinations) > 0 {
+		checkWritable = config.NewServiceWriteCheck(ctx)
+	}
+	for _, destination := range n.Config.Backup.Destinations {
+		dir := destination.String()
+		if destination.Directory == "" {
+			continue
+		}
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			problems = append(problems, warn("the destination "+dir+" is not a directory", "create or mount it"))
+		}
+		if errors.Is(checkWritable(dir), unix.EROFS) {
+			// With the dash, the agent also starts while a share is missing.
+			problems = append(problems, warn("the destination "+dir+" is read-only for the agent",
+				"run `systemctl edit perch`, add ReadWritePaths=-"+dir+" under [Service], then run `systemctl restart perch`"))
+		}
+	}
+	return problems
+}

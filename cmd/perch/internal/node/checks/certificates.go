@@ -1,0 +1,55 @@
+package checks
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/sync/certificates"
+)
+
+func checkCertificates(ctx context.Context, n *Node) Result {
+	current, err := assembly.ReadStatus(ctx, n.Config, nil)
+	if err != nil {
+		return skip("requires a readable state directory")
+	}
+	all := current.Certificates
+	now := time.Now()
+	var problems []Result
+	for _, advice := range certificates.ReadRenewalProblems(certificates.RenewalDir, now).Advice() {
+		problems = append(problems, warn(advice.Problem, advice.Fix))
+	}
+	if len(all) == 0 {
+		return combine(problems, skip("this node's Pods refer to no certificates"))
+	}
+	first := all[0]
+	for _, c := range all {
+		name := fmt.Sprintf("%s (used by %s)", c.File, c.UsedBy)
+		switch {
+		case c.Problem != "":
+			problems = append(problems, warn("failed to read "+name+": "+c.Problem, "repair the file, so that perch can monitor its expiration"))
+		case now.After(c.NotAfter):
+			problems = append(problems, fail(name+" expired on "+formatDate(c.NotAfter), suggestRenewal(c)))
+		case now.After(c.RenewBy):
+			problems = append(problems, warn(name+" expires on "+formatDate(c.NotAfter), suggestRenewal(c)))
+		case c.NotAfter.Before(first.NotAfter):
+			first = c
+		}
+	}
+	return combine(problems, pass("the next one expires on %s: %s", formatDate(first.NotAfter), first.File))
+}
+
+func suggestRenewal(c certificates.Certificate) string {
+	switch {
+	case c.NeedsRestart:
+		return "the file has been replaced since the Pod started; run `perch restart --pod " + c.UsedBy + "`"
+	case c.UsedBy == "kubelet":
+		return "find out why the kubelet has not rotated its certificate: `journalctl -u kubelet`"
+	case c.UsedBy == "perch":
+		return "replace the agent's kubeconfig, or switch to the kubelet's credential"
+	case c.IsCA:
+		return "rotate the CA manually, because kubeadm does not renew it"
+	}
+	return "run `perch renew-certificates --force`, or the tool that issued the certificate, then `perch restart`"
+}

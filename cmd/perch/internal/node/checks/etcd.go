@@ -1,0 +1,133 @@
+package checks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/etcd/monitor"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+func checkEtcd(ctx context.Context, n *Node) Result {
+	members := filterByComponent(n.installed, controlplane.Etcd)
+	if len(members) == 0 {
+		return skip("this node runs no etcd member")
+	}
+	client := n.Config.NewEtcd(etcd.Config{})
+	if client == nil {
+		return warn("etcd is changed without a quorum check or a snapshot", "remove etcd.mode and health.mode from "+n.options.ConfigPath)
+	}
+	const statusFix = "inspect the members with `perch etcd status`"
+	var problems []Result
+	var size int
+	for _, member := range members {
+		cluster, err := client.Inspect(ctx, member.Pod)
+		if err != nil {
+			problems = append(problems, failWithError(fmt.Errorf("%s: %w", member, err),
+				"check the member's logs with `crictl logs`; if it is healthy, set etcd.endpoint and its certificates in "+n.options.ConfigPath))
+			continue
+		}
+		size = max(size, cluster.Members)
+		if !cluster.HasLeader {
+			problems = append(problems, fail(member.String()+": the cluster has no leader", statusFix))
+		}
+		for _, objection := range cluster.Objections {
+			message, fix := splitAdvice(objection.Reason, statusFix)
+			if canOverride := objection.Of != ""; canOverride {
+				problems = append(problems, warn(message, fix))
+			} else {
+				problems = append(problems, fail(message, fix))
+			}
+		}
+	}
+	problems = append(problems, n.checkEtcdDatabase(ctx, client, size)...)
+	return combine(problems, pass("%s healthy", terminal.FormatCount(size, "member")))
+}
+
+// checkEtcdDatabase reports a database that is nearly full or cannot be defragmented automatically, and members that the
+// agent has seen in another cluster.
+func (n *Node) checkEtcdDatabase(ctx context.Context, client *etcd.Client, members int) (problems []Result) {
+	member, _ := etcd.SelectMember(n.installed) // The caller has found one.
+	observation := *cmp.Or(state.ReadEtcdObservation(n.Config.State.Dir), &state.EtcdObservation{})
+	observation.EtcdUsage, _ = client.Usage(ctx, member.Pod) // The caller reports a member that is down, and the alarms.
+	observation.Alarms = nil
+	for _, advice := range monitor.Advise(&observation) {
+		problems = append(problems, warn(advice.Problem, advice.Fix))
+	}
+	component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
+	switch {
+	case !n.Config.Etcd.Defragment:
+	case members == 1 || members == 2:
+		problems = append(problems, warn("etcd.defragment has no effect with fewer than three members", "remove it, and run `perch etcd defrag` when needed"))
+	case etcd.StartupDefragmentationBytes(component) == 0:
+		problems = append(problems, warn("etcd.defragment has no effect, because etcd does not defragment when it starts",
+			"add "+etcd.StartupDefragmentationFlag(component.Version())+" to its manifest"))
+	}
+	return problems
+}
+
+func checkEtcdBootstrap(_ context.Context, n *Node) Result {
+	if n.revision == nil {
+		return skip("requires this node's manifests")
+	}
+	if len(filterByComponent(n.revision.Manifests, controlplane.Etcd)) == 0 {
+		return skip("the repository defines no etcd member for this node")
+	}
+	const forbidFix = "once the cluster exists, run `perch setup` without --bootstrap-etcd"
+	member := n.findBootstrappingMember()
+	switch isAllowed := *n.Config.Etcd.AllowBootstrap; {
+	case member != nil && isAllowed:
+		return warn(fmt.Sprintf("Pod %s has no data on this node, and may create a new etcd cluster", member), forbidFix)
+	case member != nil:
+		return fail(fmt.Sprintf("Pod %s has no data on this node and could create a new etcd cluster, so the agent refuses to start it", member),
+			"to join an existing cluster, run `perch prepare-join` and `kubeadm join` first, or add the member and set --initial-cluster-state=existing\n"+
+				"to create a new cluster, run `perch setup --bootstrap-etcd --start`")
+	case isAllowed:
+		return warn("etcd.allowBootstrap is true, so this node could create a second etcd cluster if it loses its data", forbidFix)
+	}
+	return pass("the agent will not create a new etcd cluster")
+}
+
+// IsBootstrapRefused reports whether the agent would refuse the newest commit because it could create an etcd cluster.
+func (n *Node) IsBootstrapRefused() bool {
+	return n.findBootstrappingMember() != nil && !*n.Config.Etcd.AllowBootstrap
+}
+
+func (n *Node) findBootstrappingMember() *render.Manifest {
+	if n.revision == nil {
+		return nil
+	}
+	return rollout.FindBootstrappingMember(n.installed, n.revision.Manifests)
+}
+
+// filterByComponent returns the manifests whose Pods run a control plane component.
+func filterByComponent(manifests render.Manifests, component string) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(manifests), func(m render.Manifest) bool { return !controlplane.HasComponent(m.Pod, component) })
+}
+
+// hasEtcdPeers reports whether this node runs an etcd member of a cluster with other members.
+func (n *Node) hasEtcdPeers(ctx context.Context) bool {
+	client := n.Config.NewEtcd(etcd.Config{})
+	return client != nil && slices.ContainsFunc(filterByComponent(n.installed, controlplane.Etcd), func(member render.Manifest) bool {
+		membership, err := client.Membership(ctx, member.Pod)
+		return err == nil && len(membership.RemoteMembers()) > 0
+	})
+}
+
+// splitAdvice splits the reason of an objection, which has the form "problem; advice". Without advice,
+// the fix is defaultFix.
+func splitAdvice(message, defaultFix string) (problem, fix string) {
+	problem, fix, hasAdvice := strings.Cut(message, "; ")
+	if !hasAdvice {
+		return message, defaultFix
+	}
+	return problem, fix
+}

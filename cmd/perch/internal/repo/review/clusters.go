@@ -1,0 +1,81 @@
+package review
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/clusterdir"
+)
+
+// Cluster is a directory with a fleet file, at one or two revisions.
+type Cluster struct {
+	// Before is nil if only one revision is checked. If the cluster has moved, it has another directory than After.
+	Before *Revision
+	After  Revision
+}
+
+// FindClusters returns the clusters below the directory of after, and the directories whose fleet files only before has.
+// It returns nothing if that directory has a fleet file itself. before may be nil.
+func FindClusters(before *Revision, after Revision) (clusters []Cluster, removed []string, err error) {
+	if after.HasFleetFile() {
+		return nil, nil, nil
+	}
+	dirs, err := after.listClusters()
+	if err != nil {
+		return nil, nil, err
+	}
+	var earlier []string
+	if before != nil {
+		if earlier, err = before.listClusters(); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, dir := range earlier {
+		if !after.InCluster(dir).HasFleetFile() {
+			removed = append(removed, dir)
+		} else if !slices.Contains(dirs, dir) { // The file is too broken to be recognized.
+			dirs = append(dirs, dir)
+		}
+	}
+	if len(dirs) == 0 {
+		return nil, nil, nil
+	}
+	slices.Sort(dirs)
+	added := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return slices.Contains(earlier, dir) })
+	isMove := len(added) == 1 && len(removed) == 1
+	for _, dir := range dirs {
+		cluster := Cluster{After: after.InCluster(dir)}
+		if isMove && dir == added[0] {
+			cluster.Before = new(before.InCluster(removed[0]))
+		} else if before != nil {
+			cluster.Before = new(before.InCluster(dir))
+		}
+		clusters = append(clusters, cluster)
+	}
+	return clusters, removed, nil
+}
+
+// HasFleetFile reports whether the directory of the revision has a fleet file, even an unreadable one.
+func (r Revision) HasFleetFile() bool {
+	_, err := fs.Stat(r.Files, nodeselect.File)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// listClusters returns the directories of the fleet files in and below that of the revision.
+func (r Revision) listClusters() ([]string, error) {
+	if _, err := fs.Stat(r.Files, "."); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	dirs, err := clusterdir.Find(r.Files)
+	if err != nil {
+		return nil, r.wrapError(fmt.Errorf("search for fleet files: %w", err))
+	}
+	for i, dir := range dirs {
+		dirs[i] = path.Join(r.dir, dir)
+	}
+	return dirs, nil
+}

@@ -1,0 +1,234 @@
+package review
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/clusterdir"
+	"github.com/perch-gitops/perch/sync/route"
+)
+
+// This file predicts the route on which barriers take the nodes from one revision to another.
+
+// Step is a commit that the nodes run on their way to the later revision.
+type Step struct {
+	Commit  string `json:"commit"`
+	Subject string `json:"subject"`
+	// Barrier is the commit that no node starts before all of them run the step.
+	Barrier string `json:"barrier"`
+}
+
+// mergeResult stands for the commit that merges the later revision into the earlier one.
+const mergeResult = "merge"
+
+// reviewSteps adds the steps between two revisions to the report of the direct change. If there are any, the findings of
+// the guards are replaced by those for each hop.
+func (e *Engine) reviewSteps(ctx context.Context, old, next *Fleet, report *Report) error {
+	base := old.revision.commit
+	tip := next.revision.commit
+	if tip == nil && old.revision.git != nil {
+		tip, _ = old.revision.git.Commit("HEAD") //nolint:errcheck // A working tree without a commit has no barriers.
+	}
+	if old.revision.git == nil || tip == nil || base.Hash == tip.Hash {
+		return nil
+	}
+	history := clusterHistory{scope: clusterdir.NewScope(next.revision.dir), tip: tip}
+	base, err := history.findLastChange(ctx, base)
+	if err != nil {
+		return err
+	}
+	graph, err := history.readMergedGraph(ctx, base)
+	if errors.Is(err, gitsrc.ErrShallowHistory) {
+		report.Warnings = append(report.Warnings, newHistoryFinding("barriers are not checked, because the clone lacks a part of the history; run git fetch --unshallow"))
+		return nil
+	}
+	if _, isRelated := graph.Commits[base.Hash]; err != nil || !isRelated {
+		return err
+	}
+	commits := &commitRenderer{ctx: ctx, engine: e, tip: tip, fleets: map[string]*Fleet{base.Hash: old, mergeResult: next}}
+	planned, err := route.Plan(route.Input{Graph: graph, Repository: commits, Running: base.Hash, RunningContent: commits.Content(base.Hash)})
+	if err = cmp.Or(commits.err, err); err != nil {
+		return err
+	}
+	if planned.Steps, err = history.omitRunningSteps(ctx, base, planned.Steps); err != nil {
+		return err
+	}
+	for _, step := range planned.Steps {
+		report.Steps = append(report.Steps, Step{Commit: step.Commit, Subject: graph.Commits[step.Commit].Subject, Barrier: step.Barrier})
+	}
+	if len(planned.Steps) > 0 {
+		commits.checkHops(old, planned.Steps, report)
+	}
+	addNotices(report, slices.Concat(planned.Notices, findEarlierCancellations(ctx, old.revision, history, graph)))
+	return commits.err
+}
+
+// findEarlierCancellations returns the notices for the barriers that a change cancels although the earlier revision already
+// contains them. They concern the nodes that have not reached that revision.
+func findEarlierCancellations(ctx context.Context, base Revision, history clusterHistory, graph gitsrc.Graph) (notices []route.Notice) {
+	for _, hash := range slices.Sorted(maps.Keys(graph.Commits)) {
+		if hash == graph.Root || hash == base.Commit {
+			continue
+		}
+		for _, canceled := range graph.Commits[hash].Cancels {
+			beforeStep, err := base.git.Commit(canceled + "~2")
+			if err != nil {
+				continue
+			}
+			longer, err := history.readGraph(ctx, beforeStep)
+			if err != nil {
+				continue
+			}
+			planned, _ := route.Plan(route.Input{Graph: longer, Repository: unreadCommits{}, Running: beforeStep.Hash}) //nolint:errcheck // No hop is refused.
+			notices = append(notices, slices.DeleteFunc(planned.Notices, func(n route.Notice) bool {
+				return n.Kind != route.Canceled || !strings.HasPrefix(n.Step.Barrier, canceled)
+			})...)
+		}
+	}
+	return notices
+}
+
+// addNotices refuses a change that merges steps, unless it says so with a cancellation.
+func addNotices(report *Report, notices []route.Notice) {
+	var refusals, warnings findingSet
+	for _, notice := range notices {
+		accept := fmt.Sprintf(`, or accept this with a commit that has the trailer "Cancel-Barrier: %.12s"`, notice.Step.Barrier)
+		switch notice.Kind {
+		case route.Squashed:
+			refusals.add(Finding{Message: notice.Message + "; keep one commit for each step" + accept})
+		case route.Diverged:
+			refusals.add(Finding{Message: notice.Message + "; rebase the branch" + accept})
+		case route.Canceled, route.Unverified:
+			warnings.add(Finding{Message: notice.Message})
+		}
+	}
+	report.Refusals = append(report.Refusals, refusals.list()...)
+	report.Warnings = append(report.Warnings, warnings.list()...)
+}
+
+func newHistoryFinding(message string) Finding { return Finding{Nodes: []string{}, Message: message} }
+
+// unreadCommits is a route.Repository that accepts every commit. Unlike a node, a review does not stop at the first problem
+// on a route, and has no keys with which to verify it.
+type unreadCommits struct{}
+
+func (unreadCommits) Content(string) string      { return "" }
+func (unreadCommits) IsAncestor(string) bool     { return false }
+func (unreadCommits) Verify(route.Step) error    { return nil }
+func (unreadCommits) Render(route.Step) error    { return nil }
+func (unreadCommits) CheckHop(_, _ string) error { return nil }
+
+// commitRenderer renders the commits of a route for the targets of the later revision.
+type commitRenderer struct {
+	unreadCommits
+	ctx    context.Context
+	engine *Engine
+	tip    *gitsrc.Commit
+	fleets map[string]*Fleet
+	// err is the first failure that is not a problem in the repository.
+	err error
+}
+
+// Content identifies the manifests of all targets.
+func (r *commitRenderer) Content(commit string) string {
+	fleet := r.render(commit)
+	if fleet == nil {
+		return ""
+	}
+	var content strings.Builder
+	for _, result := range fleet.Results {
+		if result.Err != nil {
+			return ""
+		}
+		content.WriteString(result.Manifests.Digest())
+	}
+	return content.String()
+}
+
+// render returns nil after a failure.
+func (r *commitRenderer) render(hash string) *Fleet {
+	if r.fleets[hash] == nil && r.err == nil {
+		r.fleets[hash], r.err = r.renderAncestor(hash)
+	}
+	return r.fleets[hash]
+}
+
+func (r *commitRenderer) renderAncestor(hash string) (*Fleet, error) {
+	commit, err := r.tip.Ancestor(r.ctx, hash)
+	if err != nil {
+		return nil, err
+	}
+	last := r.fleets[mergeResult]
+	fleet, err := r.engine.openFleet(NewRevision(sanitize.ShortHash(hash), commit).InCluster(last.revision.dir))
+	if err != nil {
+		return nil, err
+	}
+	fleet.selection = last.selection
+	for _, target := range last.selection.targets {
+		if err := fleet.addResult(r.ctx, target, fleet.predates(target, last)); err != nil {
+			return nil, fleet.revision.wrapError(err)
+		}
+	}
+	// A node applies the overrides of the newest commit to every step.
+	fleet.File.Overrides = slices.Concat(fleet.File.Overrides, last.File.Overrides)
+	return fleet, nil
+}
+
+// checkHops checks that each step renders, and passes each hop to the guards.
+func (r *commitRenderer) checkHops(old *Fleet, steps []route.Step, report *Report) {
+	all := &comparison{before: old}
+	var invalid []Finding
+	from := old
+	for i, step := range append(slices.Clone(steps), route.Step{Commit: mergeResult}) {
+		to := r.render(step.Commit)
+		if to == nil {
+			return
+		}
+		var barriers []string
+		for _, end := range slices.Backward(steps[max(0, i-1):min(i+1, len(steps))]) {
+			barriers = append(barriers, end.Barrier)
+		}
+		if step.Commit != mergeResult {
+			invalid = append(invalid, findStepErrors(to, step)...)
+		}
+		all.after = to
+		all.transitions = newComparison(from, to).transitions
+		all.hop = &hop{from: from.revision.Name, to: to.revision.Name, barriers: barriers}
+		checkGuards(all)
+		checkIrreversibleSteps(all)
+		from = to
+	}
+	checkAddedOverrides(all)
+	report.Refusals = append(all.refusals.list(), invalid...)
+	report.Overridden = all.overridden.list()
+	report.Irreversible = all.irreversible.list()
+	report.Warnings = append(report.Warnings, newHistoryFinding("squashing these commits would merge their steps; "+
+		"merge or rebase them, or open one pull request for each step"))
+}
+
+// hop is a change to or from a step.
+type hop struct {
+	from, to string
+	// barriers lists the barriers of the steps at its ends.
+	barriers []string
+}
+
+// findStepErrors returns the reasons why nodes cannot run a step.
+func findStepErrors(fleet *Fleet, step route.Step) []Finding {
+	c := newComparison(nil, fleet)
+	checkRendering(c)
+	checkPods(c)
+	findings := c.errors.list()
+	for i := range findings {
+		findings[i].Revision = fleet.revision.Name
+		findings[i].Message += "; nodes must run this commit before a barrier: correct it or, " + route.AdviseCancellation(step.Barrier)
+	}
+	return findings
+}

@@ -1,0 +1,207 @@
+package simulator
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file holds the ways in which a team gets barriers onto its branch.
+
+const barrierTrailer = "\n\nBarrier: true"
+
+// invalidVersion makes the manifest of a Pod invalid YAML.
+const invalidVersion = `"}`
+
+type teamCommit struct {
+	hash, message string
+	content       content
+	parents       []string
+}
+
+// commit adds a commit to the repository without pushing it.
+func (w *workflow) commit(message string, c content, parents ...string) string {
+	w.content = c
+	files := w.files()
+	if w.readme != "" {
+		files["README"] = w.readme
+	}
+	hash := w.git.Commit(message, files, parents...)
+	w.committed(hash)
+	w.say("", "    %q after %.12s", message, parents)
+	w.history = append(w.history, teamCommit{hash: hash, message: message, content: c, parents: parents})
+	return hash
+}
+
+// publish pushes a commit. The nodes are told of it at random, and otherwise poll.
+func (w *workflow) publish(commit string) {
+	w.say("", "> main is %.12s", commit)
+	w.newest = commit
+	w.content = w.names(commit)
+	w.git.SetMain(commit)
+	w.tell(event{node: w.random.IntN(2)})
+}
+
+// change returns the content of a commit with a version of one Pod that no other commit has.
+func (w *workflow) change(commit, pod string) content {
+	w.version++
+	return w.withVersion(commit, pod, strconv.Itoa(w.version))
+}
+
+func (w *workflow) withVersion(commit, pod, version string) content {
+	c := maps.Clone(w.names(commit))
+	c[pod] = version
+	return c
+}
+
+// nextStep returns the content of a step after a commit. Some steps are minor versions, which the guards let no node skip,
+// and some do not affect the first node.
+func (w *workflow) nextStep(commit string) content {
+	if w.random.IntN(4) == 0 && !w.begin.lastNodeJoinsLater {
+		return w.withVersion(commit, "kube-apiserver", fmt.Sprintf("1.%d", w.minorOf(commit)+1))
+	}
+	return w.change(commit, []string{"web", "web", "web", "proxy"}[w.random.IntN(4)])
+}
+
+// commitSteps adds one to three barriers after a commit, and returns the last commit.
+func (w *workflow) commitSteps(tip string) string {
+	if w.random.IntN(2) == 0 {
+		tip = w.commit("Prepare", w.change(tip, "web"), tip)
+	}
+	for range w.drawCount(2) {
+		barrier := w.commit("Take a step"+barrierTrailer, w.nextStep(tip), tip)
+		w.expectOrder(tip, barrier)
+		tip = barrier
+	}
+	return tip
+}
+
+// mergeCommits adds a merge whose content is that of one parent, with the proxy of the other.
+func (w *workflow) mergeCommits(message, withWeb, withProxy string, parents ...string) string {
+	c := maps.Clone(w.names(withWeb))
+	if version := w.names(withProxy)["proxy"]; version != "" {
+		c["proxy"] = version
+	}
+	return w.commit(message, c, parents...)
+}
+
+// mergeMessage returns the message of a merge, which may repeat the trailer of its pull request.
+func (w *workflow) mergeMessage() string {
+	return "Merge a pull request" + []string{"", barrierTrailer}[w.random.IntN(2)]
+}
+
+// advanceMain pushes another change while a pull request is open.
+func (w *workflow) advanceMain() {
+	w.publish(w.commit("Change something else", w.change(w.newest, "proxy"), w.newest))
+	w.sleepMinutes(0, 8)
+}
+
+func (w *workflow) pushDirectly() { w.publish(w.commitSteps(w.newest)) }
+
+func (w *workflow) mergeSteps() {
+	tip := w.commitSteps(w.newest)
+	w.publish(w.mergeCommits(w.mergeMessage(), tip, tip, w.newest, tip))
+}
+
+// mergeOneStep merges a barrier into a branch that has moved on, whose newest commit then is the step.
+func (w *workflow) mergeOneStep() {
+	barrier := w.commit("Take a step"+barrierTrailer, w.nextStep(w.newest), w.newest)
+	w.advanceMain()
+	w.expectOrder(w.newest, barrier)
+	w.publish(w.mergeCommits(w.mergeMessage(), barrier, w.newest, w.newest, barrier))
+}
+
+func (w *workflow) squashOneStep() {
+	w.advanceMain()
+	barrier := w.commit("Take a step (#7)\n\n    Barrier: true\n\nCo-authored-by: Ada <ada@example.com>", w.nextStep(w.newest), w.newest)
+	w.expectOrder(w.newest, barrier)
+	w.publish(barrier)
+}
+
+// pullOverSteps pushes steps, and then the merge of a colleague's `git pull`, which takes them off the first-parent history.
+func (w *workflow) pullOverSteps() {
+	local := w.commit("Change something else", w.change(w.newest, "proxy"), w.newest)
+	w.pushDirectly()
+	w.sleepMinutes(0, 8)
+	w.publish(w.mergeCommits("Merge branch 'main'", w.newest, local, local, w.newest))
+}
+
+// mergeStaleSteps merges a step that lacks the newest commit, so the nodes that run that commit must skip it.
+func (w *workflow) mergeStaleSteps() {
+	step := w.commit("Prepare", w.change(w.newest, "web"), w.newest)
+	barrier := w.commit("Take a step"+barrierTrailer, w.change(step, "web"), step)
+	w.advanceMain()
+	w.publish(w.mergeCommits(w.mergeMessage(), barrier, w.newest, w.newest, barrier))
+}
+
+func (w *workflow) squashTwoSteps() {
+	w.publish(w.commit("Take two steps (#8)\n\n* One"+barrierTrailer+"\n\n* Two"+barrierTrailer, w.change(w.newest, "web"), w.newest))
+	if w.absent == nil {
+		w.arrive(w.newest)
+		w.checkWarning("squashed")
+	}
+}
+
+// pushRevertedSteps pushes steps together with a commit that restores the content before them, and perhaps one more.
+func (w *workflow) pushRevertedSteps() {
+	tip := w.newest
+	for range 2 + w.random.IntN(2) {
+		tip = w.commit("Take a step"+barrierTrailer, w.nextStep(tip), tip)
+		w.forbid(tip, "reverted")
+	}
+	tip = w.commit("Back out the steps", w.names(w.newest), tip)
+	if w.random.IntN(2) == 0 {
+		tip = w.commit("Change something else", w.change(tip, "proxy"), tip)
+	}
+	w.publish(tip)
+}
+
+// pushBrokenStep pushes a good step and then one that does not render or is refused. It cancels the barrier of the second
+// once the fleet has named it.
+func (w *workflow) pushBrokenStep() {
+	good := w.commit("Prepare", w.change(w.newest, "web"), w.newest)
+	wrong := w.withVersion(good, "web", invalidVersion)
+	if w.random.IntN(2) == 0 {
+		wrong = w.withVersion(good, "kube-apiserver", fmt.Sprintf("1.%d", w.minorOf(good)+2))
+	}
+	broken := w.commit("Make a mistake"+barrierTrailer, wrong, good)
+	barrier := w.commit("Take a step"+barrierTrailer, w.change(good, "web"), broken)
+	w.forbid(good, "on the way to a head that is out of reach")
+	w.forbid(broken, "broken")
+	w.publish(barrier)
+	w.sleepMinutes(13, 20)
+	w.checkFailureNames(barrier)
+	w.forbid(good, "")
+	w.expectOrder(good, broken)
+	w.publish(w.commit("Skip the mistake\n\nCancel-Barrier: "+barrier[:12], w.names(barrier), barrier))
+}
+
+// rewriteHistory replaces all commits after a random one with copies, as a rebase does. Half of the rewrites also change
+// a file in every copy, so that the nodes can recognize their commits only by the manifests.
+func (w *workflow) rewriteHistory() {
+	w.say("", "> the history is rewritten")
+	kept := 1 + w.random.IntN(len(w.history)-1)
+	if kept%2 == 0 {
+		w.say("", "    the copies have other trees")
+		w.readme += "Rewritten.\n"
+	}
+	originals := slices.Clone(w.history[kept:])
+	w.history = w.history[:kept]
+	copies := map[string]string{}
+	for _, original := range originals {
+		parents := slices.Clone(original.parents)
+		message := "Again: " + original.message
+		for old, copied := range copies {
+			message = strings.ReplaceAll(message, old[:12], copied[:12])
+			if i := slices.Index(parents, old); i >= 0 {
+				parents[i] = copied
+			}
+		}
+		copies[original.hash] = w.commit(message, original.content, parents...)
+		w.git.MarkCopy(copies[original.hash], original.hash)
+		w.forbid(copies[original.hash], w.findProhibition(original.hash))
+	}
+	w.publish(copies[w.newest])
+}

@@ -1,0 +1,59 @@
+package agent
+
+import (
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// DataStatus describes etcd's database and its backups. Both are looked after outside the reconcile loop.
+type DataStatus struct {
+	Backups  *state.Backups
+	Etcd     *state.EtcdObservation
+	Warnings []state.Warning
+	// PodToDefragment is the etcd Pod that should be restarted so that it defragments its database, or empty.
+	PodToDefragment string
+	// RecordDefragmentation is called once the restart of PodToDefragment has started.
+	RecordDefragmentation func() error
+}
+
+// refreshDataStatus reads the DataStatus, and reports whether it has news for the notifications or for other nodes. The
+// next poll may be a day away. A sync must follow, because only its end sends the news.
+func (a *Agent) refreshDataStatus() bool {
+	if a.ReadDataStatus == nil {
+		return false
+	}
+	previous := a.data
+	a.data = a.ReadDataStatus()
+	isSame := func(a, b state.Warning) bool { return normalizeMessage(a.Message) == normalizeMessage(b.Message) }
+	needsRestart := a.data.PodToDefragment != previous.PodToDefragment
+	return needsRestart || a.data.Backups.Times() != previous.Backups.Times() || !slices.EqualFunc(a.data.Warnings, previous.Warnings, isSame)
+}
+
+// planDefragmentation returns the restart that defragments etcd, or nil. It is never urgent, so it does not follow a change
+// in the same sync, and leaves an unhealthy node alone.
+func (a *Agent) planDefragmentation(synced Result) *rollout.Restart {
+	if a.ReadDataStatus == nil {
+		return nil
+	}
+	data := a.ReadDataStatus()
+	if data.PodToDefragment == "" || !a.Rollout.OwnsPod(data.PodToDefragment) || a.Store.State().InProgress != nil {
+		return nil
+	}
+	if synced.hasChangedNode() {
+		a.restart.retryAt = time.Now().Add(2 * restartRetryInterval) // By then, the database has been observed again.
+		return nil
+	}
+	return &rollout.Restart{
+		Pods:    []string{data.PodToDefragment},
+		Trigger: state.Trigger{Kind: state.TriggerDefragmentation},
+		Windows: a.restart.windows,
+		OnStart: func() {
+			if err := data.RecordDefragmentation(); err != nil {
+				a.Log.WithError(err).Warn("failed to record the defragmentation")
+			}
+		},
+	}
+}

@@ -1,0 +1,221 @@
+// Package backup takes backups of a node's control plane, copies them to other places, and proves that they restore.
+//
+// A backup is one file in the format of package archive. It is written to the state directory first, so that etcd never
+// streams to a slow target. Every other copy is encrypted, because it holds the cluster's CA keys.
+//
+// The agent's Scheduler and the commands use the same Manager, and a lock lets one of them work at a time. Neither touches
+// the node's revisions, so a backup needs no running agent, and never delays a change.
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/backup/store"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+// ErrChanging means that a backup or a drill has made way for a change. Its data and manifests might not have matched.
+var ErrChanging = errors.New("the Pods on this node are being replaced")
+
+// Manager takes, copies, lists and verifies the backups of one node.
+type Manager struct {
+	Config Config
+	// Node is the name of this node, and Version that of perch.
+	Node, Version string
+	StateDir      string
+	ManifestDir   string
+	// NodeFiles lists the files, such as the kubelet's, that a new machine needs although no Pod uses them.
+	NodeFiles []string
+	Volumes   *volumes.Dir
+	Etcd      *etcd.Client
+	// Etcdutl is the host path of the program that restores snapshots, or empty.
+	Etcdutl string
+	Space   Space
+	// NewRehearser returns the rehearser for one drill, and the function that releases it.
+	NewRehearser func() (*rehearsal.Rehearser, func() error, error)
+	// IsAgentRunning reports whether an agent would continue a change that the state shows as in progress.
+	IsAgentRunning func() bool
+	// OnLockBusy, if not nil, is called before a wait for the backup or the drill of another process.
+	OnLockBusy func()
+	Log        logrus.FieldLogger
+
+	mutex sync.Mutex
+	// unsaved is the record if it could not be written.
+	unsaved *state.Backups
+}
+
+// Dir returns the directory of the local backups.
+func (m *Manager) Dir() string { return filepath.Join(m.StateDir, "backups") }
+
+func (m *Manager) localStore() store.Directory { return store.Directory{Path: m.Dir()} }
+
+// Take writes a backup to the state directory, and prunes the older ones there. If only that fails, it returns the backup
+// together with the error.
+func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
+	o, err := m.begin(ctx, state.BackupStep{})
+	if err != nil {
+		return state.StoredBackup{}, err
+	}
+	defer o.end()
+	if last := o.record.Local.Last; last != nil && last.Time.Equal(now()) { // A name has the precision of a second.
+		wait.Sleep(ctx, time.Second)
+	}
+	started := time.Now()
+	description, stored, err := m.write(ctx, o.workDir)
+	if err != nil {
+		return state.StoredBackup{}, o.recordFailure(ctx, "", err)
+	}
+	o.record.Local = state.BackupTarget{Last: &stored}
+	o.record.Omitted = description.Omitted
+	m.Log.WithFields(logrus.Fields{"file": stored.Name, "bytes": stored.SizeBytes, "took": time.Since(started).Round(time.Millisecond)}).Info("saved backup")
+	if err := prune(ctx, m.localStore(), m.Config.Retention, description.Name(), o.record.Proven); err != nil {
+		return stored, o.recordFailure(ctx, "", err)
+	}
+	return stored, nil
+}
+
+// write assembles a backup in workDir, and moves it to its place.
+func (m *Manager) write(ctx context.Context, workDir string) (description archive.Description, stored state.StoredBackup, err error) {
+	snapshotPath := filepath.Join(workDir, rehearsal.DrillSnapshot)
+	description, files, err := m.capture(ctx, snapshotPath)
+	if err != nil {
+		return description, stored, err
+	}
+	snapshot, err := os.Open(snapshotPath)
+	if err != nil {
+		return description, stored, err
+	}
+	defer snapshot.Close() //nolint:errcheck // The file is only read.
+	stored = state.StoredBackup{Name: description.Name().String(), Time: description.Time}
+	partial := filepath.Join(workDir, stored.Name)
+	err = durable.Create(partial, nil, func(file *os.File) (err error) {
+		if err = archive.Write(file, description, files, store.NewContextReader(ctx, snapshot)); err == nil {
+			stored.SizeBytes, err = file.Seek(0, io.SeekCurrent)
+		}
+		// The snapshot is removed before the kernel spends etcd's disk on writing it.
+		return errors.Join(err, os.Remove(snapshotPath))
+	})
+	if err == nil {
+		err = os.Rename(partial, filepath.Join(m.Dir(), stored.Name))
+	}
+	if err == nil {
+		err = durable.SyncDir(m.Dir())
+	}
+	return description, stored, err
+}
+
+// capture reads the node's files and saves a snapshot. It gives up as soon as a change begins: etcd does not shut down
+// while it streams a snapshot.
+func (m *Manager) capture(ctx context.Context, snapshotPath string) (archive.Description, []archive.File, error) {
+	ctx, stop := m.cancelOnChange(ctx)
+	defer stop()
+	installed, member, err := m.FindMember()
+	if err != nil {
+		return archive.Description{}, nil, err
+	}
+	status, err := m.Etcd.Status(ctx, member.Pod)
+	if err == nil {
+		err = checkSource(status)
+	}
+	if err == nil {
+		// The snapshot may grow meanwhile, and may not shrink when it is compressed.
+		size := status.Local().SizeBytes
+		err = m.Space.Check(m.Dir(), 2*size+size/5)
+	}
+	if err != nil {
+		return archive.Description{}, nil, preferCause(ctx, err)
+	}
+	files := m.collectFiles(installed)
+	description := m.describe(installed, member, status, files)
+	if description.Etcd.Hash, description.Etcd.SizeBytes, err = m.saveSnapshot(ctx, member, snapshotPath); err != nil {
+		return description, nil, preferCause(ctx, err)
+	}
+	// A separate request for the revision would race with writes.
+	info, err := etcd.InspectSnapshot(snapshotPath)
+	description.Etcd.Revision = info.Revision
+	if err == nil && m.isChanging() {
+		err = ErrChanging
+	}
+	return description, files.list, preferCause(ctx, err)
+}
+
+// checkSource returns an error unless the local member has the cluster's data. Any member serves a snapshot, even one that
+// has long been cut off.
+func checkSource(status etcd.ClusterStatus) error {
+	if !status.HasQuorum {
+		return errors.New("the etcd member cannot reach a quorum, so its data may be outdated; see `perch etcd status`")
+	}
+	for _, alarm := range status.Alarms {
+		if alarm != etcd.AlarmNoSpace {
+			return fmt.Errorf("etcd has the alarm %s, so its data may be damaged; see `perch etcd status`", alarm)
+		}
+	}
+	return nil
+}
+
+func (m *Manager) saveSnapshot(ctx context.Context, member render.Manifest, path string) (hash string, size int64, err error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return "", 0, err
+	}
+	if hash, err = m.Etcd.StreamSnapshot(ctx, member.Pod, file); err == nil {
+		size, err = file.Seek(0, io.SeekCurrent)
+	}
+	return hash, size, errors.Join(err, file.Close())
+}
+
+// describe returns the description of a backup, except for the facts that only the snapshot has.
+func (m *Manager) describe(installed render.Manifests, member render.Manifest, status etcd.ClusterStatus, files *fileSet) archive.Description {
+	component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
+	description := archive.Description{
+		Time:             now(),
+		Node:             m.Node,
+		Cluster:          m.identifyCluster(installed, status.ID),
+		PerchVersion:     m.Version,
+		ManifestDir:      m.ManifestDir,
+		EncryptionConfig: findHostFile(installed, controlplane.APIServer, controlplane.EncryptionConfigFlag),
+		Etcd:             archive.Etcd{Version: status.Local().Version, Image: component.Container.Image, ClusterID: status.ID},
+		Omitted:          files.omitted,
+	}
+	if stored, err := state.Read(m.StateDir); err == nil && stored.Confirmed != nil {
+		description.Commit = stored.Confirmed.Commit
+	}
+	if kubernetes := guard.DescribeKubernetes(installed); kubernetes != nil {
+		description.KubernetesVersion = kubernetes.Version
+	}
+	for _, other := range status.Members {
+		description.Etcd.Members = append(description.Etcd.Members,
+			archive.Member{Name: other.Name, PeerURLs: other.PeerURLs, ClientURLs: other.ClientURLs, IsLearner: other.IsLearner})
+	}
+	return description
+}
+
+// FindMember returns the manifests in the manifest directory, and among them that of the etcd member to back up.
+func (m *Manager) FindMember() (installed render.Manifests, member render.Manifest, err error) {
+	scan, err := manifestdir.New(m.ManifestDir).Scan()
+	if err != nil {
+		return nil, member, err
+	}
+	installed = scan.Pods()
+	member, err = etcd.SelectMember(installed)
+	return installed, member, err
+}

@@ -1,0 +1,48 @@
+package backup
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+)
+
+// identifyCluster returns the identifier of the cluster's CA. Without a CA, it derives one from the ID of the etcd cluster.
+func (m *Manager) identifyCluster(installed render.Manifests, etcdClusterID string) string {
+	if ids := m.ListClusterIDs(installed); len(ids) > 0 {
+		return ids[0]
+	}
+	return hashBytes([]byte(etcdClusterID))
+}
+
+// ListClusterIDs returns the identifiers of the CAs in a node's manifests, starting with those that the API server trusts.
+func (m *Manager) ListClusterIDs(installed render.Manifests) (ids []string) {
+	for _, file := range []string{
+		findHostFile(installed, controlplane.APIServer, "client-ca-file"),
+		findHostFile(installed, controlplane.Etcd, "trusted-ca-file"),
+		findHostFile(installed, controlplane.ControllerManager, "root-ca-file"),
+	} {
+		bundle, _ := (&fileSet{locate: m.locateFile}).read(file) // An unreadable file names no CA.
+		ids = append(ids, IdentifyCAs(bundle.Data)...)
+	}
+	return ids
+}
+
+// IdentifyCAs returns the hash of the public key of each PEM certificate in data. Such a hash outlasts both a renewal of the
+// certificate and a restore.
+func IdentifyCAs(data []byte) (ids []string) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
+			ids = append(ids, hashBytes(certificate.RawSubjectPublicKeyInfo))
+		}
+	}
+	return ids
+}
+
+func hashBytes(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
+}

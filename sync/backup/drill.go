@@ -1,0 +1,125 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"filippo.io/age"
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// maxProven is the number of passed drills to remember. A destination that was unreachable may lack the newest of them.
+const maxProven = 32
+
+// DrillResult is the output of `perch etcd verify -o json`.
+type DrillResult struct {
+	// Backup is the path or the URL of the file.
+	Backup  string            `json:"backup"`
+	Verdict rehearsal.Verdict `json:"verdict"`
+	// Message explains the verdict. It contains no secrets.
+	Message string `json:"message"`
+	// Output is a program's error message if it may contain secrets. Only root on this node may see it.
+	Output string `json:"output,omitempty"`
+	// Description is nil for a plain snapshot, and for a file that cannot be read.
+	Description *archive.Description `json:"description,omitempty"`
+}
+
+// Verify runs a restore drill on a backup or a plain snapshot. The reference is a path, a name, or empty for the newest
+// local backup. It returns an error if the file cannot be opened or decrypted, or if the drill was called off.
+func (m *Manager) Verify(ctx context.Context, reference string, identities []age.Identity) (DrillResult, error) {
+	o, err := m.lock(ctx)
+	if err != nil {
+		return DrillResult{}, err
+	}
+	defer o.end()
+	var newest string
+	if last := o.record.Local.Last; last != nil {
+		newest = filepath.Join(m.Dir(), last.Name)
+	}
+	if reference = cmp.Or(reference, newest); reference == "" {
+		return DrillResult{}, errors.New("this node has no backup yet; run `perch etcd backup`")
+	}
+	isNewest := reference == newest || reference == filepath.Base(newest)
+	if isNewest {
+		reference = newest
+		o.record.Running = &state.BackupStep{Drill: filepath.Base(newest)}
+		o.save()
+	}
+	ctx, stop := m.cancelOnChange(ctx)
+	defer stop()
+	unpacked, err := m.Unpack(ctx, reference, identities, o.workDir)
+	result := DrillResult{Backup: unpacked.Location}
+	switch {
+	case err == nil:
+		result = m.drill(ctx, unpacked, o.workDir)
+	case errors.As(err, new(*SpaceError)):
+		result.Verdict, result.Message = rehearsal.Skipped, err.Error()
+	case errors.As(err, new(*archive.FormatError)), isNewest:
+		result.Verdict, result.Message = rehearsal.Failed, sanitize.Text(err.Error(), maxMessageBytes)
+	default:
+		return result, fmt.Errorf("%s: %w", result.Backup, preferCause(ctx, err))
+	}
+	if ctx.Err() != nil {
+		return result, context.Cause(ctx)
+	}
+	o.recordDrill(result, isNewest)
+	return result, nil
+}
+
+// drill tests the snapshot in dir with the manifests in the manifest directory.
+func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) DrillResult {
+	result := DrillResult{Backup: unpacked.Location, Verdict: rehearsal.Skipped}
+	if unpacked.Contents != nil {
+		result.Description = &unpacked.Contents.Description
+	}
+	installed, member, err := m.FindMember()
+	if err != nil {
+		result.Message = err.Error()
+		return result
+	}
+	rehearser, release, err := m.NewRehearser()
+	if err != nil {
+		result.Message = err.Error()
+		return result
+	}
+	defer release() //nolint:errcheck // It closes only connections.
+	drill := rehearsal.Drill{Dir: dir, SizeBytes: unpacked.SizeBytes, Member: member, Installed: installed, Etcdutl: m.Etcdutl, BackupKeys: unpacked.readKeys()}
+	outcome := rehearser.RunDrill(ctx, drill)
+	result.Verdict = outcome.Verdict
+	result.Message = sanitize.Text(sanitize.OneLine(outcome.Message), maxMessageBytes)
+	result.Output = outcome.Output
+	return result
+}
+
+// recordDrill records what a drill says about this node's backups. A failure of another file, such as a damaged download,
+// says nothing about them.
+func (o *operation) recordDrill(result DrillResult, isNewest bool) {
+	drill := state.Drill{Time: now(), Verdict: string(result.Verdict), Message: result.Message}
+	switch d := result.Description; {
+	case isNewest:
+		drill.Backup = o.record.Local.Last.Name
+		o.record.Drill = &drill
+		o.manager.Log.WithFields(logrus.Fields{"file": drill.Backup, "verdict": drill.Verdict}).Info("finished restore drill")
+	case d != nil && d.Node == o.manager.Node && result.Verdict == rehearsal.Passed:
+		drill.Backup = d.Name().String()
+	default:
+		return
+	}
+	if result.Verdict != rehearsal.Passed && result.Verdict != rehearsal.Failed {
+		return
+	}
+	proven := slices.DeleteFunc(o.record.Proven, func(other state.Drill) bool { return other.Backup == drill.Backup })
+	if result.Verdict == rehearsal.Passed {
+		proven = append(proven, state.Drill{Backup: drill.Backup, Time: drill.Time, Verdict: drill.Verdict})
+	}
+	o.record.Proven = proven[max(0, len(proven)-maxProven):]
+}

@@ -1,0 +1,104 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/backup/store"
+)
+
+// Entry is a backup in the state directory or in a destination. It is a part of `perch etcd backups -o json`.
+type Entry struct {
+	Name string `json:"name"`
+	// Location is the directory or the URL that holds the file.
+	Location  string    `json:"location"`
+	Node      string    `json:"node"`
+	Cluster   string    `json:"cluster"`
+	Time      time.Time `json:"time"`
+	SizeBytes int64     `json:"sizeBytes"`
+	// IsProven is true if this backup, or another copy of it, has passed a drill on this node.
+	IsProven bool `json:"proven"`
+
+	id archive.Name
+}
+
+// List returns the backups of all nodes in the state directory and in the destinations, newest first. If a place cannot be
+// listed, it returns the other backups together with the error.
+func (m *Manager) List(ctx context.Context) ([]Entry, error) {
+	all := []Entry{}
+	var errs []error
+	for _, s := range m.listStores() {
+		entries, err := listStore(ctx, s)
+		hasNoLocalBackups := s.String() == m.Dir() && errors.Is(err, fs.ErrNotExist)
+		if err != nil && !hasNoLocalBackups {
+			errs = append(errs, fmt.Errorf("list %s: %w", s, err))
+		}
+		all = append(all, entries...)
+	}
+	proven := m.readRecord().Proven
+	for i := range all {
+		all[i].IsProven = isProven(all[i].id, proven)
+	}
+	sortNewestFirst(all)
+	return all, errors.Join(errs...)
+}
+
+func (m *Manager) listStores() []store.Store {
+	stores := []store.Store{m.localStore()}
+	for _, destination := range m.Config.Destinations {
+		stores = append(stores, destination.open(m.Space))
+	}
+	return stores
+}
+
+// listStore returns the backups in a store, newest first. It ignores other files.
+func listStore(ctx context.Context, s store.Store) (entries []Entry, err error) {
+	files, err := s.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		if id, isBackup := archive.ParseName(file.Name); isBackup {
+			entries = append(entries, Entry{Name: file.Name, Location: s.String(), Node: id.Node, Cluster: id.Cluster, Time: id.Time, SizeBytes: file.SizeBytes, id: id})
+		}
+	}
+	sortNewestFirst(entries)
+	return entries, nil
+}
+
+func sortNewestFirst(entries []Entry) {
+	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Node, b.Node)) })
+}
+
+// open opens a backup by its path, or by its name in the state directory or a destination. It returns where it is.
+func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCloser, location string, err error) {
+	_, isName := archive.ParseName(reference)
+	if file, err := os.Open(reference); !isName || !errors.Is(err, fs.ErrNotExist) {
+		return file, reference, err
+	}
+	problems := []string{}
+	for _, s := range m.listStores() {
+		name := reference
+		if s.String() != m.Dir() { // A name may be given without the extension of its copies.
+			name = strings.TrimSuffix(name, archive.EncryptedExtension) + archive.EncryptedExtension
+		}
+		content, err := s.Open(ctx, name)
+		if err == nil {
+			return content, s.String() + "/" + name, nil
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			err = errors.New("not found")
+		}
+		problems = append(problems, fmt.Sprintf("%s: %v", s, err))
+	}
+	return nil, "", fmt.Errorf("cannot open %s (%s); see `perch etcd backups`", reference, strings.Join(problems, "; "))
+}

@@ -1,0 +1,198 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+const (
+	// lockFile and workDirName are in the directory of the local backups.
+	lockFile    = ".lock"
+	workDirName = ".work"
+
+	// pollInterval is how often the lock and the state are checked.
+	pollInterval    = 200 * time.Millisecond
+	maxMessageBytes = 1000
+)
+
+// operation is the exclusive right to write backups and their record. The kernel releases it when its process ends.
+type operation struct {
+	manager *Manager
+	lock    *flock.Flock
+	record  state.Backups
+	// workDir is an empty directory for temporary files.
+	workDir string
+}
+
+// begin waits for the lock, and records the step so that the next holder notices if this process is killed.
+func (m *Manager) begin(ctx context.Context, step state.BackupStep) (*operation, error) {
+	o, err := m.lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o.record.Running = &step
+	o.save()
+	return o, nil
+}
+
+// lock waits for the lock, and cleans up after a process that was killed.
+func (m *Manager) lock(ctx context.Context) (*operation, error) {
+	if err := os.MkdirAll(m.Dir(), 0o700); err != nil {
+		return nil, err
+	}
+	o := &operation{manager: m, lock: flock.New(filepath.Join(m.Dir(), lockFile)), workDir: filepath.Join(m.Dir(), workDirName)}
+	isLocked, err := o.lock.TryLock()
+	if err == nil && !isLocked {
+		if m.OnLockBusy != nil {
+			m.OnLockBusy()
+		}
+		_, err = o.lock.TryLockContext(ctx, pollInterval)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("lock the backups: %w", preferCause(ctx, err))
+	}
+	o.record = m.readRecord()
+	o.forgetRemovedDestinations()
+	if step := o.record.Running; step != nil {
+		o.recordInterruption(*step)
+	}
+	err = os.RemoveAll(o.workDir)
+	if err == nil {
+		err = os.Mkdir(o.workDir, 0o700)
+	}
+	if err != nil {
+		defer o.end()
+		return nil, o.recordFailure(ctx, "", err)
+	}
+	return o, nil
+}
+
+// end saves the record, removes the temporary files and releases the lock.
+func (o *operation) end() {
+	removeErr := os.RemoveAll(o.workDir) // This comes first, because the disk may be full.
+	o.record.Running = nil
+	o.save()
+	if err := errors.Join(removeErr, o.lock.Unlock()); err != nil {
+		o.manager.Log.WithError(err).Warn("failed to clean up after a backup")
+	}
+}
+
+// save writes the record. If the disk is too full for that, the manager keeps it, so that the agent still reports a failure.
+func (o *operation) save() {
+	m := o.manager
+	err := state.SaveBackups(m.StateDir, o.record)
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.unsaved = nil
+	if err != nil {
+		m.unsaved = o.record.Clone()
+	}
+}
+
+// Record returns the results of this node's backups, or nil if there are none.
+func (m *Manager) Record() *state.Backups {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	stored := state.ReadBackups(m.StateDir)
+	// Another process may have taken a backup since there was room again.
+	if m.unsaved != nil && !stored.Times().Backup.After(m.unsaved.Times().Backup) {
+		return m.unsaved.Clone()
+	}
+	return stored
+}
+
+func (m *Manager) readRecord() state.Backups {
+	if record := m.Record(); record != nil {
+		return *record
+	}
+	return state.Backups{}
+}
+
+func (o *operation) recordInterruption(step state.BackupStep) {
+	const message = "perch was killed, or the node lost power"
+	if step.Drill != "" {
+		o.record.Drill = &state.Drill{Backup: step.Drill, Time: now(), Verdict: string(rehearsal.Inconclusive), Message: message}
+		return
+	}
+	o.setFailure(step.Destination, message)
+}
+
+// recordFailure records and returns the error of the given destination, or of the local backup if that is empty. A step
+// that was called off has not failed.
+func (o *operation) recordFailure(ctx context.Context, destination string, err error) error {
+	isCalledOff := ctx.Err() != nil || errors.Is(err, ErrChanging) || errors.Is(err, etcd.ErrNoMember)
+	if !isCalledOff {
+		o.setFailure(destination, err.Error())
+	}
+	return err
+}
+
+func (o *operation) setFailure(destination, message string) {
+	failure := &state.BackupFailure{Time: now(), Message: sanitize.Text(sanitize.OneLine(message), maxMessageBytes)}
+	if destination == "" {
+		o.record.Local.Failure = failure
+		return
+	}
+	o.setDestination(destination, state.BackupTarget{Last: o.record.Destinations[destination].Last, Failure: failure})
+}
+
+func (o *operation) setDestination(name string, target state.BackupTarget) {
+	if o.record.Destinations == nil {
+		o.record.Destinations = map[string]state.BackupTarget{}
+	}
+	o.record.Destinations[name] = target
+}
+
+// isChanging reports whether Pods are being replaced. A change that has left the node degraded does not count, nor does one
+// that no agent continues.
+func (m *Manager) isChanging() bool {
+	if state.CheckNoRestore(m.StateDir) != nil {
+		return true
+	}
+	stored, err := state.Read(m.StateDir)
+	return err == nil && stored.InProgress != nil && stored.InProgress.Problem() == "" && m.IsAgentRunning()
+}
+
+// cancelOnChange returns a context that ends with ErrChanging as soon as Pods are being replaced.
+func (m *Manager) cancelOnChange(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if m.isChanging() {
+		cancel(ErrChanging)
+	}
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for wait.Sleep(ctx, pollInterval) {
+			if m.isChanging() {
+				cancel(ErrChanging)
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		watcher.Wait()
+	}
+}
+
+// preferCause returns the reason why ctx has ended, or else err.
+func preferCause(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// now returns the current time with the precision of stored timestamps.
+func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

@@ -1,0 +1,180 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/robfig/cron/v3"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+const (
+	// checkInterval is the longest time that the scheduler sleeps. A timer does not notice when the clock is set.
+	checkInterval = time.Minute
+	// retryInterval is the time after which a failed backup or copy is repeated, unless the schedule comes first.
+	retryInterval = 10 * time.Minute
+	// maxStagger is the longest time between the backups of two members.
+	maxStagger = 5 * time.Minute
+	// startupTimeout is how long a member may take to start, and startupInterval how often it is queried meanwhile.
+	startupTimeout  = 5 * time.Minute
+	startupInterval = 5 * time.Second
+	// drillInterval is the time between drills. After one that has not passed, a newer backup gets drillRetryInterval.
+	drillInterval      = 24 * time.Hour
+	drillRetryInterval = time.Hour
+)
+
+// Scheduler takes, copies and drills backups on the configured schedule. It runs beside the agent's loop, so that neither
+// waits for the other, and derives what is due from the stored record.
+type Scheduler struct {
+	Manager *Manager
+	// Schedule is nil if there is none.
+	Schedule cron.Schedule
+	// SkipsDrills is true if the agent must not start temporary Pods.
+	SkipsDrills bool
+
+	drillNotBefore time.Time
+
+	mutex sync.Mutex
+	// activeSince is when this process first found a member among the manifests.
+	activeSince time.Time
+	cancelDrill context.CancelCauseFunc
+}
+
+// Run runs the schedule until ctx is done.
+func (s *Scheduler) Run(ctx context.Context) {
+	if record := s.Manager.Record(); record != nil {
+		if o, err := s.Manager.lock(ctx); err == nil { // This reports a step in which the last agent was killed.
+			o.end()
+		}
+	}
+	if s.Schedule == nil {
+		return
+	}
+	for delay := time.Duration(0); wait.Sleep(ctx, delay); {
+		delay = min(max(s.runOnce(ctx), time.Second), checkInterval)
+	}
+}
+
+// runOnce does the work that is due, and returns the time until the next backup. Failures are recorded and become warnings.
+func (s *Scheduler) runOnce(ctx context.Context) time.Duration {
+	m := s.Manager
+	_, member, err := m.FindMember()
+	if errors.Is(err, etcd.ErrNoMember) {
+		s.setActiveSince(time.Time{})
+		return checkInterval
+	}
+	membership, err := m.Etcd.Membership(ctx, member.Pod)
+	since := s.setActiveSince(time.Now())
+	// A member that is down is reported only if that lasts, because it is still starting after a boot.
+	if err != nil && time.Since(since) < startupTimeout {
+		return startupInterval
+	}
+	offset := s.stagger(membership)
+	if !time.Now().Before(s.nextAttempt(m.readRecord().Local, since, offset)) && !m.isChanging() {
+		_, _ = m.Take(ctx)
+	}
+	_, _ = m.Copy(ctx, s.findDueDestinations(m.readRecord()))
+	canDrill := !s.SkipsDrills && !m.isChanging() && time.Now().After(s.drillNotBefore)
+	if canDrill && isDrillDue(m.readRecord()) && !s.drill(ctx) {
+		s.drillNotBefore = time.Now().Add(retryInterval) // A rollout often has several steps.
+	}
+	return time.Until(s.nextAttempt(m.readRecord().Local, since, offset))
+}
+
+// setActiveSince sets the time unless it is set already, or clears it. It returns the result.
+func (s *Scheduler) setActiveSince(t time.Time) time.Time {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if t.IsZero() || s.activeSince.IsZero() {
+		s.activeSince = t
+	}
+	return s.activeSince
+}
+
+// stagger returns this node's offset from the schedule. All members sort the same list, so they need no coordination.
+func (s *Scheduler) stagger(membership etcd.Membership) time.Duration {
+	index := slices.IndexFunc(membership.Members, func(member etcd.Member) bool { return member.ID == membership.Local })
+	if index < 0 {
+		return 0
+	}
+	next := s.Schedule.Next(time.Now())
+	return time.Duration(index) * min(s.Schedule.Next(next).Sub(next)/time.Duration(len(membership.Members)), maxStagger)
+}
+
+// nextAttempt returns when to take the next backup. The first one, and one that was missed, are taken at the offset.
+func (s *Scheduler) nextAttempt(local state.BackupTarget, since time.Time, offset time.Duration) time.Time {
+	due := since.Add(offset)
+	if local.Last != nil && !local.Last.Time.After(time.Now()) {
+		due = latest(due, nextBackup(s.Schedule, local.Last.Time, offset))
+	}
+	if failure := local.Failure; failure != nil && !failure.Time.After(time.Now()) {
+		retry := failure.Time.Add(retryInterval)
+		if scheduled := nextBackup(s.Schedule, failure.Time, offset); scheduled.Before(retry) {
+			retry = scheduled
+		}
+		due = latest(due, retry)
+	}
+	return due
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// findDueDestinations returns the destinations that lack the newest backup or have failed, unless they have just failed on it.
+func (s *Scheduler) findDueDestinations(record state.Backups) []Destination {
+	newest := record.Local.Last
+	return slices.DeleteFunc(slices.Clone(s.Manager.Config.Destinations), func(d Destination) bool {
+		target := record.Destinations[d.String()]
+		switch {
+		case newest == nil:
+			return true
+		case target.Failure != nil:
+			return time.Since(target.Failure.Time).Abs() < retryInterval && !newest.Time.After(target.Failure.Time)
+		default:
+			return target.Last != nil && target.Last.Name == newest.Name
+		}
+	})
+}
+
+func isDrillDue(record state.Backups) bool {
+	newest, last := record.Local.Last, record.Drill
+	switch {
+	case newest == nil || last == nil:
+		return newest != nil
+	case last.Verdict != string(rehearsal.Passed) && last.Backup != newest.Name:
+		return time.Since(last.Time).Abs() >= drillRetryInterval
+	default:
+		return time.Since(last.Time).Abs() >= drillInterval
+	}
+}
+
+// drill runs a drill, and reports whether it has a result.
+func (s *Scheduler) drill(ctx context.Context) bool {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s.mutex.Lock()
+	s.cancelDrill = cancel
+	s.mutex.Unlock()
+	_, err := s.Manager.Verify(ctx, "", nil)
+	return err == nil
+}
+
+// InterruptDrill ends a scheduled drill, so that the rehearsal of a change need not wait for it. The drill is repeated later.
+func (s *Scheduler) InterruptDrill() {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if s.cancelDrill != nil {
+		s.cancelDrill(ErrChanging)
+	}
+}

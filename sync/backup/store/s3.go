@@ -1,0 +1,211 @@
+package store
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/strictyaml"
+)
+
+const (
+	// maxAttempts limits the attempts of one request. The schedule retries a failed copy later.
+	maxAttempts = 3
+	// maxEntries bounds the memory of a list.
+	maxEntries      = 100_000
+	maxMessageBytes = 300
+)
+
+// S3 is a Store in an S3-compatible bucket. It is a part of the agent configuration. Its files are read on each use.
+type S3 struct {
+	// URL has the form https://HOST/BUCKET, and may continue with a prefix.
+	URL string `json:"url"`
+	// Region is requested from the store if it is empty.
+	Region              string `json:"region,omitempty"`
+	AccessKeyIDFile     string `json:"accessKeyIDFile"`
+	SecretAccessKeyFile string `json:"secretAccessKeyFile"`
+	// CAFile holds certificates to trust in addition to those of the system.
+	CAFile string `json:"caFile,omitempty"`
+}
+
+func (s S3) String() string { return strings.TrimRight(s.URL, "/") }
+
+// Validate returns the problems that do not depend on this machine.
+func (s S3) Validate() (problems strictyaml.Problems) {
+	_, err := s.parseURL()
+	problems.AddError("url", err)
+	for field, name := range map[string]string{"accessKeyIDFile": s.AccessKeyIDFile, "secretAccessKeyFile": s.SecretAccessKeyFile} {
+		if name == "" {
+			problems.Add(field, "is required")
+		} else {
+			problems.AddError(field, secretfile.Validate(name))
+		}
+	}
+	if s.CAFile != "" {
+		problems.AddError("caFile", secretfile.Validate(s.CAFile))
+	}
+	return problems
+}
+
+// bucket is a connection to a bucket.
+type bucket struct {
+	endpoint *url.URL
+	name     string
+	// prefix is empty, or ends in a slash.
+	prefix    string
+	client    *minio.Core
+	transport *transport
+}
+
+// parseURL does not quote the URL in its error, because it may contain a credential.
+func (s S3) parseURL() (*bucket, error) {
+	u, err := url.Parse(s.URL)
+	if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" {
+		return nil, errors.New("must have the form https://HOST/BUCKET or https://HOST/BUCKET/PREFIX, with the S3 endpoint as the host")
+	}
+	if u.User != nil || u.RawQuery != "" || u.Fragment != "" {
+		return nil, errors.New("must have no credentials, query or fragment; set accessKeyIDFile and secretAccessKeyFile")
+	}
+	name, prefix, _ := strings.Cut(strings.Trim(u.Path, "/"), "/")
+	if s3utils.CheckValidBucketName(name) != nil {
+		return nil, errors.New("must have the name of a bucket after the host, as in https://HOST/BUCKET")
+	}
+	if prefix != "" {
+		prefix += "/"
+	}
+	return &bucket{endpoint: u, name: name, prefix: prefix}, nil
+}
+
+func (s S3) connect() (*bucket, error) {
+	b, err := s.parseURL()
+	if err != nil {
+		return nil, err
+	}
+	id, idErr := secretfile.ReadToken(s.AccessKeyIDFile)
+	secret, secretErr := secretfile.ReadToken(s.SecretAccessKeyFile)
+	roots, rootsErr := s.readRoots()
+	if err := errors.Join(idErr, secretErr, rootsErr); err != nil {
+		return nil, err
+	}
+	b.transport = newTransport(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots})
+	b.client, err = minio.NewCore(b.endpoint.Host, &minio.Options{
+		Creds:      credentials.NewStaticV4(string(id), string(secret), ""),
+		Secure:     b.endpoint.Scheme == "https",
+		Region:     s.Region,
+		Transport:  b.transport,
+		MaxRetries: maxAttempts,
+	})
+	return b, err
+}
+
+// readRoots returns nil if the system's certificates suffice.
+func (s S3) readRoots() (*x509.CertPool, error) {
+	if s.CAFile == "" {
+		return nil, nil
+	}
+	data, err := secretfile.ReadPublic(s.CAFile)
+	if err != nil {
+		return nil, err
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	if !roots.AppendCertsFromPEM(data) {
+		return nil, fmt.Errorf("%s contains no PEM certificate", s.CAFile)
+	}
+	return roots, nil
+}
+
+// Put implements Store. It needs only the permission to write.
+//
+// The file is sent in one request, so a killed process leaves no parts behind that only the bucket's owner could remove.
+// The store checks it against the header Content-MD5, and confirms that hash in the ETag
+// (https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html).
+func (s S3) Put(ctx context.Context, name string, source Source) error {
+	b, err := s.connect()
+	if err != nil {
+		return err
+	}
+	// The hash is signed as a whole, because not every store accepts a body in signed chunks.
+	options := minio.PutObjectOptions{ContentType: "application/octet-stream", DisableContentSha256: true}
+	content := io.NewSectionReader(source.File, 0, source.SizeBytes)
+	info, err := b.client.PutObject(ctx, b.name, b.prefix+name, content, source.SizeBytes,
+		base64.StdEncoding.EncodeToString(source.MD5), hex.EncodeToString(source.SHA256), options)
+	if err != nil {
+		return simplifyError(err)
+	}
+	// The ETag of an object that the store encrypts need not be its MD5.
+	if !strings.EqualFold(info.ETag, hex.EncodeToString(source.MD5)) && !b.transport.isEncryptedAtRest.Load() {
+		return errors.New("the checksum that the store has returned differs from that of the file")
+	}
+	return nil
+}
+
+// List implements Store.
+func (s S3) List(ctx context.Context) (entries []Entry, err error) {
+	b, err := s.connect()
+	if err != nil {
+		return nil, err
+	}
+	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
+		if object.Err != nil {
+			return nil, simplifyError(object.Err)
+		}
+		if len(entries) == maxEntries {
+			return nil, fmt.Errorf("it has more than %d objects; give the backups a prefix of their own", maxEntries)
+		}
+		entries = append(entries, Entry{Name: strings.TrimPrefix(object.Key, b.prefix), SizeBytes: object.Size})
+	}
+	return entries, context.Cause(ctx)
+}
+
+// Open implements Store.
+func (s S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	b, err := s.connect()
+	if err != nil {
+		return nil, err
+	}
+	content, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	return content, simplifyError(err)
+}
+
+// Remove implements Store.
+func (s S3) Remove(ctx context.Context, name string) error {
+	b, err := s.connect()
+	if err != nil {
+		return err
+	}
+	return simplifyError(b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+}
+
+// simplifyError removes the name of the object from an error, so that a lasting failure keeps its message. It also makes
+// the store's text safe to display.
+func simplifyError(err error) error {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		return urlErr.Err
+	}
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	switch {
+	case !ok:
+		return err
+	case response.Code == minio.AccessDenied && response.StatusCode == http.StatusForbidden:
+		return ErrDenied
+	default:
+		return errors.New(sanitize.Text(response.Code+": "+response.Message, maxMessageBytes))
+	}
+}

@@ -1,0 +1,49 @@
+package monitor
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// quotaWarningPercent leaves an operator time to act before etcd rejects writes.
+const quotaWarningPercent = 80
+
+// Advise returns the problems in an observation, which may be nil.
+func Advise(o *state.EtcdObservation) (advice []lifecycle.Advice) {
+	if o == nil {
+		return nil
+	}
+	switch others := strings.Join(o.Foreign, " and "); {
+	case o.IsOutdated:
+		advice = append(advice, lifecycle.Advice{
+			Problem: "etcd was restored on " + others + " without this node, whose member is still in the old cluster",
+			Fix:     "stop this node's control plane now, because old members can form a second cluster, and rejoin it as docs/disaster.md describes",
+		})
+	case len(o.Foreign) > 0:
+		advice = append(advice, lifecycle.Advice{
+			Problem: "the etcd on " + others + " belongs to another cluster than this node's member",
+			Fix:     "stop the control plane there now, because it serves other data, and rejoin it as docs/disaster.md describes",
+		})
+	}
+	return append(advice, AdviseOnUsage(o.EtcdUsage)...)
+}
+
+// AdviseOnUsage returns the problems of a member's database.
+func AdviseOnUsage(usage state.EtcdUsage) (advice []lifecycle.Advice) {
+	const spaceFix = "run `perch etcd defrag`, and if most of the database is in use, delete objects or raise --quota-backend-bytes"
+	for _, alarm := range usage.Alarms {
+		if alarm == etcd.AlarmNoSpace {
+			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm NOSPACE, and rejects all writes", Fix: spaceFix})
+		} else {
+			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm " + alarm, Fix: "replace the damaged member or restore a backup, as docs/disaster.md describes"})
+		}
+	}
+	if usage.QuotaBytes > 0 && usage.SizeBytes >= usage.QuotaBytes/100*quotaWarningPercent {
+		advice = append(advice, lifecycle.Advice{Problem: fmt.Sprintf("etcd's database has reached %d%% of its quota", quotaWarningPercent), Fix: spaceFix})
+	}
+	return advice
+}

@@ -1,0 +1,136 @@
+// Package monitor watches this node's etcd member beside the agent's loop: how full its database is, whether the other
+// members are still in its cluster, and whether a restart should defragment it.
+package monitor
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// interval is the time between two observations.
+const interval = time.Minute
+
+// Monitor observes one member. It is safe for concurrent use.
+type Monitor struct {
+	Etcd                  *etcd.Client
+	StateDir, ManifestDir string
+	// Defragments is true if the agent may restart the member to defragment it.
+	Defragments bool
+
+	mutex sync.Mutex
+	// current is nil if the node has no member, or if it has never responded.
+	current *state.EtcdObservation
+	isKnown bool
+	plan    defragmentationPlan
+	// lastRestart is the last restart for a defragmentation, or nil.
+	lastRestart *state.Defragmentation
+}
+
+// Run observes the member until ctx is done, and passes each observation to publish.
+func (m *Monitor) Run(ctx context.Context, publish func(*state.EtcdObservation)) {
+	for {
+		m.observe(ctx)
+		publish(m.Observation())
+		if !wait.Sleep(ctx, interval) {
+			return
+		}
+	}
+}
+
+// Observation returns the last observation, which may be from an earlier process, or nil.
+func (m *Monitor) Observation() *state.EtcdObservation {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	if !m.isKnown {
+		m.current = state.ReadEtcdObservation(m.StateDir)
+		m.isKnown = true
+	}
+	return m.current
+}
+
+func (m *Monitor) observe(ctx context.Context) {
+	previous := m.Observation()
+	scan, err := manifestdir.New(m.ManifestDir).Scan()
+	if err != nil {
+		return // The agent's loop reports this.
+	}
+	member, err := etcd.SelectMember(scan.Pods())
+	if errors.Is(err, etcd.ErrNoMember) {
+		m.store(nil)
+		return
+	}
+	// While the member does not respond, its last values remain.
+	var next state.EtcdObservation
+	if previous != nil {
+		next = *previous
+	}
+	usage, usageErr := m.Etcd.Usage(ctx, member.Pod)
+	if usageErr == nil {
+		next.EtcdUsage = usage
+	}
+	m.compareClusters(ctx, member, &next)
+	if ctx.Err() != nil || (previous == nil && usageErr != nil) {
+		return
+	}
+	m.store(&next)
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.plan = defragmentationPlan{}
+	if m.Defragments && usageErr == nil {
+		m.plan = m.planDefragmentation(member, next)
+	}
+}
+
+// compareClusters finds the members that respond with the ID of another cluster. A member that has returned after a restore
+// never gets a quorum, so its ID is read from its data, and the others are remembered from before.
+func (m *Monitor) compareClusters(ctx context.Context, member render.Manifest, o *state.EtcdObservation) {
+	clusterID := etcd.LocateData(member).ClusterID()
+	if membership, err := m.Etcd.Membership(ctx, member.Pod); err == nil {
+		clusterID = membership.ClusterID
+		o.Others = nil
+		for _, other := range membership.RemoteMembers() {
+			o.Others = append(o.Others, state.EtcdMember{ID: other.ID, Name: other.Name, ClientURLs: other.ClientURLs})
+		}
+	}
+	sightings, _ := m.Etcd.Probe(ctx, member.Pod, etcd.ToMembers(o.Others)) // Without certificates, no member is seen.
+	o.Foreign = nil
+	o.IsOutdated = false
+	for _, other := range sightings {
+		if clusterID != 0 && other.ClusterID != 0 && other.ClusterID != clusterID {
+			o.Foreign = append(o.Foreign, other.Name)
+			// A restore raises the revision above that of the old cluster.
+			o.IsOutdated = o.IsOutdated || other.Revision > o.Revision+etcd.MinRevisionBump/2
+		}
+	}
+}
+
+func (m *Monitor) store(next *state.EtcdObservation) {
+	m.mutex.Lock()
+	isChanged := !reflect.DeepEqual(m.current, next)
+	m.current = next
+	m.mutex.Unlock()
+	if isChanged {
+		_ = state.SaveEtcdObservation(m.StateDir, next) // The file is advisory, and this process keeps the values.
+	}
+}
+
+// Advise returns the problems in the last observation.
+func (m *Monitor) Advise() []lifecycle.Advice {
+	advice := Advise(m.Observation())
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	if m.plan.obstacle != nil {
+		advice = append(advice, *m.plan.obstacle)
+	}
+	return advice
+}

@@ -1,0 +1,62 @@
+package etcd
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+const (
+	// socketEndpoint stands for a Unix socket in requests and in their errors.
+	socketEndpoint = "http://temporary-etcd"
+	// socketTimeout limits a request to a temporary etcd, which has a low priority and a cold cache.
+	socketTimeout = 30 * time.Second
+)
+
+// Socket is the path of the Unix socket of a temporary etcd.
+type Socket string
+
+// Ping returns nil if the etcd serves linearizable reads.
+func (s Socket) Ping(ctx context.Context) error {
+	return s.call(ctx, func(ctx context.Context, kv etcdserverpb.KVClient) error {
+		_, err := kv.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("/")})
+		return err
+	})
+}
+
+// Put stores a value.
+func (s Socket) Put(ctx context.Context, key string, value []byte) error {
+	return s.call(ctx, func(ctx context.Context, kv etcdserverpb.KVClient) error {
+		_, err := kv.Put(ctx, &etcdserverpb.PutRequest{Key: []byte(key), Value: value})
+		return err
+	})
+}
+
+// VisitValues is like Client.VisitValues.
+func (s Socket) VisitValues(ctx context.Context, dir string, visit func(key string, value []byte)) error {
+	return dialer{dial: s.dial}.visitValues(ctx, socketEndpoint, socketTimeout, dir, visit)
+}
+
+func (s Socket) call(ctx context.Context, request func(context.Context, etcdserverpb.KVClient) error) error {
+	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
+	defer cancel()
+	return dialer{dial: s.dial}.call(ctx, socketEndpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return request(ctx, etcdserverpb.NewKVClient(conn))
+	})
+}
+
+// dial reaches the socket through a descriptor of its directory, because an address is limited to 107 bytes (unix(7)).
+func (s Socket) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	dir, err := os.Open(filepath.Dir(string(s)))
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close() //nolint:errcheck // The directory is only read.
+	return (&net.Dialer{}).DialContext(ctx, "unix", fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(string(s))))
+}

@@ -1,0 +1,74 @@
+package etcd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+)
+
+const (
+	// firstPageSize and maxPageSize are numbers of values in one response.
+	firstPageSize = 8
+	maxPageSize   = 256
+	// targetPageBytes is the size at which pages stop growing. It bounds the memory of both etcd and the agent.
+	targetPageBytes = 1 << 20
+	// maxPageBytes limits a page of several values, and maxValueBytes a page of one. etcd's default --max-request-bytes is
+	// 1.5 MiB.
+	maxPageBytes  = 4 << 20
+	maxValueBytes = 64 << 20
+)
+
+// VisitValues calls visit for each key in the member of a Pod that starts with dir, which must end in a slash. It reads in
+// pages, and the pages need not have the same revision.
+func (e *Client) VisitValues(ctx context.Context, pod *corev1.Pod, dir string, visit func(key string, value []byte)) error {
+	local, err := e.locateMember(pod)
+	if err != nil {
+		return err
+	}
+	return local.dialer.visitValues(ctx, local.endpoint, e.config.Timeout, dir, visit)
+}
+
+// visitValues implements VisitValues. The timeout applies to each page.
+func (k dialer) visitValues(ctx context.Context, endpoint string, timeout time.Duration, dir string, visit func(key string, value []byte)) error {
+	request := &etcdserverpb.RangeRequest{Key: []byte(dir), RangeEnd: []byte(dir[:len(dir)-1] + string('/'+1)), Limit: firstPageSize}
+	err := k.call(ctx, endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		for {
+			limit := maxPageBytes
+			if request.Limit == 1 {
+				limit = maxValueBytes
+			}
+			pageCtx, cancel := context.WithTimeout(ctx, timeout)
+			page, err := etcdserverpb.NewKVClient(conn).Range(pageCtx, request, grpc.MaxCallRecvMsgSize(limit))
+			cancel()
+			if status.Code(err) == codes.ResourceExhausted && request.Limit > 1 {
+				request.Limit = max(1, request.Limit/8)
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			var size int
+			for _, entry := range page.Kvs {
+				visit(string(entry.Key), entry.Value)
+				request.Key = append(entry.Key, 0)
+				size += len(entry.Value)
+			}
+			if !page.More {
+				return nil
+			}
+			if size < targetPageBytes {
+				request.Limit = min(2*request.Limit, maxPageSize)
+			}
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("read %s from etcd: %w", dir, err)
+	}
+	return nil
+}

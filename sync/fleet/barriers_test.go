@@ -1,0 +1,46 @@
+package fleet
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sirupsen/logrus"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+func TestMember_Route(t *testing.T) {
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	first, second, head := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
+	newest := &state.NewestCommit{Commit: head, Barrier: second, Steps: []string{first, second}}
+	current := status.New(state.State{}, state.Holds{}, &state.LastSync{Time: noon, Desired: new(originOf(first, "d1")), Newest: newest})
+	published := New(Config{Log: log}, t.TempDir()).buildMetadata(current, nil)
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: published["labels"], Annotations: published["annotations"]}}
+
+	t.Run("the verdict on the newest commit lists the published steps", func(t *testing.T) {
+		m := parseMember(node)
+		verdict := JudgeCommit(Fleet{Members: []Member{m}}, head, func(string) bool { return false })
+		if want := []string{first[:12], second[:12]}; !m.PlansRoutes || !slices.Equal(verdict.Steps, want) {
+			t.Errorf("PlansRoutes = %t and steps = %v, want true and %v", m.PlansRoutes, verdict.Steps, want)
+		}
+	})
+	t.Run("other text in the annotation is not displayed", func(t *testing.T) {
+		node.Annotations[AnnotationRoute] = first[:12] + ",some text," + head[:12]
+		if steps := parseMember(node).Steps; steps != nil {
+			t.Errorf("steps = %q, want none", steps)
+		}
+	})
+	t.Run("a downgrade to a release that does not update the annotation is detected", func(t *testing.T) {
+		node.Annotations[AnnotationDesired] = head
+		node.Labels[LabelStep] = head
+		if m := parseMember(node); m.PlansRoutes || !m.KnowsBarriers {
+			t.Errorf("PlansRoutes = %t and KnowsBarriers = %t, want false and true", m.PlansRoutes, m.KnowsBarriers)
+		}
+	})
+}

@@ -1,0 +1,189 @@
+package rehearsal
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/keyring"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+// Cluster provides read-only access to the real cluster, for the checks of a control plane.
+type Cluster struct {
+	NodeName string
+	// KubeletKubeconfig returns the path of the kubelet's kubeconfig, or an empty string.
+	KubeletKubeconfig func() string
+	// HasStarted reports whether a container of a temporary Pod is running or has exited.
+	HasStarted func(context.Context, render.Manifest) bool
+	// Volumes is the directory of the real Pods' ConfigMaps and Secrets.
+	Volumes *volumes.Dir
+	// VisitEtcd calls visit for each key below dir in the etcd member of a Pod. It is nil if perch does not connect to etcd.
+	VisitEtcd func(ctx context.Context, pod *corev1.Pod, dir string, visit func(key string, value []byte)) error
+}
+
+// component is a control plane component with the manifest that contains it.
+type component struct {
+	controlplane.Component
+	manifest render.Manifest
+}
+
+func findComponent(manifests render.Manifests, name string) (component, bool) {
+	for _, m := range manifests {
+		if found, ok := controlplane.Find(m.Pod, name); ok {
+			return component{Component: found, manifest: m}, true
+		}
+	}
+	return component{}, false
+}
+
+// outcomes maps the name of a check to nil, to a verdictError, to an exitError, or to the last error before its timeout.
+type outcomes map[string]error
+
+// checker runs the checks of the control plane for one change.
+type checker struct {
+	rehearser *Rehearser
+	lock      *manifestdir.RehearsalLock
+	change    Change
+	// checks lists the checks whose components the change affects.
+	checks []check
+	// outcomes starts with the checks that need no probe.
+	outcomes outcomes
+
+	currentServer, nextServer component
+	currentKeys, nextKeys     keyring.Keyring
+	// survey is nil unless the change removes an encryption key, and surveyErr explains why it is incomplete.
+	survey    *keyring.Survey
+	surveyErr error
+	// node and nodeErr hold the result of reading this node's real Node, once that has been tried.
+	node    *realNode
+	nodeErr error
+}
+
+// newChecker returns nil if a change affects no check, or if the node has no API server whose functions it could lose.
+func (r *Rehearser) newChecker(ctx context.Context, lock *manifestdir.RehearsalLock, change Change) *checker {
+	current, hasCurrent := findComponent(change.Installed, controlplane.APIServer)
+	next, hasNext := findComponent(change.Resulting, controlplane.APIServer)
+	if r.Cluster == nil || !hasCurrent || !hasNext {
+		return nil
+	}
+	c := &checker{rehearser: r, lock: lock, change: change, outcomes: outcomes{}, currentServer: current, nextServer: next}
+	c.checks = slices.DeleteFunc(slices.Clone(checks), func(check check) bool {
+		_, isAffected := c.findOwner(check)
+		return !isAffected
+	})
+	if len(c.checks) == 0 {
+		return nil
+	}
+	c.compare(ctx)
+	return c
+}
+
+// findOwner returns the incoming component in whose result a check appears.
+func (c *checker) findOwner(check check) (component, bool) {
+	if client, isIncoming := findComponent(c.change.Incoming, check.client); isIncoming {
+		return client, true
+	}
+	return findComponent(c.change.Incoming, controlplane.APIServer)
+}
+
+// listProbes returns the checks that still need a temporary control plane.
+func (c *checker) listProbes() []check {
+	return slices.DeleteFunc(slices.Clone(c.checks), func(check check) bool {
+		_, isDecided := c.outcomes[check.name]
+		return isDecided
+	})
+}
+
+// run probes the new control plane, and adds all checks to the results of their Pods.
+func (c *checker) run(ctx context.Context, next *controlPlane, results Results) {
+	probes := c.listProbes()
+	maps.Copy(c.outcomes, next.probe(ctx, probes, 0))
+	c.judgeFailures(ctx, slices.DeleteFunc(probes, func(check check) bool { return !isFailure(c.outcomes[check.name]) }))
+	for i := range results {
+		for _, check := range c.checks {
+			if owner, _ := c.findOwner(check); owner.manifest.String() == results[i].Pod {
+				results[i].addCheck(check, c.outcomes[check.name])
+			}
+		}
+		results[i].summarizeChecks()
+	}
+}
+
+func isFailure(outcome error) bool { return verdictOf(outcome) == Failed || verdictOf(outcome) == "" }
+
+// judgeFailures turns the outcomes of failed probes into verdicts. Only a regression counts: the probe must pass with the
+// current manifests, and a timeout or an exit must then recur with the new ones.
+func (c *checker) judgeFailures(ctx context.Context, failed []check) {
+	if len(failed) == 0 {
+		return
+	}
+	current := c.startControlPlane(ctx, Change{Installed: c.change.Installed, Resulting: c.change.Installed}, nil)
+	baseline := current.probe(ctx, failed, 0)
+	uncertain := slices.DeleteFunc(failed, func(check check) bool {
+		c.outcomes[check.name] = c.compareWithBaseline(c.outcomes[check.name], baseline[check.name])
+		return verdictOf(c.outcomes[check.name]) != ""
+	})
+	if len(uncertain) == 0 {
+		return
+	}
+	if slices.ContainsFunc(c.checks, func(check check) bool { return verdictOf(c.outcomes[check.name]) == Failed }) {
+		for _, check := range uncertain {
+			c.outcomes[check.name] = newVerdictError(Inconclusive, "it failed once, and was not repeated after another check had failed: %v", c.outcomes[check.name])
+		}
+		return
+	}
+	for name, outcome := range c.startControlPlane(ctx, c.change, nil).probe(ctx, uncertain, current.longestWait) {
+		if verdictOf(outcome) == "" {
+			failure := &verdictError{verdict: Failed, message: outcome.Error() + ", in two attempts"}
+			if exit, hasExited := errors.AsType[*exitError](outcome); hasExited {
+				failure.output = exit.result.Output
+			}
+			outcome = failure
+		}
+		c.outcomes[name] = outcome
+	}
+}
+
+// compareWithBaseline returns a failure unchanged if the commit has caused it, and an inconclusive outcome otherwise.
+func (c *checker) compareWithBaseline(failure, baseline error) error {
+	switch {
+	case isFailure(baseline):
+		return newVerdictError(Inconclusive, "it fails with the current manifests too: %v", failure)
+	case baseline != nil:
+		return newVerdictError(Inconclusive, "it failed (%v), but could not be repeated with the current manifests: %v", failure, baseline)
+	case verdictOf(failure) == "" && c.mayNeedAbsentContainers():
+		return newVerdictError(Inconclusive, "it failed, possibly for lack of a container that a rehearsal does not run: %v", failure)
+	default:
+		return failure
+	}
+}
+
+// mayNeedAbsentContainers reports whether a new API server may depend on a sidecar or on another Pod of the change, such as
+// a webhook.
+func (c *checker) mayNeedAbsentContainers() bool {
+	server, isIncoming := findComponent(c.change.Incoming, controlplane.APIServer)
+	isOtherPod := func(m render.Manifest) bool { return len(findComponents(m.Pod)) == 0 }
+	hasSidecar := isIncoming && len(server.manifest.Pod.Spec.Containers) > len(findComponents(server.manifest.Pod))
+	return hasSidecar || (isIncoming && slices.ContainsFunc(c.change.Incoming, isOtherPod))
+}
+
+// listSamples returns the stored objects that a temporary API server must be able to read.
+func (c *checker) listSamples() []keyring.Sample {
+	if c.survey == nil {
+		return nil
+	}
+	return c.survey.ReadableSamples()
+}
+
+// scalePatience returns how long a probe may fail. A busy machine gets more time, in proportion to the given duration.
+func scalePatience(measured time.Duration) time.Duration {
+	return min(max(minPatience, 3*measured), maxPatience)
+}

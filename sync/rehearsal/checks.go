@@ -1,0 +1,182 @@
+package rehearsal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+)
+
+// These are the names of the checks of a control plane. They appear in JSON output and in overrides. Do not change them.
+const (
+	CheckAdvertisedAddress = "advertised-address"
+	CheckAuthorization     = "authorization"
+	CheckKubeletCredential = "kubelet-credential" //nolint:gosec // This is the name of a check.
+	CheckKubeletConnection = "kubelet-connection"
+	CheckNewTokens         = "new-tokens"
+	CheckTokenKeys         = "token-keys"
+	CheckStoredObjects     = "stored-objects"
+	CheckControllers       = "controllers"
+	CheckScheduling        = "scheduling"
+	CheckRootCA            = "root-ca"
+)
+
+// check tests one function of a control plane. It has a comparison, a probe, or both.
+type check struct {
+	name string
+	// client is the component that the check needs besides the API server, if any.
+	client string
+	// success describes a passed check, and impact what users would see if the commit were applied despite a failure.
+	success, impact string
+	// compare judges the new manifests against the current ones. Its failure is always a regression.
+	compare func(*checker) error
+	// probe uses a temporary control plane. It is repeated until it returns nil or a verdictError.
+	probe func(*controlPlane, context.Context) error
+}
+
+var authorizationCheck = check{
+	name: CheckAuthorization, probe: (*controlPlane).probeAuthorization,
+	success: "an identity without permissions is denied", impact: "every Pod could read all Secrets",
+}
+
+// checks lists causes before their effects, because the first failure is reported.
+var checks = []check{
+	{
+		name: CheckAdvertisedAddress, compare: (*checker).compareAdvertisedAddress,
+		success: "the advertised address is unchanged or belongs to this node", impact: "Pods could not reach this API server through the kubernetes Service",
+	},
+	authorizationCheck,
+	{
+		name: CheckKubeletCredential, probe: (*controlPlane).probeKubeletCredential,
+		success: "the kubelet's credential and CA get to its Node", impact: "Nodes would become NotReady",
+	},
+	{
+		name: CheckKubeletConnection, probe: (*controlPlane).probeKubeletConnection,
+		success: "the API server reaches this node's kubelet", impact: "kubectl logs, exec and port-forward would fail",
+	},
+	{
+		name: CheckNewTokens, probe: (*controlPlane).probeNewTokens,
+		success: "a new service account token is accepted", impact: "new Pods could not use the API, and no controller would work",
+	},
+	{
+		name: CheckTokenKeys, compare: (*checker).compareTokenKeys,
+		success: "the keys that verify tokens are kept", impact: "Pods whose tokens that key has signed would get 401",
+	},
+	{
+		name: CheckStoredObjects, compare: (*checker).compareEncryptionKeys, probe: (*controlPlane).probeStoredObjects,
+		success: "every encryption key in use is kept", impact: "these objects could not be read or listed",
+	},
+	{
+		name: CheckControllers, client: controlplane.ControllerManager, probe: (*controlPlane).probeControllers,
+		success: "a ReplicaSet gets a Pod", impact: "Deployments would get no new Pods",
+	},
+	{
+		name: CheckScheduling, client: controlplane.Scheduler, probe: (*controlPlane).probeScheduling,
+		success: "a Pod gets a node", impact: "new Pods would stay Pending",
+	},
+	{
+		name: CheckRootCA, client: controlplane.ControllerManager, probe: (*controlPlane).probeRootCA,
+		success: "the published root CA verifies the API server", impact: "Pods could not connect to the API server",
+	},
+}
+
+// CheckNames returns the names of all checks.
+func CheckNames() (names []string) {
+	for _, c := range checks {
+		names = append(names, c.name)
+	}
+	return names
+}
+
+// CheckResult is the result of one check of the control plane.
+type CheckResult struct {
+	Name    string  `json:"name"`
+	Verdict Verdict `json:"verdict"`
+	// Message explains the verdict. It contains no secrets.
+	Message string `json:"message"`
+}
+
+// FailedCheck returns the name of the first check that has failed, or an empty string.
+func (r Result) FailedCheck() string {
+	if i := slices.IndexFunc(r.Checks, func(c CheckResult) bool { return c.Verdict == Failed }); i >= 0 {
+		return r.Checks[i].Name
+	}
+	return ""
+}
+
+// verdictError ends a check without success. Any other error of a probe may pass with time.
+type verdictError struct {
+	verdict Verdict
+	message string
+	// output is a program's error message if it may contain secrets.
+	output string
+}
+
+func (e *verdictError) Error() string { return e.message }
+
+func newVerdictError(verdict Verdict, format string, args ...any) error {
+	return &verdictError{verdict: verdict, message: fmt.Sprintf(format, args...)}
+}
+
+// exitError ends a check whose client has exited with an error. Like a timeout, it must recur to count, because the clients
+// also exit if a busy API server responds too late.
+type exitError struct{ result Result }
+
+func (e *exitError) Error() string { return e.result.Message }
+
+// verdictOf returns the verdict that the outcome of a check stands for. It is empty after a timeout or an exitError.
+func verdictOf(outcome error) Verdict {
+	if outcome == nil {
+		return Passed
+	}
+	if final, ok := errors.AsType[*verdictError](outcome); ok {
+		return final.verdict
+	}
+	return ""
+}
+
+// addCheck records the final outcome of a check in the result of a Pod. The first failure replaces the Pod's message.
+func (r *Result) addCheck(c check, outcome error) {
+	result := CheckResult{Name: c.name, Verdict: Passed, Message: c.success}
+	if final, ok := errors.AsType[*verdictError](outcome); ok {
+		result.Verdict = final.verdict
+		result.Message = final.message
+		if final.verdict == Failed {
+			result.Message += "; " + c.impact
+		}
+		if final.verdict == Failed && r.Verdict != Failed {
+			r.Verdict = Failed
+			r.Message = fmt.Sprintf("check %s failed: %s", c.name, result.Message)
+			r.Output = final.output
+		}
+	}
+	r.Checks = append(r.Checks, result)
+}
+
+// summarizeChecks adds the checks without a verdict to the message of a Pod that has not failed.
+func (r *Result) summarizeChecks() {
+	if r.Verdict == Failed {
+		return
+	}
+	open := slices.DeleteFunc(slices.Clone(r.Checks), func(c CheckResult) bool { return c.Verdict == Passed })
+	for len(open) > 0 {
+		first := open[0]
+		var names []string
+		open = slices.DeleteFunc(open, func(c CheckResult) bool {
+			isAlike := c.Verdict == first.Verdict && c.Message == first.Message
+			if isAlike {
+				names = append(names, c.Name)
+			}
+			return isAlike
+		})
+		action := "skipped"
+		if first.Verdict == Inconclusive {
+			r.Verdict = Inconclusive
+			action = "no verdict on"
+		}
+		r.Message += fmt.Sprintf("; %s %s, because %s", action, strings.Join(names, ", "), first.Message)
+	}
+}

@@ -1,0 +1,117 @@
+package rehearsal
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/keyring"
+	"github.com/perch-gitops/perch/sync/kubelet"
+)
+
+// This file holds the checks that compare the new API server with the current one, and need no temporary Pod.
+
+// surveyTimeout limits the search for encrypted objects in the real etcd.
+const surveyTimeout = 2 * time.Minute
+
+// compare decides the checks that are overridden, that fail their comparison, or that have nothing to probe.
+func (c *checker) compare(ctx context.Context) {
+	if _, isIncoming := findComponent(c.change.Incoming, controlplane.APIServer); isIncoming {
+		c.currentKeys = c.readKeyring(c.currentServer)
+		c.nextKeys = c.readKeyring(c.nextServer)
+		c.survey = keyring.NewSurvey(c.currentKeys, c.nextKeys)
+	}
+	if c.survey != nil && !slices.Contains(c.change.OverriddenChecks, CheckStoredObjects) {
+		c.surveyErr = c.surveyEtcd(ctx)
+	}
+	for _, check := range c.checks {
+		switch {
+		case slices.Contains(c.change.OverriddenChecks, check.name):
+			c.outcomes[check.name] = newVerdictError(Skipped, "the fleet file overrides it")
+		case check.compare != nil:
+			if err := check.compare(c); err != nil || check.probe == nil || len(c.listSamples()) == 0 {
+				c.outcomes[check.name] = err
+			}
+		}
+	}
+}
+
+func (c *checker) readKeyring(server component) keyring.Keyring {
+	return keyring.Read(server.Settings, func(file string) ([]byte, error) {
+		return c.rehearser.Cluster.Volumes.ReadMountedFile(server.manifest, server.Container, file)
+	})
+}
+
+// surveyEtcd searches the real etcd for the encryption keys in use.
+func (c *checker) surveyEtcd(ctx context.Context) error {
+	member, _, isLocal := controlplane.FindLocalEtcd(c.change.Installed.ListPods(), c.currentServer.Component)
+	visitEtcd := c.rehearser.Cluster.VisitEtcd
+	switch {
+	case !isLocal:
+		return newVerdictError(Skipped, externalEtcdReason)
+	case visitEtcd == nil:
+		return newVerdictError(Skipped, "etcd.mode is none in the agent configuration")
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	prefix := etcdPrefix(c.currentServer.Component)
+	for _, dir := range c.survey.Directories() {
+		c.rehearser.Heartbeat()
+		err := visitEtcd(ctx, member, prefix+dir, func(key string, value []byte) {
+			c.rehearser.Heartbeat()
+			c.survey.Add(strings.TrimPrefix(key, prefix), value)
+		})
+		if err != nil {
+			return newVerdictError(Inconclusive, "the keys in use are unknown: %v", err)
+		}
+	}
+	return nil
+}
+
+// etcdPrefix returns the beginning of an API server's keys in etcd (k8s.io/apiserver/pkg/storage/etcd3, New).
+func etcdPrefix(server controlplane.Component) string {
+	return strings.TrimSuffix(path.Join("/", cmp.Or(server.Get("etcd-prefix"), "/registry")), "/") + "/"
+}
+
+func (c *checker) compareEncryptionKeys() error {
+	if !c.currentKeys.HasEncryptionKeys() || !c.nextKeys.HasEncryptionKeys() {
+		return newVerdictError(Skipped, "perch cannot read the encryption configuration")
+	}
+	if c.survey == nil {
+		return nil
+	}
+	if err := c.survey.Check(); err != nil { // An incomplete survey suffices to find a fault.
+		return newVerdictError(Failed, "%v", err)
+	}
+	return c.surveyErr
+}
+
+func (c *checker) compareTokenKeys() error {
+	if !c.currentKeys.HasTokenKeys() || !c.nextKeys.HasTokenKeys() {
+		return newVerdictError(Skipped, "perch cannot read the keys that verify tokens")
+	}
+	if file := c.currentKeys.FindLostTokenKey(c.nextKeys); file != "" {
+		return newVerdictError(Failed, "%s has lost a key that verifies tokens", file)
+	}
+	return nil
+}
+
+func (c *checker) compareAdvertisedAddress() error {
+	current := net.ParseIP(c.currentServer.Get("advertise-address"))
+	next := net.ParseIP(c.nextServer.Get("advertise-address"))
+	// The API server or the kubelet replaces an absent, unspecified or variable address with one of the node's.
+	isOwn := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() || kubelet.IsLocalIP(ip) }
+	switch {
+	case next.Equal(current), isOwn(next):
+		return nil
+	case isOwn(current):
+		return newVerdictError(Failed, "--advertise-address=%s is not an address of this node", next)
+	default:
+		return newVerdictError(Inconclusive, "neither the current nor the new --advertise-address is an address of this node")
+	}
+}

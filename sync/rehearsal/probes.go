@@ -1,0 +1,169 @@
+package rehearsal
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/kubeapi"
+)
+
+// This file holds the probes, which use a temporary control plane as its clients would.
+
+var errUnprotected = newVerdictError(Skipped, "no real object is copied to an API server that may let anyone read it")
+
+func (p *controlPlane) probeAuthorization(ctx context.Context) error {
+	return p.server.access.checkStrangerIsDenied(ctx)
+}
+
+func (a *access) checkStrangerIsDenied(ctx context.Context) error {
+	err := a.stranger.Get(ctx, "/api/v1/namespaces/kube-system/secrets?limit=1", nil)
+	switch status := kubeapi.StatusCode(err); {
+	case err == nil:
+		return newVerdictError(Failed, "an identity without permissions may list Secrets")
+	// An API server denies a request with 500 if it cannot reach its webhook (k8s.io/apiserver/pkg/endpoints/filters).
+	case status == http.StatusForbidden, status == http.StatusInternalServerError:
+		return nil
+	default:
+		return fmt.Errorf("the API server neither allowed nor denied a request: %w", err)
+	}
+}
+
+func (p *controlPlane) probeKubeletCredential(ctx context.Context) error {
+	cluster := p.checker.rehearser.Cluster
+	kubelet, err := kubeapi.FromKubeconfig(cluster.KubeletKubeconfig(), p.server.access.admin.URL)
+	if err != nil {
+		return newVerdictError(Skipped, "the kubelet has no credential that perch can use")
+	}
+	switch err := kubelet.Get(ctx, kubeapi.NodePath(cluster.NodeName), nil); {
+	case err == nil, kubeapi.StatusCode(err) == http.StatusNotFound: // The Node may not have been copied.
+		return nil
+	case kubeapi.IsUntrusted(err):
+		return newVerdictError(Failed, "the kubelet rejects the API server's certificate: %v", err)
+	case kubeapi.IsDenied(err):
+		return newVerdictError(Failed, "the kubelet's request for its Node got %v", err)
+	default:
+		return fmt.Errorf("the kubelet's request for its Node failed: %w", err)
+	}
+}
+
+func (p *controlPlane) probeKubeletConnection(ctx context.Context) error {
+	if server, _ := findComponent(p.change.Resulting, controlplane.APIServer); server.Get("egress-selector-config-file") != "" {
+		return newVerdictError(Skipped, "an egress selector routes this connection")
+	}
+	if err := p.copyNode(ctx); err != nil {
+		return err
+	}
+	// The real kubelet authorizes this request through the real API server.
+	switch err := p.server.access.admin.Get(ctx, kubeapi.NodePath(p.checker.rehearser.Cluster.NodeName)+"/proxy/healthz", nil); {
+	case err == nil:
+		return nil
+	case kubeapi.IsDenied(err), strings.Contains(err.Error(), "x509:"):
+		return newVerdictError(Failed, "a request to the kubelet got %v", err)
+	default:
+		return fmt.Errorf("a request to the kubelet failed: %w", err)
+	}
+}
+
+func (p *controlPlane) probeNewTokens(ctx context.Context) error {
+	if err := p.createServiceAccount(ctx); err != nil {
+		return err
+	}
+	var issued struct{ Status struct{ Token string } }
+	holder := p.server.access.admin
+	if err := holder.Post(ctx, namespacePath+"/serviceaccounts/"+objectName+"/token", map[string]any{"spec": struct{}{}}, &issued); err != nil {
+		return fmt.Errorf("no token was issued: %w", err)
+	}
+	holder.Token = issued.Status.Token
+	switch err := holder.Get(ctx, "/api", nil); {
+	case err == nil, kubeapi.StatusCode(err) == http.StatusForbidden:
+		return nil
+	case kubeapi.IsDenied(err):
+		return newVerdictError(Failed, "the API server rejects a token that it has just issued")
+	default:
+		return fmt.Errorf("a request with a new token failed: %w", err)
+	}
+}
+
+func (p *controlPlane) probeStoredObjects(ctx context.Context) error {
+	if !p.isProtected {
+		return errUnprotected
+	}
+	server, _ := findComponent(p.change.Resulting, controlplane.APIServer)
+	reader := p.server.access.admin
+	reader.Accept = kubeapi.MetadataOnly // The plaintext stays in the temporary Pod.
+	for _, sample := range p.checker.listSamples() {
+		entry := map[string][]byte{"key": []byte(etcdPrefix(server.Component) + sample.Path), "value": sample.Value}
+		if err := p.server.access.etcd.Post(ctx, "/v3/kv/put", entry, nil); err != nil {
+			return newVerdictError(Inconclusive, "no object could be copied to the temporary etcd: %v", err)
+		}
+		// The server's message is omitted, because it names the object.
+		if err := reader.Get(ctx, sample.APIPath(), nil); kubeapi.StatusCode(err) != 0 {
+			return fmt.Errorf("etcd has %s, and reading one of them returned status %d", sample, kubeapi.StatusCode(err))
+		} else if err != nil {
+			return fmt.Errorf("etcd has %s, and reading one of them failed: %w", sample, err)
+		}
+	}
+	return nil
+}
+
+func (p *controlPlane) probeControllers(ctx context.Context) error {
+	if err := p.createReplicaSet(ctx); err != nil {
+		return err
+	}
+	var pods corev1.PodList
+	if err := p.server.access.admin.Get(ctx, namespacePath+"/pods?labelSelector="+replicaLabel, &pods); err != nil {
+		return err
+	}
+	if len(pods.Items) == 0 {
+		return errors.New("a ReplicaSet got no Pod")
+	}
+	return nil
+}
+
+func (p *controlPlane) probeScheduling(ctx context.Context) error {
+	if err := p.createNode(ctx); err != nil {
+		return err
+	}
+	if err := p.createPod(ctx); err != nil {
+		return err
+	}
+	var pod corev1.Pod
+	if err := p.server.access.admin.Get(ctx, namespacePath+"/pods/"+objectName, &pod); err != nil {
+		return err
+	}
+	if pod.Spec.NodeName == "" {
+		return errors.New("a Pod got no node")
+	}
+	return nil
+}
+
+// probeRootCA connects as a Pod does: to the address of the kubernetes Service, with the CA from its namespace.
+func (p *controlPlane) probeRootCA(ctx context.Context) error {
+	if err := p.createNamespace(ctx); err != nil {
+		return err
+	}
+	client := p.server.access.admin
+	var published corev1.ConfigMap
+	if err := client.Get(ctx, namespacePath+"/configmaps/kube-root-ca.crt", &published); err != nil {
+		return fmt.Errorf("no root CA was published: %w", err)
+	}
+	var service corev1.Service
+	if err := client.Get(ctx, kubeapi.KubernetesServicePath, &service); err != nil {
+		return err
+	}
+	client.TLS = &tls.Config{ServerName: service.Spec.ClusterIP, RootCAs: x509.NewCertPool()}
+	client.TLS.RootCAs.AppendCertsFromPEM([]byte(published.Data["ca.crt"]))
+	err := client.Get(ctx, "/version", nil)
+	if kubeapi.IsUntrusted(err) {
+		return newVerdictError(Failed, "the root CA for Pods does not verify the API server at %s: %v", service.Spec.ClusterIP, err)
+	}
+	return err
+}

@@ -1,0 +1,96 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/keyring"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// This file makes a key reach every API server before any of them uses it, and keeps it there while any of them does.
+
+// otherAPIServer is the API server of another node.
+type otherAPIServer struct {
+	name string
+	// keys is nil if that node has not published them.
+	keys *keyring.Summary
+}
+
+// checkKeys delays a commit after which this API server and another one could not read each other's objects or tokens.
+func (s SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Duration) error {
+	running := findAPIServer(p.inPlace)
+	if p.replaces != nil { // The change that is being replaced has not succeeded, so a fix may undo it.
+		running = findAPIServer(p.from.Manifests)
+	}
+	incoming := findAPIServer(p.rehearsalChange().Incoming)
+	if running == nil || incoming == nil || p.next.Source != state.SourceGit || p.shouldSkipPeers() {
+		return nil
+	}
+	current := s.readKeyring(*running)
+	next := s.readKeyring(*incoming)
+	if current.Equal(next) {
+		return nil
+	}
+	others, err := s.listOtherAPIServers(ctx, p, maxAge)
+	if err != nil {
+		return newReadVersionsError(p, err)
+	}
+	for _, other := range others {
+		if err := current.CheckReplacement(next, other.name, other.keys); err != nil {
+			reason := fmt.Sprintf("commit %s is waiting because %v; every API server must have a key before any of them uses it, and keep it "+
+				"until none does, so add, use and remove a key in separate commits; to proceed anyway, run `perch sync --alone`", p.next.ShortCommit(), err)
+			return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckSkew, Reason: reason, RetryAt: time.Now().Add(skewRetryInterval)}}
+		}
+	}
+	return nil
+}
+
+// listOtherAPIServers combines the Nodes with the members of etcd, which need no access to the Kubernetes API. A cluster
+// that does not respond delays only a change that needs a slot.
+func (s SkewChecker) listOtherAPIServers(ctx context.Context, p *plan, maxAge time.Duration) (others []otherAPIServer, err error) {
+	unknown := otherAPIServer{name: "another API server, judged by this node's current keys,"}
+	if p.ReadVersions != nil {
+		nodes, err := p.ReadVersions(ctx, maxAge)
+		if err != nil && p.needsSlot(s.store) {
+			return nil, err
+		}
+		for _, node := range nodes {
+			switch published := node.Published; {
+			case published != nil && published.Keys != nil && node.IsInGroup:
+				others = append(others, otherAPIServer{name: "the API server of " + node.Name, keys: published.Keys})
+			case published != nil && (published.Keys != nil || published.Running.APIServer != ""), published == nil && node.IsControlPlane:
+				others = append(others, unknown)
+			}
+		}
+	}
+	if s.cluster.Peers != nil && s.cluster.Peers.Count(ctx, p.inPlace.ListPods()) > len(others) {
+		others = append(others, unknown)
+	}
+	return slices.Compact(others), nil
+}
+
+// summarizeKeys returns the keys that other nodes can rely on. Those of a change in progress may still be rolled back.
+func (s SkewChecker) summarizeKeys(inPlace render.Manifests) *keyring.Summary {
+	if change := s.store.State().InProgress; change != nil {
+		inPlace, _ = s.ledger.loadRevision(change.From.Digest) // Without the revision, the keys are unknown.
+	}
+	server := findAPIServer(inPlace)
+	if server == nil {
+		return nil
+	}
+	return s.readKeyring(*server).Summarize()
+}
+
+func (s SkewChecker) readKeyring(m render.Manifest) keyring.Keyring {
+	if s.volumes == nil {
+		return keyring.Keyring{}
+	}
+	server, _ := controlplane.Find(m.Pod, controlplane.APIServer)
+	return keyring.Read(server.Settings, func(file string) ([]byte, error) { return s.volumes.ReadMountedFile(m, server.Container, file) })
+}

@@ -1,0 +1,115 @@
+package route
+
+import (
+	"slices"
+
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+)
+
+// Query describes what Plan needs to know about the other nodes.
+type Query struct {
+	// NeedsPeers is false if Input.Peers has no effect on the route.
+	NeedsPeers bool
+	// Contested lists the commits between a canceled barrier and its cancellation. If Input.Peers is only a sample, it must
+	// include some of the nodes that run them.
+	Contested []string
+}
+
+// NewQuery returns the query for an input whose peers are not set yet.
+func NewQuery(in Input) Query {
+	p := newPlanner(in)
+	q := Query{NeedsPeers: p.position == "" && in.Graph.IsShallow}
+	for _, step := range p.steps {
+		if p.hasPassed(step) {
+			continue
+		}
+		contested := p.listContested(step)
+		q.Contested = append(q.Contested, contested...)
+		q.NeedsPeers = q.NeedsPeers || len(contested) > 0 || !p.contains(p.Running, step.Commit)
+	}
+	slices.Sort(q.Contested)
+	q.Contested = slices.Compact(q.Contested)
+	return q
+}
+
+// IsOvertaken reports whether the other nodes have finished the first step since the route was planned.
+func (r Route) IsOvertaken(peers []rule.Node) bool {
+	if len(r.Steps) == 0 {
+		return false
+	}
+	current := *r.planner
+	current.Peers = peers
+	current.voters = current.selectVoters()
+	return current.isFinished(r.Steps[0]) && !r.planner.isFinished(r.Steps[0])
+}
+
+// selectVoters returns the peers that decide whether a step is finished. A control-plane node follows only the control
+// plane: workers that join need not be affected by a step, and may well be the majority. A node without a position
+// follows only the nodes that have one.
+func (p *planner) selectVoters() []rule.Node {
+	voters := slices.DeleteFunc(slices.Clone(p.Peers), func(peer rule.Node) bool {
+		return !peer.CountsAtBarriers() || (p.position == "" && !p.has(peer.Commit))
+	})
+	controlPlane := slices.DeleteFunc(slices.Clone(voters), func(peer rule.Node) bool { return !peer.IsControlPlane })
+	if p.IsControlPlane && (len(controlPlane) > 0 || p.position != "") {
+		return controlPlane
+	}
+	return voters
+}
+
+// isFinished reports whether most other nodes have passed the barrier of a step, or are passing it without the step.
+func (p *planner) isFinished(step Step) bool {
+	if len(p.voters) == 0 {
+		return false
+	}
+	return 2*len(p.listUnpassed(p.describeBarrier(step))) < len(p.voters)
+}
+
+// listUnpassed returns the voters that are not known to have passed a barrier.
+func (p *planner) listUnpassed(barrier rule.Barrier) []rule.Node {
+	return slices.DeleteFunc(slices.Clone(p.voters), func(peer rule.Node) bool {
+		return p.contains(peer.Commit, barrier.Commit) || barrier.IsSkippedBy(peer)
+	})
+}
+
+// findUnplacedPeer returns the name of a node that may have passed the barrier of a step in another version of the history,
+// provided that such nodes could make the step finished. Otherwise it returns an empty string.
+func (p *planner) findUnplacedPeer(step Step) string {
+	barrier := p.describeBarrier(step)
+	isForeign := func(commit string) bool { return commit != "" && !p.has(commit) && !p.Repository.IsAncestor(commit) }
+	unpassed := p.listUnpassed(barrier)
+	unplaced := slices.DeleteFunc(slices.Clone(unpassed), func(peer rule.Node) bool {
+		mayBeBeyond := slices.Contains(barrier.Beyond, peer.DesiredCommit) || isForeign(peer.DesiredCommit)
+		return !mayBeBeyond || !isForeign(peer.Commit)
+	})
+	if len(unplaced) == 0 || 2*(len(unpassed)-len(unplaced)) >= len(p.voters) {
+		return ""
+	}
+	return unplaced[0].Name
+}
+
+// listContested returns the commits that contain the barrier of a canceled step, but not its cancellation.
+func (p *planner) listContested(step Step) []string {
+	cancellation := p.cancellations[step.Barrier]
+	if cancellation == "" {
+		return nil
+	}
+	return p.list(func(commit string) bool { return p.contains(commit, step.Barrier) && !p.contains(commit, cancellation) })
+}
+
+// isCancellationVoid reports whether another node has passed the barrier of a step while it was in force. A node that runs a
+// later step may have come there through the cancellation, which is certain if the barrier is still held.
+func (p *planner) isCancellationVoid(step Step) bool {
+	if p.IsAlone {
+		return false
+	}
+	barrier := p.describeBarrier(step)
+	contested := p.listContested(step)
+	isHeld := slices.ContainsFunc(p.Peers, func(peer rule.Node) bool {
+		return barrier.IsSeenBy(peer) && peer.CountsAtBarriers() && !slices.Contains(barrier.Reached, peer.Commit)
+	})
+	return slices.ContainsFunc(p.Peers, func(peer rule.Node) bool {
+		runsLaterStep := p.isStep(peer.Commit)
+		return barrier.IsSeenBy(peer) && slices.Contains(contested, peer.Commit) && !(runsLaterStep && isHeld)
+	})
+}

@@ -1,0 +1,100 @@
+package route
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+)
+
+// Step is a commit that all nodes must run before any of them passes a barrier.
+type Step struct {
+	Commit  string
+	Barrier string
+	// Vouchers lists the commits whose signatures cover the step: its children that have the barrier as a real trailer.
+	Vouchers []string
+}
+
+// findSteps returns the steps of all barriers, in the order in which a node takes them.
+func (h *history) findSteps() []Step {
+	barriers := h.findBarriers()
+	var steps []Step
+	for _, barrier := range barriers {
+		step := Step{Commit: h.findStepCommit(barrier, barriers), Barrier: barrier}
+		for _, commit := range append([]string{barrier}, h.listMerges(barrier)...) {
+			if h.Commits[commit].HasBarrierTrailer && h.firstParent(commit) == step.Commit {
+				step.Vouchers = append(step.Vouchers, commit)
+			}
+		}
+		steps = append(steps, step)
+	}
+	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(h.indexes[a.Commit], h.indexes[b.Commit]) })
+	return steps
+}
+
+// findBarriers returns the commits with a barrier line, except for the merges that repeat a line of their branch.
+func (h *history) findBarriers() (barriers []string) {
+	bringsBarrier := map[string]bool{}
+	for _, commit := range h.order {
+		if h.Commits[commit].BarrierLines == 0 || h.firstParent(commit) == "" || bringsBarrier[commit] {
+			continue
+		}
+		barriers = append(barriers, commit)
+		for _, merge := range h.listMerges(commit) {
+			bringsBarrier[merge] = true
+		}
+	}
+	return barriers
+}
+
+// findStepCommit returns the parent of a barrier or, if the first parent of a merge that brought the barrier in contains
+// that commit, this first parent. The step stays in place if the merge brings in a later step as well, because a node
+// could not get to that one from the first parent.
+func (h *history) findStepCommit(barrier string, barriers []string) string {
+	step := h.firstParent(barrier)
+	for _, merge := range h.listMerges(barrier) {
+		target := h.firstParent(merge)
+		isStranded := func(other string) bool {
+			otherStep := h.firstParent(other)
+			return h.contains(otherStep, barrier) && h.contains(merge, other) && other != merge && !h.contains(otherStep, target)
+		}
+		if h.contains(target, step) && !slices.ContainsFunc(barriers, isStranded) {
+			step = target
+		}
+	}
+	return step
+}
+
+// describeBarrier returns the barrier of a step in the form in which other nodes are checked against it.
+func (h *history) describeBarrier(step Step) rule.Barrier {
+	ancestors := h.findAncestors(step.Commit)
+	return rule.Barrier{
+		Commit:  step.Barrier,
+		Reached: append([]string{step.Commit}, h.list(func(commit string) bool { return !ancestors[commit] })...),
+		Beyond: h.list(func(commit string) bool {
+			return h.contains(commit, step.Barrier) || (!ancestors[commit] && !h.contains(commit, step.Commit))
+		}),
+		IsFirstParentTrailer: slices.ContainsFunc(step.Vouchers, h.isFirstParent),
+	}
+}
+
+// findCancellations maps each commit that is canceled or reverted to the first commit that does so, and is not canceled
+// itself. A commit that cancels a merge also cancels the commits that the merge brought in.
+func (h *history) findCancellations() map[string]string {
+	cancellations := map[string]string{}
+	for i, commit := range slices.Backward(h.order) {
+		if byMerge := cancellations[h.broughtBy[commit]]; cancellations[commit] == "" && byMerge != "" {
+			cancellations[commit] = byMerge
+		}
+		if cancellations[commit] != "" {
+			continue
+		}
+		for _, prefix := range h.Commits[commit].Cancels {
+			if target := slices.IndexFunc(h.order[:i], func(hash string) bool { return strings.HasPrefix(hash, prefix) }); target >= 0 {
+				cancellations[h.order[target]] = commit
+			}
+		}
+	}
+	return cancellations
+}

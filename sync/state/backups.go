@@ -1,0 +1,121 @@
+package state
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/durable"
+)
+
+const backupsFile = "backups.json"
+
+// Backups holds the results of this node's backups. It is a part of `perch status -o json`.
+type Backups struct {
+	// Local describes the backups in the state directory.
+	Local BackupTarget `json:"local"`
+	// Destinations describes the copies, by the name of their destination.
+	Destinations map[string]BackupTarget `json:"destinations,omitempty"`
+	// Omitted lists the files that the last backup should contain but does not, each with the reason.
+	Omitted []string `json:"omitted,omitempty"`
+	// Drill is the result of the last restore drill of a local backup.
+	Drill *Drill `json:"drill,omitempty"`
+	// Proven lists the last drills that have passed, oldest first.
+	Proven []Drill `json:"proven,omitempty"`
+	// Running is the step that a process has begun and not finished.
+	Running *BackupStep `json:"running,omitempty"`
+}
+
+// BackupTarget describes the backups in one place.
+type BackupTarget struct {
+	// Last is the newest backup that has been stored there.
+	Last *StoredBackup `json:"last,omitempty"`
+	// Failure is set if the last attempt has failed.
+	Failure *BackupFailure `json:"failure,omitempty"`
+}
+
+// StoredBackup identifies a backup.
+type StoredBackup struct {
+	// Name is the name of the unencrypted file.
+	Name string `json:"name"`
+	// Time is when the snapshot was taken.
+	Time      time.Time `json:"time"`
+	SizeBytes int64     `json:"sizeBytes"`
+	// SHA256 is the hash of an encrypted copy. Anyone who knows a recipient can write such a file.
+	SHA256 string `json:"sha256,omitempty"`
+}
+
+// BackupFailure describes a failed attempt to take, copy or prune backups.
+type BackupFailure struct {
+	Time    time.Time `json:"time"`
+	Message string    `json:"message"`
+}
+
+// Drill is the result of a restore drill.
+type Drill struct {
+	// Backup is the name of the backup.
+	Backup string    `json:"backup"`
+	Time   time.Time `json:"time"`
+	// Verdict is Passed, Failed, Inconclusive or Skipped.
+	Verdict string `json:"verdict"`
+	Message string `json:"message,omitempty"`
+}
+
+// BackupStep is a step of a backup. If both fields are empty, the step is taking the backup.
+type BackupStep struct {
+	// Destination is the name of the destination to which a backup is being copied.
+	Destination string `json:"destination,omitempty"`
+	// Drill is the name of the backup that is being drilled.
+	Drill string `json:"drill,omitempty"`
+}
+
+// BackupTimes summarizes Backups for other nodes. A zero time means never.
+type BackupTimes struct {
+	// Backup is the time of the newest local backup, and Copy that of the newest backup in any destination.
+	Backup time.Time `json:"backup,omitzero"`
+	Copy   time.Time `json:"copy,omitzero"`
+	// Drill is the time of the last drill that has passed.
+	Drill time.Time `json:"drill,omitzero"`
+}
+
+// Times returns the summary of b, which may be nil.
+func (b *Backups) Times() (times BackupTimes) {
+	if b == nil {
+		return times
+	}
+	if b.Local.Last != nil {
+		times.Backup = b.Local.Last.Time
+	}
+	for _, destination := range b.Destinations {
+		if destination.Last != nil && destination.Last.Time.After(times.Copy) {
+			times.Copy = destination.Last.Time
+		}
+	}
+	if len(b.Proven) > 0 {
+		times.Drill = b.Proven[len(b.Proven)-1].Time
+	}
+	return times
+}
+
+// Clone returns a copy that shares nothing that is ever modified.
+func (b Backups) Clone() *Backups {
+	b.Destinations = maps.Clone(b.Destinations)
+	b.Proven = slices.Clone(b.Proven)
+	return &b
+}
+
+// ReadBackups returns the results of this node's backups, or nil if there are none. The backups themselves do not depend on
+// this file, so a damaged one counts as missing.
+func ReadBackups(dir string) *Backups {
+	backups := &Backups{}
+	if readJSON(filepath.Join(dir, backupsFile), backups) != nil {
+		return nil
+	}
+	return backups
+}
+
+// SaveBackups replaces the results. The caller must hold the lock of the backups.
+func SaveBackups(dir string, backups Backups) error {
+	return durable.WriteJSON(filepath.Join(dir, backupsFile), backups)
+}

@@ -1,0 +1,78 @@
+package state
+
+import (
+	"path/filepath"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/durable"
+)
+
+const (
+	etcdObservationFile = "etcd-status.json"
+	defragmentationFile = "defragmentation.json"
+)
+
+// EtcdUsage describes the database of an etcd member.
+type EtcdUsage struct {
+	Revision int64 `json:"revision,omitempty"`
+	// SizeBytes is the size of the file, which counts against the quota. InUseBytes excludes its free pages.
+	SizeBytes  int64 `json:"sizeBytes,omitempty"`
+	InUseBytes int64 `json:"inUseBytes,omitempty"`
+	// QuotaBytes is zero if there is no quota, or if it is unknown.
+	QuotaBytes int64 `json:"quotaBytes,omitempty"`
+	// Alarms lists the names of the cluster's active alarms, such as NOSPACE.
+	Alarms []string `json:"alarms,omitempty"`
+}
+
+// EtcdObservation is what the agent has last seen of this node's etcd member.
+type EtcdObservation struct {
+	EtcdUsage
+	// Others lists the other members of its cluster.
+	Others []EtcdMember `json:"others,omitempty"`
+	// Foreign lists the names of those that respond as members of another cluster.
+	Foreign []string `json:"foreign,omitempty"`
+	// IsOutdated is true if one of them was restored without this member.
+	IsOutdated bool `json:"outdated,omitempty"`
+}
+
+// ReadEtcdObservation returns the last observation, or nil.
+func ReadEtcdObservation(dir string) *EtcdObservation {
+	observation := &EtcdObservation{}
+	if readJSON(filepath.Join(dir, etcdObservationFile), observation) != nil {
+		return nil
+	}
+	return observation
+}
+
+// SaveEtcdObservation records an observation, or that there is no member if it is nil. The file is advisory.
+func SaveEtcdObservation(dir string, observation *EtcdObservation) error {
+	path := filepath.Join(dir, etcdObservationFile)
+	if observation == nil {
+		return durable.Remove(path)
+	}
+	return durable.WriteJSONNoSync(path, observation)
+}
+
+// Defragmentation describes the last restart with which the agent defragmented the member.
+type Defragmentation struct {
+	Time time.Time `json:"time"`
+	// Digest is that of the member's manifest, and SizeBytes the size of its database before the restart.
+	Digest    string `json:"digest"`
+	SizeBytes int64  `json:"sizeBytes"`
+	// HasShrunk is true once the database has been smaller than that.
+	HasShrunk bool `json:"shrunk,omitempty"`
+}
+
+// ReadDefragmentation returns the last such restart, or nil.
+func ReadDefragmentation(dir string) *Defragmentation {
+	last := &Defragmentation{}
+	if readJSON(filepath.Join(dir, defragmentationFile), last) != nil {
+		return nil
+	}
+	return last
+}
+
+// SaveDefragmentation records a restart durably.
+func SaveDefragmentation(dir string, last Defragmentation) error {
+	return durable.WriteJSON(filepath.Join(dir, defragmentationFile), last)
+}
