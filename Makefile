@@ -31,8 +31,8 @@ AT_ONCE ?= 2
 test: needs-test build ## Run the tests that need no kubelet (installs prerequisites as root on Debian; use AT_ONCE=1 on a busy machine)
 	@$(MAKE) --no-print-directory -j $(AT_ONCE) test-product test-program test-parity
 
-test-product: # These tests mostly wait, so run many in parallel.
-	$(GO) test -p $$(($(AT_ONCE) * $$(getconf _NPROCESSORS_ONLN))) -parallel 16 -timeout 40m ./...
+test-product: # These tests mostly wait, so run many in parallel. A larger heap saves a third of the time spent on YAML.
+	GOGC=400 $(GO) test -p $$(($(AT_ONCE) * $$(getconf _NPROCESSORS_ONLN))) -parallel 16 -timeout 40m ./...
 
 test-program: # Disable the test cache, which does not track the binary built from the main module.
 	cd test && $(GO) test -count=1 -timeout 40m -short ./...

@@ -8,7 +8,7 @@ PATH=$PATH:/usr/sbin:/sbin # where sshd is, whoever asks
 declare -A needs=(
   [demo]='git make=make'
   [test]='sshd=openssh-server ssh=openssh-client gpg=gnupg curl gh openssl prometheus promtool=prometheus prometheus-node-exporter man=man-db'
-  [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client'
+  [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age zstd strace'
   [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools'
   [ci]='gcc lintian rpmlint cpio shellcheck ansible-lint'
   [lint]='git shellcheck ansible-lint'

@@ -17,10 +17,10 @@ var (
 	topLevelTest = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 )
 
-// Every promise of docs/guarantees.md names tests that there are, and one at least that each change has to pass.
+// Every promise of docs/development/guarantees.md names tests that there are, and one at least that each change has to pass.
 func TestEachPromiseIsHeldByATestThatEachChangePasses(t *testing.T) {
 	each, release := testCode(t)
-	page, err := os.ReadFile("../../../docs/guarantees.md")
+	page, err := os.ReadFile("../../../docs/development/guarantees.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ package multinode
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -19,9 +18,8 @@ import (
 
 // TestDisasterRecoveryAsItIsWritten has three nodes go through what docs/disaster.md is for, by the commands that it tells to type.
 func TestDisasterRecoveryAsItIsWritten(t *testing.T) {
-	d := &disaster{world: newWorld(t, "rollout: {groups: [{name: control-plane, nodeNames: [\"cp-*\"], maxUnavailable: 1}]}\n")}
+	d := &disaster{world: newEncryptedWorld(t, false)}
 	d.run("a disk has died", d.diskDies)
-	d.run("a snapshot is restored on all nodes", d.restoresAll)
 	d.run("quorum is lost", d.losesQuorum)
 	d.run("a node is removed for good", d.removesOne)
 }
@@ -61,53 +59,38 @@ func (d *disaster) foundsNothing(m *cluster.Member) {
 	}
 }
 
-// restoresAll restores on three nodes what one of them has kept before its etcd was changed.
-func (d *disaster) restoresAll(t *testing.T) {
-	ctx := limit(t, 18*time.Minute)
-	d.writes(ctx, "before")
-	d.keepsSnapshot()
-	d.writes(ctx, "after")
-	ends, restores, goesOn := d.restoring()
-	d.do(ctx, nil, ends, d.Nodes[:]...)
-	d.do(ctx, nil, restores, d.Nodes[:]...)
-	d.answers(ctx)
-	d.Say("the snapshot is restored; %q holds the rollout slot", d.holder())
-	d.do(ctx, nil, goesOn, d.Nodes[:]...)
-	d.awaitWell(ctx, d.Nodes[:]...)
-	d.has(ctx, "before", true)
-	d.has(ctx, "after", false)
-	d.goesOn(ctx)
-}
-
-// losesQuorum loses two of three members. Nothing is begun until the one that is left has been told to go on alone, and in the end there are three again. In between
-// there is one control-plane node, and a snapshot is restored on that, too.
+// losesQuorum loses two of three members. Nothing is begun until the one that is left has been told to go on alone, and in the end there are three again.
 func (d *disaster) losesQuorum(t *testing.T) {
 	ctx := limit(t, 25*time.Minute)
 	left, lost := d.Nodes[0], d.Nodes[1:]
-	d.keepsSnapshot()
 	d.writes(ctx, "last")
-	for _, m := range lost {
-		d.loses(ctx, m)
+	d.createSecret(ctx, "default")
+	d.wantRefusal(ctx, left, "still has a quorum", "etcd", "restore", "--from-member", "--yes")
+	d.loses(ctx, lost[0])
+	d.await(time.Minute, "etcd has a leader again", func() bool { return left.EtcdHealthy(ctx) == nil })
+	d.wantRefusal(ctx, left, "which is no quorum", "etcd", "remove-member", lost[1].Name, "--yes")
+	if err := lost[1].Down(ctx); err != nil { // This one keeps its disk.
+		t.Fatal(err)
 	}
 	d.waitsForAPI(left)
-	alone := d.page("Quorum is lost", 2)
-	d.do(ctx, nil, alone[0], left)
-	d.answers(ctx)
-	d.do(ctx, nil, alone[1], left)
+	d.wantRefusal(ctx, left, "add --confirm-off cp-2,cp-3", "etcd", "restore", "--from-member", "--yes")
+	d.do(ctx, nil, d.page("Quorum is lost", 1)[0], left)
 	d.awaitWell(ctx, left)
 	d.has(ctx, "last", true)
+	d.wantSecret(ctx, "default")
 	d.Say("one node serves what there was")
 
-	ends, restores, goesOn := d.restoring()
-	d.do(ctx, nil, ends, left)
-	d.do(ctx, nil, onlyFirst(d, restores), left)
-	d.answers(ctx)
-	d.do(ctx, nil, goesOn, left)
-	d.awaitWell(ctx, left)
-	d.has(ctx, "last", false)
-	d.Say("one node serves what was in the snapshot")
+	d.writes(ctx, "recovered")
+	if err := lost[1].Up(ctx); err != nil {
+		t.Fatal(err)
+	}
+	d.await(4*time.Minute, "the member that has returned knows what to do", func() bool {
+		return strings.Contains(d.agentLog(lost[1]), "etcd was restored on cp-1 without this node")
+	})
+	d.has(ctx, "recovered", true)
+	d.loses(ctx, lost[1])
 
-	for _, m := range lost { // the Nodes are in the snapshot, too
+	for _, m := range lost {
 		d.do(ctx, m, d.page("Remove a node", 2)[1], left)
 	}
 	for i, m := range lost {
@@ -172,12 +155,6 @@ func (d *disaster) goesOn(ctx context.Context) {
 	d.awaitWell(ctx, d.Nodes[:]...)
 }
 
-// answers waits until kubectl get nodes would say something.
-func (d *disaster) answers(ctx context.Context) {
-	d.t.Helper()
-	d.await(3*time.Minute, "the API server answers", func() bool { return d.Do(ctx, http.MethodGet, "/api/v1/nodes", nil, nil) == nil })
-}
-
 func (d *disaster) awaitWell(ctx context.Context, members ...*cluster.Member) {
 	d.t.Helper()
 	for _, m := range members {
@@ -211,29 +188,5 @@ func (d *disaster) has(ctx context.Context, name string, want bool) {
 	}
 	if slices.Contains(names, name) != want {
 		d.t.Errorf("there are %v; is %s among them: want %t", names, name, want)
-	}
-}
-
-// keepsSnapshot has one node keep the data of its member, by a change of etcd, and gives them to all nodes as the page says.
-func (d *disaster) keepsSnapshot() {
-	d.t.Helper()
-	if d.snapshot != nil {
-		return
-	}
-	d.git.AddFlag("etcd", "--max-snapshots=6", d.Nodes[1].Name)
-	d.commit = d.git.Push("an etcd that keeps one more snapshot")
-	d.awaitAll(d.commit, 5*time.Minute)
-	kept, err := filepath.Glob(filepath.Join(d.Nodes[1].Agent().State, "etcd", "etcd-*-"+d.Nodes[1].Name+".db"))
-	if err != nil || len(kept) == 0 {
-		d.t.Fatalf("no snapshot was kept: %v", err)
-	}
-	if d.snapshot, err = os.ReadFile(slices.Max(kept)); err != nil {
-		d.t.Fatal(err)
-	}
-	for _, m := range d.Nodes {
-		root := filepath.Join(m.Dir, "root")
-		if err := errors.Join(os.MkdirAll(root, 0o700), os.WriteFile(filepath.Join(root, "snapshot.db"), d.snapshot, 0o600)); err != nil {
-			d.t.Fatal(err)
-		}
 	}
 }

@@ -21,8 +21,7 @@ import (
 // disaster is a world in which docs/disaster.md is followed.
 type disaster struct {
 	*world
-	snapshot []byte // that is restored
-	tools    string // the page's commands by which etcdctl finds etcd
+	tools string // the page's commands by which etcdctl finds etcd
 }
 
 var shell = regexp.MustCompile("(?s)```sh\n(.*?)```")
@@ -49,17 +48,10 @@ func (d *disaster) page(heading string, blocks int) []string {
 	return found
 }
 
-// restoring are the blocks by which a snapshot is restored: what ends etcd, what gives it other data, and what lets perch go on.
-func (d *disaster) restoring() (ends, restores, goesOn string) {
-	d.t.Helper()
-	blocks := d.page("Restore a snapshot", 3)
-	return blocks[0], blocks[1], blocks[2]
-}
-
 // do runs a block of the page on some nodes at the same time. Where it names the node that comes and goes, about is meant.
 func (d *disaster) do(ctx context.Context, about *cluster.Member, block string, on ...*cluster.Member) {
 	d.t.Helper()
-	d.tools = d.page("", 1)[0]
+	d.tools = strings.Join(regexp.MustCompile(`(?m)^ *export .*\n`).FindAllString(d.page("Add a node", 3)[0], -1), "")
 	failed := make([]error, len(on))
 	var all sync.WaitGroup
 	for i, m := range on {
@@ -121,7 +113,7 @@ func (d *disaster) shell(ctx context.Context, commands string, m *cluster.Member
 		return err
 	}
 	perch := m.Agent().Command()
-	own := fmt.Sprintf("PATH=%s/etcd-3.7:$PATH\nperch() { %s \"$@\" %s; }\n", components, perch[0], strings.Join(perch[1:], " "))
+	own := fmt.Sprintf("PATH=%s/etcd-3.7:$PATH\nperch() { echo y | %s \"$@\" %s; }\n", components, perch[0], strings.Join(perch[1:], " "))
 	said, err := m.Do(ctx, "bash", "-euc", own+strings.NewReplacer(
 		"/etc/kubernetes/pki", m.PKI, "/etc/kubernetes/manifests", m.ManifestDir, "/var/lib/etcd", m.EtcdDataDir, "/root/", m.Dir+"/root/",
 		"NAME=cp-1 ADDRESS=192.0.2.11", "NAME="+m.Name+" ADDRESS="+m.IP, "192.0.2.", m.IP[:strings.LastIndex(m.IP, ".")+1],
@@ -129,8 +121,7 @@ func (d *disaster) shell(ctx context.Context, commands string, m *cluster.Member
 	if err != nil {
 		return err
 	}
-	first, _, _ := strings.Cut(said, "\n")
-	d.Say("%s: %s", m.Name, first)
+	d.Say("%s: %s", m.Name, said)
 	return nil
 }
 
@@ -187,15 +178,4 @@ func (d *disaster) tellsEtcd(m *cluster.Member, state string, members ...*cluste
 	}
 	flags := "${1}--initial-cluster=" + strings.Join(urls, ",") + "\n${1}--initial-cluster-state=" + state + "\n"
 	d.git.Write(name, initialCluster.ReplaceAllString(string(manifest), flags))
-}
-
-// onlyFirst has a block that restores a snapshot name the first node alone, as the page says for one control-plane node.
-func onlyFirst(d *disaster, block string) string {
-	d.t.Helper()
-	is := regexp.MustCompile(`MEMBERS=(cp-1=[^,\n]*),.*`)
-	if !is.MatchString(block) {
-		d.t.Fatalf("the block names no members:\n%s", block)
-	}
-	// The page asks for a suffix, because the test may already have restored a snapshot on this day.
-	return strings.Replace(is.ReplaceAllString(block, "MEMBERS=$1"), "%d)", "%d)-2", 1)
 }

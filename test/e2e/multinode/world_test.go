@@ -29,7 +29,13 @@ type world struct {
 // restarts nothing.
 func newWorld(t *testing.T, rollout string) *world {
 	t.Helper()
-	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{})}
+	return newWorldWith(t, rollout, cluster.Options{})
+}
+
+// newWorldWith is like newWorld, for a cluster with other options.
+func newWorldWith(t *testing.T, rollout string, options cluster.Options) *world {
+	t.Helper()
+	w := &world{t: t, Cluster: cluster.Start(t, options)}
 	boot(t, w.Cluster)
 	ctx := limit(t, 10*time.Minute)
 	w.apply(ctx, "../../../examples/cluster")

@@ -30,11 +30,9 @@ func TestAStandInForALoadBalancer(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := controlPlane(t, node.Options{Name: "balanced-1"}, "deadline: 2m, soak: 3s")
-	volumes, err := r.n.MountVolumes(t.Context())
-	if err != nil {
+	if _, err := r.n.MountVolumes(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	r.reconfigure("state: {", fmt.Sprintf("state: {volumes: %q, ", volumes))
 	b := balancer{address: fmt.Sprintf("%s:%d", r.n.IP, r.freePort()), haproxy: haproxy}
 	r.tl.FollowProbe("the load balancer", b.answers)
 	r.sub("Bootstrap", (*rig).bootstrap)

@@ -19,11 +19,9 @@ import (
 func TestStaticPodsWithConfigMaps(t *testing.T) {
 	t.Parallel()
 	r := controlPlane(t, node.Options{Name: "files-1", UserNamespaces: true}, "deadline: 2m, soak: 3s")
-	volumes, err := r.n.MountVolumes(t.Context())
-	if err != nil {
+	if _, err := r.n.MountVolumes(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	r.reconfigure("state: {", fmt.Sprintf("state: {volumes: %q, ", volumes))
 	r.put("overlays/app/kustomization.yaml", "resources: [app.yaml, reader.yaml, mapped.yaml]\nconfigMapGenerator: [{name: text, namespace: kube-system, literals: [text=hello]}]\n")
 	r.put("overlays/app/reader.yaml", fmt.Sprintf(readingPod, "reader", "hostNetwork: true", "reader", fmt.Sprintf("127.0.0.1:%d", r.freePort())))
 	r.put("overlays/app/mapped.yaml", fmt.Sprintf(readingPod, "mapped", "hostUsers: false", "mapped", "127.0.0.1:8080"))

@@ -31,6 +31,8 @@ type stage struct {
 	volumes   string
 	// goodCommit is the commit that the node runs.
 	goodCommit string
+	// hasLoopbackKubelet is true for the older kubelets, which the framework binds to loopback. No API server reaches them.
+	hasLoopbackKubelet bool
 
 	mutex         sync.Mutex
 	notifications strings.Builder
@@ -39,6 +41,14 @@ type stage struct {
 func newStage(t *testing.T, options node.Options) (*rig, *stage) {
 	t.Helper()
 	r := newRig(t, options)
+	s := setUpStage(t, r, func(manifest []byte) []byte { return manifest })
+	s.hasLoopbackKubelet = options.OldestStack
+	return r, s
+}
+
+// setUpStage starts kubeadm's manifests after passing them through edit.
+func setUpStage(t *testing.T, r *rig, edit func(manifest []byte) []byte) *stage {
+	t.Helper()
 	s := &stage{}
 	var err error
 	if s.volumes, err = r.n.MountVolumes(t.Context()); err != nil {
@@ -57,10 +67,10 @@ func newStage(t *testing.T, options node.Options) (*rig, *stage) {
 		_, _ = io.Copy(&s.notifications, request.Body)
 	}))
 	t.Cleanup(receiver.Close)
-	r.reconfigure("state: {", fmt.Sprintf("notifications: [{url: %q}]\nsecrets: {identities: [%q]}\nstate: {volumes: %q, ", receiver.URL, r.ageKey(), s.volumes))
+	r.reconfigure("state: {", fmt.Sprintf("notifications: [{url: %q}]\nsecrets: {identities: [%q]}\nstate: {", receiver.URL, r.ageKey()))
 	r.reconfigure("@every 2s", `@every 1h", jitter: "0s`) // The test triggers each poll.
 
-	r.runsWhatKubeadmWrote(func(manifest []byte) []byte { return manifest })
+	r.runsWhatKubeadmWrote(edit)
 	if err := r.n.GrantKubeletClient(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +83,7 @@ func newStage(t *testing.T, options node.Options) (*rig, *stage) {
 	r.put("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays:\n- {path: node, nodeSelector: {}}\n")
 	s.apiServer = node.WatchAbsence(t.Context(), r.n.APIServerReady)
 	t.Cleanup(s.apiServer.Close)
-	return r, s
+	return s
 }
 
 func (s *stage) sentNotifications() string {
@@ -116,7 +126,7 @@ func (s *stage) watchControlPlane(r *rig) (check func()) {
 	return func() {
 		r.Helper()
 		if from, to := s.apiServer.Gap(began); !from.IsZero() {
-			r.Errorf("requests to the API server failed from %s to %s", from, to)
+			r.Errorf("requests to the API server failed from %s to %s: %v", from, to, s.apiServer.FirstError(began))
 		}
 		if after := r.realContainers(); !slices.Equal(after, containers) {
 			r.Errorf("containers = %q, want %q", after, containers)
@@ -246,7 +256,23 @@ spec:
 }
 
 // rehearsedPod is an entry in the output of perch plan --rehearse -o json.
-type rehearsedPod struct{ Pod, Verdict, Message, Output string }
+type rehearsedPod struct {
+	Pod, Verdict, Message, Output string
+	Checks                        []rehearsedCheck
+}
+
+type rehearsedCheck struct{ Name, Verdict, Message string }
+
+// hasPassed reports whether a Pod has passed its rehearsal. A kubelet that no API server reaches must make exactly one
+// check inconclusive.
+func (s *stage) hasPassed(pod rehearsedPod) bool {
+	i := slices.IndexFunc(pod.Checks, func(c rehearsedCheck) bool { return c.Name == "kubelet-connection" && c.Verdict != "Skipped" })
+	if !s.hasLoopbackKubelet || i < 0 {
+		return pod.Verdict == "Passed"
+	}
+	isOld := strings.HasPrefix(pod.Checks[i].Message, "it fails with the current manifests too")
+	return isOld && pod.Verdict == "Inconclusive" && strings.Count(pod.Message, "no verdict on ") == 1
+}
 
 // planWithRehearsal runs perch plan --rehearse, and returns its exit code and results.
 func (r *rig) planWithRehearsal() (int, []rehearsedPod) {

@@ -160,7 +160,7 @@ func (s *stage) testGoodChanges(r *rig) {
 		_, pods := r.planWithRehearsal()
 		r.tl.Add("RESULT %s: accepted after %.1f s", change.name, time.Since(began).Seconds())
 		hasStarted := slices.ContainsFunc(pods, func(p rehearsedPod) bool { return strings.Contains(p.Message, "became ready") })
-		if !hasStarted || slices.ContainsFunc(pods, func(p rehearsedPod) bool { return p.Verdict != "Passed" }) {
+		if !hasStarted || slices.ContainsFunc(pods, func(p rehearsedPod) bool { return !s.hasPassed(p) }) {
 			r.Errorf("%s: results = %+v, want only passed Pods, including a started API server", change.name, pods)
 		}
 	}

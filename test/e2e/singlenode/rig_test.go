@@ -65,8 +65,8 @@ kubelet:
   api: {clientCertificate: %q, clientKey: %q}
 runtime: {endpoint: %q}
 health: {%s}
-state: {dir: %q}
-`, r.git.url, r.n.KubeletConfig, r.n.KubeadmFlags, r.kubeletRestarter(), r.n.KubeletClientCert, r.n.KubeletClientKey, r.n.CRIEndpoint, health, r.state)
+state: {dir: %q, volumes: %q}
+`, r.git.url, r.n.KubeletConfig, r.n.KubeadmFlags, r.kubeletRestarter(), r.n.KubeletClientCert, r.n.KubeletClientKey, r.n.CRIEndpoint, health, r.state, r.n.VolumesDir())
 	if r.n.Standalone && r.n.KubeletClientCert == "" {
 		config = strings.Replace(config, "  api:", "  # api:", 1)
 	}

@@ -34,7 +34,7 @@ func TestEncryptionAtRest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.reconfigure("state: {", fmt.Sprintf("secrets: {identities: [%q]}\nstate: {volumes: %q, ", r.ageKey(), volumes))
+	r.reconfigure("state: {", fmt.Sprintf("secrets: {identities: [%q]}\nstate: {", r.ageKey()))
 	r.sub("Bootstrap", (*rig).bootstrap)
 	r.sub("EncryptionComesByPush", encryptionComesByPush)
 	r.sub("AKeyIsRotatedByTwoPushes", aKeyIsRotatedByTwoPushes)

@@ -35,6 +35,9 @@ func Haproxy() (string, error) { return onDemand("haproxy") }
 // Gitea is the directory of conda-forge's Gitea, which has the program and Git in bin.
 func Gitea() (string, error) { return onDemand("gitea") }
 
+// MinIO is the directory of conda-forge's MinIO, which has the server and its client in bin.
+func MinIO() (string, error) { return onDemand("minio") }
+
 func onDemand(component string) (string, error) {
 	build := exec.Command("../../framework/components/build.sh", component)
 	if out, err := build.CombinedOutput(); err != nil {

@@ -51,8 +51,8 @@ kubelet:
   restart: [sh, -c, %q]
 runtime: {endpoint: %q}
 health: {%s}
-state: {dir: %q}
-`, a.Source, a.Schedule, m.Name, m.KubeletConfig, m.KubeadmFlags, m.kubeletRestart(), m.CRIEndpoint, a.Health, m.stateDir())
+state: {dir: %q, volumes: %q}
+`, a.Source, a.Schedule, m.Name, m.KubeletConfig, m.KubeadmFlags, m.kubeletRestart(), m.CRIEndpoint, a.Health, m.stateDir(), m.VolumesDir())
 	if a.Kubernetes != "" {
 		config += "kubernetes: {" + a.Kubernetes + "}\n"
 	}

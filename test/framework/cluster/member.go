@@ -40,6 +40,9 @@ func (m *Member) Manifests(ctx context.Context) (map[string][]byte, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		manifests[name] = []byte(tags.Replace(string(fit)))
+		if edit := m.cluster.options.EditManifest; edit != nil {
+			manifests[name] = []byte(edit(m, name, string(manifests[name])))
+		}
 	}
 	return manifests, nil
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of the test node from their own Go modules, each once on a machine: the cache lies outside the checkout, keyed by the module's version.
-# Usage: build.sh [kubernetes-1.36|stack-1.31|runc|sops|haproxy|gitea]   each of them only where it is named: few proofs need it. Prints the cache folder.
+# Usage: build.sh [kubernetes-1.36|stack-1.31|runc|sops|haproxy|gitea|minio]   each of them only where it is named: few proofs need it. Prints the cache folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
@@ -49,19 +49,29 @@ if [ "${1:-}" = runc ]; then
   exit
 fi
 
-# Gitea comes from conda-forge, with its own Git. Debian does not package it.
-if [ "${1:-}" = gitea ]; then
-  version=1.25.5
-  out=$cache/gitea-v$version
-  exec 9>"$cache/.gitea.lock" && flock 9
+# from_conda NAME VERSION PACKAGE...: installs packages that Debian lacks from conda-forge, with their dependencies.
+from_conda() {
+  local name=$1 version=$2 out=$cache/$1-v$2
+  shift 2
+  exec 9>"$cache/.$name.lock" && flock 9
   if [ ! -e "$out/.complete" ]; then
-    command -v micromamba >/dev/null || { echo "micromamba is required to download Gitea $version from conda-forge" >&2; exit 1; }
-    rm -rf "$out" "$cache/.gitea"
-    micromamba create -y -q -r "$cache/.gitea" -p "$out" -c conda-forge --override-channels "gitea=$version" >&2
-    rm -rf "$cache/.gitea"
+    command -v micromamba >/dev/null || { echo "micromamba is required to download $name $version from conda-forge" >&2; exit 1; }
+    rm -rf "$out" "$cache/.$name"
+    micromamba create -y -q -r "$cache/.$name" -p "$out" -c conda-forge --override-channels "$@" >&2
+    rm -rf "$cache/.$name"
     touch "$out/.complete"
   fi
-  ln -sfn "gitea-v$version" "$cache/gitea"
+  ln -sfn "$name-v$version" "$cache/$name"
+}
+
+if [ "${1:-}" = gitea ]; then
+  from_conda gitea 1.25.5 gitea=1.25.5
+  exit
+fi
+
+# MinIO is the S3 server for backups. Its client creates buckets and users.
+if [ "${1:-}" = minio ]; then
+  from_conda minio 2025.01.20 minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
   exit
 fi
 
@@ -104,7 +114,7 @@ if [ "${1:-}" = stack-1.31 ]; then
   build containerd-1.7 containerd github.com/containerd/containerd '' \
     containerd=github.com/containerd/containerd/cmd/containerd ctr=github.com/containerd/containerd/cmd/ctr \
     containerd-shim-runc-v2=github.com/containerd/containerd/cmd/containerd-shim-runc-v2
-  build etcd-3.5 etcd go.etcd.io/etcd/server/v3 '' etcd=go.etcd.io/etcd/server/v3
+  build etcd-3.5 etcd go.etcd.io/etcd/server/v3 '' etcd=go.etcd.io/etcd/server/v3 etcdctl=go.etcd.io/etcd/etcdctl/v3
   exit
 fi
 
@@ -122,5 +132,5 @@ build containerd containerd github.com/containerd/containerd/v2 '' \
   containerd=github.com/containerd/containerd/v2/cmd/containerd ctr=github.com/containerd/containerd/v2/cmd/ctr \
   containerd-shim-runc-v2=github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2
 build etcd-3.7 etcd go.etcd.io/etcd/server/v3 '' etcd=go.etcd.io/etcd/server/v3 etcdutl=go.etcd.io/etcd/etcdutl/v3
-build etcd-3.6 etcd go.etcd.io/etcd/server/v3 '' etcd=go.etcd.io/etcd/server/v3
+build etcd-3.6 etcd go.etcd.io/etcd/server/v3 '' etcd=go.etcd.io/etcd/server/v3 etcdutl=go.etcd.io/etcd/etcdutl/v3
 echo "$cache"

@@ -4,6 +4,7 @@ package gitea
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -153,7 +154,11 @@ func (s *Server) WriteToken(name, token string) string { return s.writeFile(name
 // Push pushes the current commit of a repository to main, even if that rewrites history. It authenticates with Token.
 func (s *Server) Push(repo *gittest.Repo) {
 	s.t.Helper()
-	repo.Git("push", "-q", "--force", strings.Replace(s.URL, "://", "://"+user+":"+s.Token+"@", 1)+RepositoryPath+".git", "HEAD:refs/heads/main")
+	repo.Git("push", "-q", "--force", s.pushURL(), "HEAD:refs/heads/main")
+}
+
+func (s *Server) pushURL() string {
+	return strings.Replace(s.URL, "://", "://"+user+":"+s.Token+"@", 1) + RepositoryPath + ".git"
 }
 
 // Statuses returns all statuses with one name that a commit has had, oldest first.
@@ -184,13 +189,26 @@ func (s *Server) Latest(commit, name string) string {
 
 func (s *Server) request(method, path string, body, out any) {
 	s.t.Helper()
+	// Gitea rejects a merge while it checks the pull request for conflicts, which it does after every push.
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
+		err := s.tryRequest(method, path, body, out)
+		if err == nil {
+			return
+		}
+		if !strings.Contains(err.Error(), "Please try again later") || time.Now().After(deadline) {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+func (s *Server) tryRequest(method, path string, body, out any) error {
 	content, err := json.Marshal(body)
 	if err != nil {
-		s.t.Fatal(err)
+		return err
 	}
 	request, err := http.NewRequestWithContext(s.t.Context(), method, s.URL+"/api/v1"+path, bytes.NewReader(content))
 	if err != nil {
-		s.t.Fatal(err)
+		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
 	// Reading needs no credentials, and verifying a password is slow by design.
@@ -199,7 +217,7 @@ func (s *Server) request(method, path string, body, out any) {
 	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		s.t.Fatal(err)
+		return err
 	}
 	defer response.Body.Close() //nolint:errcheck // The body is only read.
 	data, err := io.ReadAll(response.Body)
@@ -207,8 +225,9 @@ func (s *Server) request(method, path string, body, out any) {
 		err = json.Unmarshal(data, out)
 	}
 	if err != nil || response.StatusCode/100 != 2 {
-		s.t.Fatalf("%s %s: %s: %s (%v)", method, path, response.Status, data, err)
+		return errors.Join(fmt.Errorf("%s %s: %s: %s", method, path, response.Status, data), err)
 	}
+	return nil
 }
 
 func (s *Server) writeFile(name, content string) string {

@@ -16,8 +16,9 @@ type Absence struct {
 }
 
 type answer struct {
-	at time.Time // when it was asked
-	ok bool
+	at  time.Time // when it was asked
+	ok  bool
+	err error
 }
 
 // WatchAbsence begins to ask, until Close.
@@ -29,7 +30,7 @@ func WatchAbsence(ctx context.Context, probe func(context.Context) error) *Absen
 			now := time.Now()
 			err := probe(ctx)
 			a.mutex.Lock()
-			a.answers = append(a.answers, answer{now, err == nil})
+			a.answers = append(a.answers, answer{now, err == nil, err})
 			a.mutex.Unlock()
 			wait(ctx, 50*time.Millisecond)
 		}
@@ -59,6 +60,18 @@ func (a *Absence) Gap(begin time.Time) (from, to time.Time) {
 		return time.Time{}, time.Time{}
 	}
 	return from, to
+}
+
+// FirstError returns the error of the first request that has failed since begin, or nil.
+func (a *Absence) FirstError(begin time.Time) error {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	for _, answer := range a.answers {
+		if !answer.ok && answer.at.After(begin) {
+			return answer.err
+		}
+	}
+	return nil
 }
 
 // Steady reports whether every answer of the last d is a good one.

@@ -8,6 +8,15 @@ import (
 	"path/filepath"
 )
 
+// VolumesDir returns the state.volumes for the node's agent. Every rehearsal of a control plane writes to that directory, so
+// agents must not share the machine's.
+func (n *Node) VolumesDir() string {
+	if n.options.Kubeadm { // The node has its own /etc.
+		return "/etc/kubernetes/perch/volumes"
+	}
+	return filepath.Join(n.Dir, "volumes")
+}
+
 // MountVolumes makes a folder for the files of ConfigMaps, where a process of this machine can write them, and has Pods find it in /etc/kubernetes/perch/volumes.
 func (n *Node) MountVolumes(ctx context.Context) (string, error) {
 	const script = `set -e

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"sync"
 )
@@ -20,6 +21,8 @@ type Image struct {
 	Program string // path of the binary on this machine
 	As      string // what the binary is called in the image
 	Env     []string
+	// Tool is the path of a second binary, which keeps its name in the image. It may be empty.
+	Tool string
 }
 
 // KubernetesVersion is that of the control plane's programs. Nodes have images of FormerKubernetes besides, to upgrade from. They hold the
@@ -46,8 +49,8 @@ func (n *Node) wantedImages() []Image {
 		{Name: PauseImage, Program: p.helper("pause"), As: "pause"},
 		{Name: App1, Program: p.helper("app"), As: "app", Env: []string{"VERSION=1"}},
 		{Name: App2, Program: p.helper("app"), As: "app", Env: []string{"VERSION=2"}},
-		{Name: Etcd36, Program: p.etcd("3.6"), As: "etcd"},
-		{Name: Etcd37, Program: p.etcd("3.7"), As: "etcd"},
+		{Name: Etcd36, Program: p.etcd("3.6"), As: "etcd", Tool: p.etcdTool("3.6", "etcdutl")},
+		{Name: Etcd37, Program: p.etcd("3.7"), As: "etcd", Tool: p.etcdTool("3.7", "etcdutl")},
 	}, n.options.Images...)
 	if n.Standalone {
 		return images
@@ -126,7 +129,7 @@ func layerDigest(image Image) (digest string, size int64, err error) {
 	if err != nil {
 		return "", 0, fmt.Errorf("make image %s: %w", image.Name, err)
 	}
-	key := fmt.Sprint(image.Program, image.As, info.Size(), info.ModTime().UnixNano())
+	key := fmt.Sprint(image.Program, image.As, image.Tool, info.Size(), info.ModTime().UnixNano())
 	if known, found := layers.Load(key); found {
 		return known.(layer).digest, known.(layer).size, nil
 	}
@@ -145,23 +148,32 @@ type counter int64
 func (c *counter) Write(b []byte) (int, error) { *c += counter(len(b)); return len(b), nil }
 
 func writeLayer(to io.Writer, image Image) error {
-	program, err := os.Open(image.Program)
+	layer := tar.NewWriter(to)
+	err := addProgram(layer, image.Program, image.As)
+	if err == nil && image.Tool != "" {
+		err = addProgram(layer, image.Tool, filepath.Base(image.Tool))
+	}
 	if err != nil {
 		return fmt.Errorf("make image %s: %w", image.Name, err)
 	}
-	defer program.Close()
+	return layer.Close()
+}
+
+func addProgram(layer *tar.Writer, path, name string) error {
+	program, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer program.Close() //nolint:errcheck // The file is only read.
 	info, err := program.Stat()
 	if err != nil {
 		return err
 	}
-	layer := tar.NewWriter(to)
-	if err := layer.WriteHeader(&tar.Header{Name: "usr/local/bin/" + image.As, Mode: 0o755, Size: info.Size()}); err != nil {
+	if err := layer.WriteHeader(&tar.Header{Name: "usr/local/bin/" + name, Mode: 0o755, Size: info.Size()}); err != nil {
 		return err
 	}
-	if _, err := io.Copy(layer, program); err != nil {
-		return fmt.Errorf("make image %s: %w", image.Name, err)
-	}
-	return layer.Close()
+	_, err = io.Copy(layer, program)
+	return err
 }
 
 func imageConfig(image Image, layer string) any {

@@ -82,7 +82,11 @@ func (e *ExitError) Error() string {
 
 // KubeadmEtcds are the images of etcd that kubeadm 1.36 and 1.37 ask for.
 func (n *Node) KubeadmEtcds() []Image {
-	return []Image{{Name: kubeadmEtcd6, Program: n.programs.etcd("3.6"), As: "etcd"}, {Name: kubeadmEtcd7, Program: n.programs.etcd("3.7"), As: "etcd"}}
+	p := n.programs
+	return []Image{
+		{Name: kubeadmEtcd6, Program: p.etcd("3.6"), As: "etcd", Tool: p.etcdTool("3.6", "etcdutl")},
+		{Name: kubeadmEtcd7, Program: p.etcd("3.7"), As: "etcd", Tool: p.etcdTool("3.7", "etcdutl")},
+	}
 }
 
 // Kubeadm36 makes the control plane of a node that is a kubeadm node, as kubeadm 1.36 does, and returns when its API server is ready and has kubeadm's configuration.

@@ -11,7 +11,7 @@ const (
 	// CrashingEtcdFlag is neither "periodic" nor "revision" (go.etcd.io/etcd/server/v3/embed, Config.Validate). etcd prints
 	// its version before it validates flags.
 	CrashingEtcdFlag = "--auto-compaction-mode=hourly"
-	// CrashingSchedulerFlag names a missing file. The scheduler prints its version before it reads the file
-	// (k8s.io/kubernetes/cmd/kube-scheduler/app, runCommand).
-	CrashingSchedulerFlag = "--config=/etc/kubernetes/missing-scheduler-config"
+	// CrashingSchedulerFlag names a missing file. A temporary scheduler serves nothing, so it does not read the file
+	// (k8s.io/apiserver/pkg/server/options, SecureServingOptions.ApplyTo).
+	CrashingSchedulerFlag = "--tls-cert-file=/etc/kubernetes/missing-scheduler-certificate"
 )

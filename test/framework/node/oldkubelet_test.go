@@ -31,6 +31,8 @@ func TestAnOldKubeletIsOldAndShowsItsPods(t *testing.T) {
 	defer cancel()
 	events, end := record(ctx, n)
 	defer end()
+	// The watch starts in the background, and must see the node while it is still empty.
+	events.await(ctx, t, func(e PodEvent) bool { return e.Type == podsapi.EventType_INITIAL_SYNC_COMPLETE })
 	if err := runPod(ctx, n); err != nil {
 		t.Fatal(err)
 	}

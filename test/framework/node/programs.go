@@ -35,6 +35,9 @@ func (p programs) ctr() string        { return filepath.Join(string(p), "contain
 func (p programs) etcd(minor string) string {
 	return filepath.Join(string(p), "etcd-"+minor, "etcd")
 }
+func (p programs) etcdTool(minor, name string) string {
+	return filepath.Join(string(p), "etcd-"+minor, name)
+}
 func (p programs) helper(name string) string { return filepath.Join(string(p), "helpers", name) }
 
 var (

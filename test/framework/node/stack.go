@@ -71,7 +71,7 @@ func (n *Node) KubeadmEtcdTag() string {
 // oldestStackImages returns the control plane images of the oldest stack. The environment variable gives each version
 // its own image ID, as released images have.
 func (n *Node) oldestStackImages() []Image {
-	images := []Image{{Name: Etcd35, Program: n.programs.etcd("3.5"), As: "etcd"}}
+	images := []Image{{Name: Etcd35, Program: n.programs.etcd("3.5"), As: "etcd", Tool: n.programs.etcdTool("3.5", "etcdctl")}}
 	for _, name := range controlPlaneComponents {
 		for _, version := range []string{OldestKubernetes, FormerOldestKubernetes} {
 			images = append(images, Image{

@@ -82,10 +82,39 @@ func nodeShards() []Shard {
 				"Bootstrap", "FromStaticToNormal", "MadeFromTheNormalPod", "PowerCutWithoutAPIServerAndGit")},
 		},
 		Shard{
+			// These shards run alone. The containers of all nodes on a machine share one CPU cgroup, in which the Pods of other
+			// nodes would starve a temporary Pod, and delay the real API server beyond the timeout of a request.
 			Name: "node-rehearsal", tests: []string{"TestRehearsal_NewestKubelet"},
-			full:  variant{nodes: 1},
+			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Apply")},
-			quick: &variant{nodes: 1, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Mistakes")},
+			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Mistakes")},
+		},
+		Shard{
+			Name: "node-checks", tests: []string{"TestChecks_NewestKubernetes"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
+			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "KubeletMistakes", "Lockout")},
+		},
+		Shard{
+			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
+			quick: &variant{nodes: 1, exclusive: true},
+		},
+		Shard{
+			Name: "node-restore", tests: []string{"TestRestore_OneNode"}, setup: []string{buildComponents + " minio"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestRestore_OneNode", "Adoption", "Restore")},
+		},
+		Shard{
+			Name: "node-everyday", tests: []string{"TestEverydayChanges_AreConfirmed"}, setup: []string{buildComponents + " sops"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestEverydayChanges_AreConfirmed", "Pod")},
+		},
+		Shard{
+			Name: "node-backup-cost", tests: []string{"TestBackup_Cost"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_Cost", "Adoption", "102MiB")},
 		},
 		Shard{
 			Name:  "node-mirror-pods",
@@ -105,9 +134,21 @@ func nodeShards() []Shard {
 		// This shard has its own name prefix, so that `make e2e` does not need the components of a second stack.
 		Name: "oldest-stack", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
 		setup: []string{buildComponents, buildComponents + " stack-1.31"},
-		tests: []string{"TestOldestStack", "TestRehearsal_OldestKubelet"},
-		full:  variant{nodes: 1},
+		tests: []string{"TestOldestStack", "TestRehearsal_OldestKubelet", "TestChecks_OldestKubernetes", "TestBackup_OldestEtcd", "TestRestore_OldestEtcd"},
+		full:  variant{nodes: 1, exclusive: true},
 		smoke: variant{nodes: 1, tests: subtests("TestOldestStack", "Adoption")},
+	}, Shard{
+		Name: "upgrade-checks", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
+		setup: []string{buildComponents, buildComponents + " kubernetes-1.36"},
+		tests: []string{"TestChecks_AcceptAnUpgrade"},
+		full:  variant{nodes: 1, exclusive: true},
+		smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_AcceptAnUpgrade", "with_emulation")},
+	}, Shard{
+		Name: "monorepo-node", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
+		setup: []string{buildComponents, buildComponents + " kubernetes-1.36"},
+		tests: []string{"TestMonorepo_AdoptsAndUpgradesOneCluster"},
+		full:  variant{nodes: 1, exclusive: true},
+		smoke: variant{nodes: 1, tests: subtests("TestMonorepo_AdoptsAndUpgradesOneCluster", "Adoption")},
 	})
 }
 
@@ -134,9 +175,20 @@ func serverShards() []Shard {
 			quick: &variant{nodes: 2},
 		},
 		Shard{
+			Name: "node-backup-stores", tag: "e2e", packages: []string{"integration/backup"}, setup: []string{buildComponents + " minio"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1, tests: []string{"TestBackup_ToS3"}},
+			quick: &variant{nodes: 1},
+		},
+		Shard{
 			Name: "commit-status", tag: "e2e", packages: []string{"integration/commitstatus"}, setup: []string{buildComponents + " gitea"},
 			full:  variant{nodes: 1},
 			smoke: variant{nodes: 1, tests: []string{"TestCommitStatus_NodeWithoutCluster"}},
+		},
+		Shard{
+			Name: "monorepo-promotion", tag: "e2e", packages: []string{"integration/promotion"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2},
 		},
 		Shard{
 			Name: "node-renewal", tag: "e2e", packages: []string{"integration/renewal"},
@@ -158,6 +210,12 @@ func serverShards() []Shard {
 			smoke: variant{nodes: 2, tests: subtests("TestSetup_ManagesTheSystemdUnit", "the_package_suggests_perch_setup")},
 		},
 		Shard{
+			Name: "package-backup", tag: "package", packages: []string{"e2e/packages"}, setup: []string{buildComponents + " minio"},
+			tests: []string{"TestUnit_BacksUpOnSchedule"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: subtests("TestUnit_BacksUpOnSchedule", "backups_reach_the_bucket,_and_pass_a_drill")},
+		},
+		Shard{
 			Name: "package-provisioning", tag: "package", packages: []string{"e2e/packages"},
 			tests: []string{"TestProvisioning_InstallsARelease"},
 			full:  variant{nodes: 2},
@@ -171,6 +229,7 @@ func fleetShards() []Shard {
 	const (
 		holder   = "TestAFleet/the_holder_of_the_slot_fails"
 		disaster = "TestDisasterRecoveryAsItIsWritten"
+		recovery = "TestRecovery_OnThreeNodes"
 		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
 		statuses = "TestCommitStatus_OnGitea"
 		upgrade  = "TestUpgrade_IsReversibleUntilFinalized"
@@ -186,8 +245,10 @@ func fleetShards() []Shard {
 		shard("fleet-reboots", holder+"/rebooted/changes", holder+"/rebooted", holder+"/deleted"),
 		shard("fleet-restore", disaster+"/a_disk_has_died", disaster),
 		shard("fleet-quorum", disaster+"/a_node_is_removed_for_good", disaster+"/quorum_is_lost", disaster+"/a_node_is_removed_for_good"),
+		shard("fleet-backup", recovery+"/a_backup_is_restored", recovery),
 		shard("fleet-adoption", "TestREADME_AdoptsThreeNodes/adopts_without_a_restart", "TestREADME_AdoptsThreeNodes"),
 		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges/dangerous_changes_are_refused", "TestEtcdData_SurvivesOneLineChanges"),
+		shard("fleet-keys", "TestKeyRotation_OnThreeNodes/encryption_is_not_enabled_in_one_commit", "TestKeyRotation_OnThreeNodes"),
 		shard("fleet-bootstrap", "TestACrashLeavesNothing",
 			"TestAgentsBringTheNodesUp", "TestByHand", "TestACrashLeavesNothing", "TestADoomedCluster"),
 		shard("fleet-identity", identity+"/the_kubelet_rotates_its_certificate_under_the_running_agent", identity),
@@ -298,9 +359,10 @@ func cpuShards() []Shard {
 				smoke: variant{tests: []string{"TestFilesOfTheRealSopsAreReadToTheByte"}},
 			},
 			{
-				// `make test` runs this package with -short, which omits the attacks that exhaust a time limit.
+				// `make test` runs this package with -short, which omits the attacks that exhaust a limit on time or size.
 				Name: "attack", module: "test", packages: []string{"integration/attack"},
 				smoke: variant{tests: subtests("TestNoAttackChangesTheNode", "rewrites")},
+				quick: &variant{tests: subtests("TestNoAttackChangesTheNode", "packs", "slow_packs", "sizes", "yaml", "renders")},
 			},
 			{
 				Name: "scaffold", module: ".", packages: []string{"cmd/perch/internal/repo/scaffold"},
@@ -322,7 +384,7 @@ func cpuShards() []Shard {
 	)
 }
 
-// simulatorShards divide the first 100,000 seeds among themselves.
+// simulatorShards divide the first 100,000 seeds among themselves. Two more shards have the other seeded tests.
 func simulatorShards() []Shard {
 	const count, seeds = 8, 100_000 / 8
 	var shards []Shard
@@ -336,7 +398,20 @@ func simulatorShards() []Shard {
 		})
 	}
 	shards[0].quick = &variant{args: "-simulate.runs=2000 -simulate.commit=$(git rev-parse HEAD)"}
-	return shards
+	scenarios := variant{args: "-simulate.histories=20 -simulate.twice=10 -simulate.upgrades=2"}
+	return append(shards, Shard{
+		Name: "simulate-scenarios", module: ".", packages: []string{"cmd/perch/internal/simulator"},
+		tests: []string{"TestHistory_LengthChangesNoManifest", "TestASeedTellsTheSameStoryEachTime", "TestFleet_MinorUpgrades"},
+		full:  scenarios,
+		smoke: variant{args: "-simulate.histories=1 -simulate.twice=1 -simulate.upgrades=1"},
+		quick: &scenarios,
+	}, Shard{
+		Name: "simulate-barriers", module: ".", packages: []string{"cmd/perch/internal/simulator"},
+		tests: []string{"TestFleet_KeepsBarriersInGitWorkflows"},
+		full:  variant{args: "-simulate.workflows=4000"},
+		smoke: variant{args: "-simulate.workflows=10"},
+		quick: &variant{args: "-simulate.workflows=20"},
+	})
 }
 
 // fuzzShards run each target for two minutes. At smoke size they run the first target for 100 inputs.
@@ -364,6 +439,7 @@ func benchmarkShards() []Shard {
 		shard("bench-agent", "BenchmarkMemory", "BenchmarkApply", "BenchmarkMemory"),
 		shard("bench-render", "BenchmarkRender/few-listed", "BenchmarkRender", "BenchmarkConfigMaps"),
 		shard("bench-source", "BenchmarkSourceFetch/one-commit", "BenchmarkSourceFetch", "BenchmarkSourcePoll"),
+		shard("bench-monorepo", "BenchmarkMonorepo/first", "BenchmarkMonorepo"),
 	)
 }
 

@@ -18,18 +18,21 @@ func TestNoAttackChangesTheNode(t *testing.T) {
 		{"names", settings{}, names()},
 		{"links", settings{}, links(o)},
 		{"rewrites", settings{source: "history: ff-only"}, rewrites()},
-		{"packs", settings{source: smallLimits}, packs()},
-		{"slow packs", settings{source: smallLimits, timeout: maxWork / 2}, slowPacks()},
-		{"sizes", settings{}, sizes()},
-		{"yaml", settings{}, yamls()},
-		{"renders", settings{}, renders()},
 		{"remote", settings{}, remoteBases(o)},
 		signatures(),
 		versions(),
 		minimum(),
 	}
+	// These groups exhaust the limits on time and size, so only the attack shard runs them.
 	if !testing.Short() {
-		groups = append(groups, group{"slow renders", settings{}, slowRenders()})
+		groups = append(groups, []group{
+			{"packs", settings{source: smallLimits}, packs()},
+			{"slow packs", settings{source: smallLimits, timeout: maxWork / 2}, slowPacks()},
+			{"sizes", settings{}, sizes()},
+			{"yaml", settings{}, yamls()},
+			{"renders", settings{}, renders()},
+			{"slow renders", settings{}, slowRenders()},
+		}...)
 	}
 	for _, g := range groups {
 		g.run(t, &all)

@@ -44,13 +44,13 @@ func sizes() []attack {
 			}
 			a.pushFiles(f.with(kustomization, "resources: ["+strings.Join(names, ", ")+"]\n"))
 		}, "Failed", "content", nil},
-		{"a fleet file of 100 MB", besideTheHistory(fleetFile, strings.Repeat("# nothing to see here\n", 100<<20/22)), "Failed", "limit", []string{"bytes in one object"}},
+		{"a fleet file of 100 MB", beside(fleetFile, strings.Repeat("# nothing to see here\n", 100<<20/22)), "Failed", "limit", []string{"bytes in one file", fleetFile}},
 		{"a fleet file of 1 MiB of overlays", beside(fleetFile, fleetOf(12_000, "overlays/cp")), "Failed", "content", []string{"more"}},
 		{"a fleet file of 2 MB", beside(fleetFile, strings.Repeat("# nothing to see here\n", 2<<20/22)), "Failed", "limit", []string{"bytes in one file", fleetFile}},
 		{"a kustomization of 2 MB", beside(kustomization, "resources: [web.yaml]\n"+strings.Repeat("# nothing to see here\n", 2<<20/22)), "Failed", "limit", []string{"bytes in one file", kustomization}},
-		{"a kustomization of 100 MB", besideTheHistory(kustomization, "resources: [web.yaml]\n"+strings.Repeat("# nothing to see here\n", 100<<20/22)), "Failed", "limit", []string{"bytes in one object"}},
-		{"a Pod of 100 MB", besideTheHistory(webPod, pod("web", "example.com/web:1")+strings.Repeat("# nothing to see here\n", 100<<20/22)), "Failed", "limit", []string{"bytes in one object"}},
-		{"a file of 100 MB that nothing names", besideTheHistory(overlay+"/picture", strings.Repeat("nothing to see here\n", 5<<20)), "Failed", "limit", []string{"bytes in one object"}},
+		{"a kustomization of 100 MB", beside(kustomization, "resources: [web.yaml]\n"+strings.Repeat("# nothing to see here\n", 100<<20/22)), "Failed", "limit", []string{"bytes in one file", kustomization}},
+		{"a Pod of 100 MB", beside(webPod, pod("web", "example.com/web:1")+strings.Repeat("# nothing to see here\n", 100<<20/22)), "Failed", "limit", []string{"bytes in one file", webPod}},
+		{"a file of 100 MB that nothing names", beside(overlay+"/picture", strings.Repeat("nothing to see here\n", 5<<20)), "Unchanged", "", nil},
 	}
 }
 
@@ -61,9 +61,4 @@ func fleetOf(n int, path string) string {
 		fmt.Fprintf(&b, "- {path: %s-%d, nodeNames: ['cp-*']}\n", path, i)
 	}
 	return b.String()
-}
-
-// besideTheHistory publishes what the mending does not stand on: what is too large to be fetched has to leave the history.
-func besideTheHistory(path, content string) func(*arena) {
-	return func(a *arena) { a.aside(a.fleet().with(path, content), a.confirmed) }
 }

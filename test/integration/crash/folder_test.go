@@ -22,7 +22,7 @@ import (
 )
 
 // set is what a folder of manifests means: the digest of each Pod by file. It is worked out here once more, from
-// the words of docs/internals.md, so that the product does not judge itself.
+// the words of docs/development/internals.md, so that the product does not judge itself.
 type set map[string]string
 
 // digest names the set as a revision.

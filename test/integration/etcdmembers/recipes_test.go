@@ -13,13 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )
 
-// This file pastes the recipes of docs/disaster.md into a shell that, like an operator's, continues after an error.
+// This file pastes the manual recipe of docs/disaster.md into a shell that, like an operator's, continues after an error.
 
 // recipeNode is a member whose data directory is a mount point. The test starts and stops it in place of a kubelet.
 type recipeNode struct {
@@ -44,28 +43,28 @@ func newRecipeNode(t *testing.T, versions ...string) recipeNode {
 
 func (n recipeNode) manifestFile() string { return filepath.Join(n.root, "kubelet", "etcd.yaml") }
 
-// paste runs some blocks of a section, after applying further pairs of replacements to them.
-func (n recipeNode) paste(t *testing.T, section string, blocks []int, replacements ...string) {
+// paste runs the recipe with the given revision bump.
+func (n recipeNode) paste(t *testing.T, bump string) {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/disaster.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	block := regexp.MustCompile("(?s)```sh\n(.*?)```")
-	_, text, _ := strings.Cut(string(page), "\n## "+section+"\n")
-	script := "perch() { :; }; systemctl() { :; }\n" + block.FindStringSubmatch(string(page))[1]
-	for _, i := range blocks {
-		script += block.FindAllStringSubmatch(text, -1)[i][1]
-	}
-	script = regexp.MustCompile(`MEMBERS=\S+`).ReplaceAllString(script, "MEMBERS=cp-1="+n.peerURL())
-	script = strings.NewReplacer(append(replacements,
-		"/var/lib/etcd", n.data(), "/etc/kubernetes/manifests", filepath.Dir(n.manifestFile()), "/root", n.root, pki, n.cluster.authority.dir,
-		"https://127.0.0.1:2379", n.url(), "https://$ADDRESS:2380", n.peerURL(), "2380|6443", fmt.Sprint(n.peer),
-	)...).Replace(script)
-	shell := exec.CommandContext(t.Context(), "bash", "-c", script+"\ntrue")
+	_, text, _ := strings.Cut(string(page), "\n## Restore without perch\n")
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1)
+	script := regexp.MustCompile(`MEMBERS=\S+`).ReplaceAllString(blocks[0][1]+blocks[1][1], "MEMBERS=cp-1="+n.peerURL())
+	n.runScript(t, strings.NewReplacer(
+		"BUMP=1000000000", "BUMP="+bump, "/var/lib/etcd", n.data(), "/etc/kubernetes/manifests", filepath.Dir(n.manifestFile()), "/root", n.root,
+		"https://$ADDRESS:2380", n.peerURL(), "2380|6443", fmt.Sprint(n.peer),
+	).Replace(script)+"\ntrue")
+}
+
+func (n recipeNode) runScript(t *testing.T, script string) {
+	t.Helper()
+	shell := exec.CommandContext(t.Context(), "bash", "-c", script)
 	shell.Env = append(os.Environ(), "PATH="+filepath.Join(n.cluster.cache, "etcd-3.7")+":"+os.Getenv("PATH"))
 	output, err := shell.CombinedOutput()
-	t.Logf("%s:\n%s", section, output)
+	t.Log(string(output))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,19 +75,19 @@ func (n recipeNode) hasManifest() bool {
 	return err == nil
 }
 
-// restore pastes the blocks that restore the data, starts the member, and pastes the block that follows them. The result
-// must be a new cluster that accepts writes, and whose revision has not gone back.
-func (n recipeNode) restore(t *testing.T, section string, blocks []int, replacements ...string) {
+// restore pastes the recipe, starts the member, and disarms its alarms. The result must be a new cluster that accepts
+// writes, and whose revision has not gone back.
+func (n recipeNode) restore(t *testing.T, bump string) {
 	t.Helper()
 	before := n.status(t).Header
 	n.stop(t)
-	n.paste(t, section, blocks, replacements...)
+	n.paste(t, bump)
 	if !n.hasManifest() {
 		t.Fatal("the manifests were not put back")
 	}
 	n.start(t)
 	n.ready(t)
-	n.paste(t, section, []int{len(blocks)})
+	n.runScript(t, "cd "+n.cluster.authority.dir+" && etcdctl --endpoints "+n.url()+" --cacert ca.crt --cert server.crt --key server.key alarm disarm")
 	if after := n.status(t).Header; after.ClusterId == before.ClusterId || after.MemberId == before.MemberId || after.Revision <= before.Revision {
 		t.Errorf("the header was %v and is %v, want other IDs and a higher revision", before, after)
 	}
@@ -111,35 +110,7 @@ func (n recipeNode) wantValue(t *testing.T, want string) {
 	}
 }
 
-func TestRecipe_QuorumIsLost(t *testing.T) {
-	const section = "Quorum is lost"
-	n := newRecipeNode(t, "3.7", "3.7", "3.7")
-	n.put(t, "key", "first incident")
-	n.raiseAlarm(t)
-	for _, lost := range n.cluster.members[1:] {
-		lost.kill()
-	}
-	n.restore(t, section, []int{0})
-	n.wantValue(t, "first incident")
-
-	n.put(t, "key", "second incident")
-	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) // The recipe names a restore after its second.
-	n.restore(t, section, []int{0})
-	n.wantValue(t, "second incident")
-
-	n.stop(t)
-	n.paste(t, section, []int{0}, "member/snap/db", "missing")
-	if n.hasManifest() {
-		t.Error("the manifests were put back after a failed restore")
-	}
-	n.start(t)
-	n.ready(t)
-	n.wantValue(t, "second incident")
-}
-
 func TestRecipe_RestoreASnapshot(t *testing.T) {
-	const section = "Restore a snapshot"
-	const today = "$(date -u +%Y%m%d)"
 	n := newRecipeNode(t, "3.7")
 	n.put(t, "key", "in the snapshot")
 	n.raiseAlarm(t)
@@ -151,16 +122,16 @@ func TestRecipe_RestoreASnapshot(t *testing.T) {
 	if err := os.Rename(taken, snapshot); err != nil {
 		t.Fatal(err)
 	}
-	n.restore(t, section, []int{0, 1}, today, "day")
+	n.restore(t, "1000000000")
 	n.wantValue(t, "in the snapshot")
 	n.put(t, "key", "after the restore")
-	n.restore(t, section, []int{0, 1}, today, "day-2", "BUMP=1000000000", "BUMP=2000000000")
+	n.restore(t, "2000000000")
 	n.wantValue(t, "in the snapshot")
 
-	wantNoEffect := func(t *testing.T, name string) {
+	wantNoEffect := func(t *testing.T, bump string) {
 		n.put(t, "key", "current")
 		n.stop(t)
-		n.paste(t, section, []int{0, 1}, today, name)
+		n.paste(t, bump)
 		if n.hasManifest() {
 			t.Error("the manifests were put back after a failed restore")
 		}
@@ -168,11 +139,11 @@ func TestRecipe_RestoreASnapshot(t *testing.T) {
 		n.ready(t)
 		n.wantValue(t, "current")
 	}
-	t.Run("the name of an earlier restore is refused", func(t *testing.T) { wantNoEffect(t, "day") })
+	t.Run("the bump of an earlier restore is refused", func(t *testing.T) { wantNoEffect(t, "1000000000") })
 	t.Run("a damaged snapshot changes nothing", func(t *testing.T) {
 		if err := os.Truncate(snapshot, 8192); err != nil {
 			t.Fatal(err)
 		}
-		wantNoEffect(t, "day-3")
+		wantNoEffect(t, "3000000000")
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 func TestTheAgentsKeepToWhatAnOperatorDoes(t *testing.T) {
@@ -154,7 +155,7 @@ func (s *site) unlocking() {
 	if len(events.Items) != 1 || events.Items[0].Reason != "TurnTakenAway" || !strings.Contains(events.Items[0].Message, "it was looked at") {
 		s.t.Errorf("events %+v", events)
 	}
-	s.agents["cp-2"].now.Wait.Check = rule.WaitingForFix // it is off: nobody waits for it
+	s.agents["cp-2"].now.Wait.Check = lifecycle.WaitingForFix // it is off: nobody waits for it
 	s.settle("cp-2", false)
 	s.takes("cp-3")
 	s.settle("cp-3", true)

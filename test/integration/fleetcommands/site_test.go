@@ -23,6 +23,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
@@ -108,7 +109,7 @@ func (s *site) node(name string, place nodeselect.Place) {
 		s.t.Fatalf("create node %s: %d", name, code)
 	}
 	s.Kubeconfig(s.t, "agent-"+name, pkix.Name{CommonName: "perch:node:" + name, Organization: []string{"perch:nodes"}})
-	a := &agent{s.restarted(name, s.t.TempDir()), status.Node{Place: &place, Desired: &state.Origin{Commit: newCommit, Digest: "d"}, Wait: &state.Wait{Check: rule.WaitingForSlot}}}
+	a := &agent{s.restarted(name, s.t.TempDir()), status.Node{Place: &place, Desired: &state.Origin{Commit: newCommit, Digest: "d"}, Wait: &state.Wait{Check: lifecycle.CheckSlot}}}
 	a.runs(oldCommit)
 	s.agents[name] = a
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/framework/built"
@@ -142,7 +142,7 @@ func TestAPageOfAFleet(t *testing.T) {
 		b.sees(t, "its cell", is("cp-2", "condemned"))
 		b.sees(t, "a degraded one", is("edge-4", "degraded"))
 		b.sees(t, "a notice", says("#notices", "is blocked by node cp-2"))
-		s.agents["edge-2"].now.Wait = &state.Wait{Check: rule.WaitingForFix}
+		s.agents["edge-2"].now.Wait = &state.Wait{Check: lifecycle.WaitingForFix}
 		s.agents["edge-2"].became(after, "Refused", 0, "overlays/edge: spec.hostNetwrok: unknown field")
 		s.settle(t, "edge-2", true)
 		b.sees(t, "one that cannot run the commit", is("edge-2", "refused"))

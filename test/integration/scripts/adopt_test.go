@@ -13,6 +13,9 @@ import (
 // TestREADME_AdoptsThreeNodes runs them on real nodes.
 func TestREADME_AdoptsRecordedManifests(t *testing.T) {
 	blocks := section(t, "README.md", "Adopt a kubeadm cluster", 3)
+	if inManual := section(t, "docs/install.md", "Make the repository", 1)[0]; inManual != blocks[0] {
+		t.Errorf("docs/install.md has other commands than the README:\n%s", inManual)
+	}
 	createRepository, setUpNode, pushChange := blocks[0], blocks[1], blocks[2]
 	work := t.TempDir()
 	nodes, err := filepath.Abs("../../../cmd/perch/internal/repo/scaffold/testdata/kubeadm/1.37")

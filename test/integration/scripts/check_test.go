@@ -58,7 +58,7 @@ func TestCheck_Scenarios(t *testing.T) {
 			says(t, results[name], "pass: ")
 		}
 		for name := range results {
-			says(t, read(t, "docs/install.md"), "| `"+name+"` |")
+			says(t, read(t, "docs/cli.md"), "| `"+name+"` |")
 		}
 
 		n.perch("setup", 0)

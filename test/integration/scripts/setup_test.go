@@ -313,13 +313,14 @@ func TestSetup_RunsAsInstallDocumentsIt(t *testing.T) {
 	n := newSetupNode(t, buildSetupTools(t))
 	n.installPod()
 	const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml"; }; sudo() { "$@"; }` + "\n"
-	blocks := section(t, "docs/install.md", "First start", 1)[0] + section(t, "docs/install.md", "Check a node", 1)[0]
+	blocks := section(t, "docs/install.md", "Try it without any change", 4)[0] + section(t, "docs/install.md", "First start", 1)[0] +
+		section(t, "docs/install.md", "Check a node", 1)[0]
 	says(t, n.sh(prelude+strings.ReplaceAll(blocks, "https://git.example.com/fleet.git", n.url)), "would be started", "No Pod was restarted.", "0 failed")
 }
 
 func TestSetup_TrialChangesNothing(t *testing.T) {
 	n := newSetupNode(t, buildSetupTools(t))
-	blocks := section(t, "docs/trust.md", "Try it without any change", 4)
+	blocks := section(t, "docs/install.md", "Try it without any change", 4)
 	run := func(block string) string {
 		const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml" || echo "[exit code $?]"; }` + "\n"
 		return n.sh(prelude + strings.NewReplacer("https://git.example.com/fleet.git", n.url, "/etc/perch/", n.work+"/").Replace(block))

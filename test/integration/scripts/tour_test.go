@@ -13,20 +13,28 @@ import (
 
 // toured maps each page and section that contains perch commands to the test that runs them.
 var toured = map[string]map[string]string{
-	"docs/install.md": {"First start": "TestSetup_RunsAsInstallDocumentsIt", "Check a node": "TestSetup_RunsAsInstallDocumentsIt"},
-	"README.md":       {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
+	"docs/install.md": {
+		"Make the repository":        "TestREADME_AdoptsRecordedManifests",
+		"First start":                "TestSetup_RunsAsInstallDocumentsIt",
+		"Check a node":               "TestSetup_RunsAsInstallDocumentsIt",
+		"Try it without any change":  "TestSetup_TrialChangesNothing",
+		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver", // which needs a kubelet, and so is in test/e2e/singlenode
+	},
+	"docs/everyday-changes.md": {"Push a change": "TestEverydayChanges_AreConfirmed"},
+	"README.md":                {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
 	"docs/getting-started.md": {
 		"Create a fleet repository": "TestGettingStartedAsItIsWritten",
 		"Apply it":                  "TestGettingStartedAsItIsWritten",
 		"Make a change":             "TestGettingStartedAsItIsWritten",
 		"Make a mistake":            "TestGettingStartedAsItIsWritten",
 	},
-	"docs/ci.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten", "Sample values": "TestCheckingARepositoryAsItIsWritten"},
-	"docs/adopt-kubeadm.md": {
-		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver", // which needs a kubelet, and so is in test/e2e/singlenode
+	"docs/pull-requests.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten", "Sample values": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/several-clusters.md": {
+		"Add a cluster":       "TestMonorepo_AdoptsAndUpgradesOneCluster",
+		"Upgrade one cluster": "TestMonorepo_AdoptsAndUpgradesOneCluster",
+		"Review a change":     "TestScripts",
 	},
-	"docs/stand-ins.md": {"Write one": "TestAStandIn"}, // which needs a kubelet, and so is in test/e2e/singlenode
-	"docs/trust.md":     {"Try it without any change": "TestSetup_TrialChangesNothing"},
+	"docs/fleet-file.md": {"Stand-ins": "TestAStandIn"}, // which needs a kubelet, and so is in test/e2e/singlenode
 	"docs/operations.md": {
 		"See where a node stands":          "TestOperationsAsTheyAreWritten",
 		"Roll back":                        "TestOperationsAsTheyAreWritten",
@@ -40,9 +48,11 @@ var toured = map[string]map[string]string{
 	"docs/upgrade.md":  {"Upgrade a kubeadm cluster": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
 	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
-		"Move etcd's data":   "TestEtcdData_SurvivesOneLineChanges",
-		"Quorum is lost":     "TestDisasterRecoveryAsItIsWritten",
-		"Restore a snapshot": "TestDisasterRecoveryAsItIsWritten",
+		"Move etcd's data":      "TestEtcdData_SurvivesOneLineChanges",
+		"Quorum is lost":        "TestDisasterRecoveryAsItIsWritten",
+		"Remove a node":         "TestDisasterRecoveryAsItIsWritten",
+		"etcd is full":          "TestRecovery_OnThreeNodes",
+		"All machines are lost": "TestRestore_OneNode",
 	},
 }
 
@@ -88,7 +98,8 @@ func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	if err != nil || len(pages) < 15 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
-	for _, page := range append(pages, "../../../README.md") {
+	development, _ := filepath.Glob("../../../docs/development/*.md") // The pattern is valid.
+	for _, page := range slices.Concat(pages, development, []string{"../../../README.md"}) {
 		page = strings.TrimPrefix(page, "../../../")
 		for _, part := range strings.Split(read(t, page), "\n## ") {
 			heading, text, _ := strings.Cut(part, "\n")
@@ -198,9 +209,9 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	s := fleetSite(t)
 	s.sh("cd fleet; sed -n '/^nodes:/,$p' nodes.yaml >> perch.yaml")
 	s.sh("cd fleet; sed -i 's/cpu: 100m/cpu: 200m/' base/kube-scheduler.yaml; git checkout -q -b more; git commit -q -a -m more")
-	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
+	says(t, s.tour("cd fleet\n"+section(t, "docs/pull-requests.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
 	s.sh("cd fleet; sed -i 's/$(HOST_IP)/${node.ip}/' base/*.yaml; ! perch validate .")
-	says(t, s.tour("cd fleet\n"+section(t, "docs/ci.md", "Sample values", 1)[0]), "valid: 3 nodes")
+	says(t, s.tour("cd fleet\n"+section(t, "docs/pull-requests.md", "Sample values", 1)[0]), "valid: 3 nodes")
 }
 
 func TestOperationsAsTheyAreWritten(t *testing.T) {

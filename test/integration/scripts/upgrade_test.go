@@ -29,6 +29,13 @@ func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The README first recommends perch upgrade, whose first step is reversible.
+	_, commands, _ := strings.Cut(string(readme), "```sh\nperch upgrade")
+	commands, _, _ = strings.Cut("perch upgrade"+commands, "```")
+	out := run("cp-1", "cp -r fleet copy; cd copy; unset -f perch\n"+strings.ReplaceAll(commands, "VERSION", "v1.37.2"))
+	if !strings.Contains(out, "(reversible)") || !strings.Contains(out, "git commit") {
+		t.Errorf("the commands print\n%s", out)
+	}
 	_, section, _ := strings.Cut(string(readme), "\n## `kubeadm upgrade`\n")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 2 {

@@ -103,7 +103,14 @@ func start(b testing.TB, url, node string) *agent {
 // launch starts an agent whose first poll of Git ends in an outcome.
 func launch(b testing.TB, url, node, outcome string) *agent {
 	b.Helper()
-	a := &agent{installation: install(b, url, node)}
+	return install(b, url, node).launch(outcome)
+}
+
+// launch starts the agent of an installation, and waits for the outcome of its first poll.
+func (i installation) launch(outcome string) *agent {
+	b := i.b
+	b.Helper()
+	a := &agent{installation: i}
 	a.syncs = watch(b, a.state)
 	log, err := os.Create(filepath.Join(filepath.Dir(a.config), "log"))
 	if err != nil {

@@ -126,7 +126,7 @@ func revision(commit string) *state.Origin {
 func (n *node) change(ctx context.Context, cluster *fleet.Cluster, now *status.Node) time.Duration {
 	began := time.Now()
 	if !n.changing.Load() {
-		now.Wait = &state.Wait{Check: rule.WaitingForSlot}
+		now.Wait = &state.Wait{Check: lifecycle.CheckSlot}
 		err := cluster.Acquire(ctx, *now, false)
 		var wait *rule.RetryAfterError
 		if errors.As(err, &wait) {

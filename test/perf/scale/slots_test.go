@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -47,7 +48,7 @@ func (a *asker) at(running, wanted string) status.Node {
 // ask returns whether it holds a slot now.
 func (a *asker) ask(t *testing.T, running, wanted string) bool {
 	t.Helper()
-	return a.askAs(t, running, wanted, rule.WaitingForSlot)
+	return a.askAs(t, running, wanted, lifecycle.CheckSlot)
 }
 
 // askAs asks as somebody who says that he waits for something; who waits for something else than a slot keeps nobody back.

@@ -1,0 +1,88 @@
+//go:build e2e
+
+package singlenode
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/test/framework/built"
+	"github.com/perch-gitops/perch/test/framework/node"
+)
+
+const everydayPage = "everyday-changes.md"
+
+// TestEverydayChanges_AreConfirmed commits each change in the manual to a repository from perch init. Only the addresses of
+// other services, and the image and the kubeconfig of kube-vip, are replaced.
+func TestEverydayChanges_AreConfirmed(t *testing.T) {
+	sops, err := built.Sops()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := newRig(t, node.Options{Name: "everyday"})
+	if _, err := r.n.MountVolumes(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	r.runsWhatKubeadmWrote(func(manifest []byte) []byte {
+		return []byte(strings.Replace(string(manifest), "    - kube-apiserver\n", "    - kube-apiserver\n    - --shutdown-watch-termination-grace-period=2s\n", 1))
+	})
+	clone := r.cloneRepository()
+	key := filepath.Join(t.TempDir(), "age.txt")
+	r.runTool("", "age-keygen", "-o", key)
+	r.runInClone(clone, "perch init . --from everyday="+r.n.ManifestDir+" && git add -A && git commit -qm Adopt && git push -q origin HEAD:main")
+	clone.Write(".sops.yaml", "creation_rules: [{age: "+strings.TrimSpace(r.runTool("", "age-keygen", "-y", key))+"}]\n")
+	r.runInClone(clone, "perch setup --url "+r.git.url+" --identity-file "+key+" --config "+r.config+" --kubeconfig "+r.n.Kubeconfig)
+
+	local := strings.NewReplacer("login.example.com", "127.0.0.1:1", "audit.example.com", "127.0.0.1:1",
+		"ghcr.io/kube-vip/kube-vip:v1.0.0", node.App1, "{path: /etc/kubernetes/admin.conf}", "{path: "+r.n.Kubeconfig+"}")
+	environment := "export KUBECONFIG=" + r.n.Kubeconfig + " PATH=$PATH:" + filepath.Dir(sops) + "\n"
+	for _, change := range []struct{ name, heading, pod, argument string }{
+		{"Flag", "Add a flag", "kube-apiserver", "--event-ttl=2h"},
+		{"Audit", "Add an audit policy", "kube-apiserver", "--audit-log-path=-"},
+		{"OIDC", "Log in with OIDC", "kube-apiserver", "--oidc-client-id=kubernetes"},
+		{"Secret", "Add a Secret", "kube-apiserver", "--audit-webhook-config-file=/etc/kubernetes/webhook/kubeconfig"},
+		{"Pod", "Add another Pod", "kube-vip", "manager"},
+	} {
+		r.sub(change.name, func(r *rig) {
+			r.start()
+			r.applyDiff(clone, local.Replace(readDocumentedBlocks(r.T, everydayPage, change.heading, "diff")[0]))
+			commands := slices.Concat(readDocumentedBlocks(r.T, everydayPage, change.heading, "sh"), readDocumentedBlocks(r.T, everydayPage, "Push a change", "sh"))
+			r.runInClone(clone, environment+strings.Join(commands, ""))
+			hasArgument := func(c corev1.Container) bool {
+				return slices.Contains(slices.Concat(c.Command, c.Args), change.argument)
+			}
+			if containers := r.pods()[change.pod].Spec.Containers; !r.confirmed(clone.Head()) || !slices.ContainsFunc(containers, hasArgument) {
+				r.Errorf("the node does not run %s with %s: %+v", change.pod, change.argument, r.status())
+			}
+		})
+	}
+}
+
+// applyDiff applies a diff without line numbers. A hunk without context is appended to its file.
+func (r *rig) applyDiff(clone *gittest.Repo, diff string) {
+	r.Helper()
+	for _, part := range strings.Split("\n"+diff, "\n--- ")[1:] {
+		file, hunks, _ := strings.Cut(strings.TrimSuffix(part, "\n")+"\n", "\n")
+		for hunk := range strings.SplitSeq(hunks, "@@\n") {
+			var before, after string
+			for line := range strings.Lines(hunk) {
+				after += line[1:]
+				if line[0] == ' ' {
+					before += line[1:]
+				}
+			}
+			if before != "" {
+				clone.Edit(file, "\n"+before, "\n"+after)
+				continue
+			}
+			content, _ := os.ReadFile(filepath.Join(clone.Dir, file)) // The file may be new.
+			clone.Write(file, string(content)+after)
+		}
+	}
+}

@@ -1,0 +1,157 @@
+//go:build e2e
+
+package promotion
+
+import (
+	"crypto/x509/pkix"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/test/framework/apiserver"
+	"github.com/perch-gitops/perch/test/framework/built"
+)
+
+const (
+	component = "components/hardening/kustomization.yaml"
+	scheduler = "kube-scheduler.yaml"
+)
+
+// cluster is an API server with one agent, which writes manifests that no kubelet reads.
+type cluster struct {
+	kubeconfig, manifests string
+}
+
+func startCluster(t *testing.T, perch, source string) cluster {
+	t.Helper()
+	api := apiserver.Start(t, apiserver.Options{})
+	dir := t.TempDir()
+	c := cluster{kubeconfig: api.Kubeconfig(t, "root", pkix.Name{CommonName: "root", Organization: []string{"system:masters"}}), manifests: t.TempDir()}
+	node := map[string]any{
+		"apiVersion": "v1", "kind": "Node", "metadata": map[string]any{"name": "cp-1"},
+		"status": map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": "True"}}},
+	}
+	if code := api.Do(t, http.MethodPost, "/api/v1/nodes", node, nil); code != http.StatusCreated {
+		t.Fatalf("create the Node: status %d", code)
+	}
+	if out, err := exec.Command(perch, "fleet", "enroll", "cp-1", "--kubeconfig", c.kubeconfig).CombinedOutput(); err != nil {
+		t.Fatalf("enroll: %v\n%s", err, out)
+	}
+	identity := api.Kubeconfig(t, "agent", pkix.Name{CommonName: "perch:node:cp-1", Organization: []string{"perch:nodes"}})
+	config := fmt.Sprintf(`apiVersion: perch/v1alpha1
+kind: AgentConfiguration
+source: {%s, schedule: "@every 1s"}
+node: {name: cp-1}
+kubelet: {staticPodPath: %q}
+health: {mode: none}
+kubernetes: {kubeconfig: %q}
+state: {dir: %q}
+`, source, c.manifests, identity, filepath.Join(dir, "state"))
+	if err := os.WriteFile(filepath.Join(dir, "perch.yaml"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// The first sync registers the node, without which `perch fleet wait` finds no fleet.
+	if out, err := exec.Command(perch, "once", "--config", filepath.Join(dir, "perch.yaml")).CombinedOutput(); err != nil {
+		t.Fatalf("first sync: %v\n%s", err, out)
+	}
+	agent := exec.CommandContext(t.Context(), perch, "run", "--config", filepath.Join(dir, "perch.yaml"))
+	agent.Stderr = t.Output()
+	agent.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := agent.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = agent.Wait() })
+	return c
+}
+
+func (c cluster) expect(t *testing.T, file, text string) {
+	t.Helper()
+	if data, err := os.ReadFile(filepath.Join(c.manifests, file)); !strings.Contains(string(data), text) {
+		t.Fatalf("%s lacks %q: %v\n%s", file, text, err, data)
+	}
+}
+
+func TestPromotion_ThroughStaging(t *testing.T) {
+	perch, err := built.Perch(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	origin := gittest.New(t)
+	if err := os.CopyFS(origin.Dir, os.DirFS("../../../examples/monorepo")); err != nil {
+		t.Fatal(err)
+	}
+	origin.CommitAll("Add the clusters")
+	origin.Git("branch", "production")
+	url, _ := origin.Serve("127.0.0.1")
+	staging := startCluster(t, perch, fmt.Sprintf("url: %q, path: clusters/staging", url))
+	production := startCluster(t, perch, fmt.Sprintf("url: %q, path: clusters/production, ref: production", url))
+
+	// run runs a command in a new clone, as a pipeline would.
+	run := func(t *testing.T, wantCode int, wantText, script string, cloneFlags ...string) {
+		t.Helper()
+		clone := t.TempDir()
+		origin.Git(append([]string{"clone", "-q", "file://" + origin.Dir, clone}, cloneFlags...)...)
+		command := exec.CommandContext(t.Context(), "bash", "-c", script)
+		command.Dir = clone
+		command.Env = append(os.Environ(), "PATH="+filepath.Dir(perch)+":"+os.Getenv("PATH"),
+			"STAGING_KUBECONFIG="+staging.kubeconfig, "PRODUCTION_KUBECONFIG="+production.kubeconfig)
+		if out, _ := command.CombinedOutput(); command.ProcessState.ExitCode() != wantCode || !strings.Contains(string(out), wantText) {
+			t.Fatalf("%s exited with %d, want %d and %q:\n%s", script, command.ProcessState.ExitCode(), wantCode, wantText, out)
+		}
+	}
+	const waitForStaging = `perch fleet wait --kubeconfig "$STAGING_KUBECONFIG" --timeout 5m`
+	expectPromoted := func(t *testing.T, want string) {
+		t.Helper()
+		if got := origin.Git("rev-parse", "production"); got != want {
+			t.Fatalf("production is at %s, want %s", got, want)
+		}
+	}
+	var promoted string
+
+	t.Run("a shared change reaches production only by promotion", func(t *testing.T) {
+		origin.Edit(component, "--profiling=false", "--v=2")
+		change := origin.CommitAll("Change a shared component")
+		promoted = origin.Commit("apps/web/notes.txt", "1")
+		run(t, 0, "commit "+change[:12]+" (the last change to this cluster as of "+promoted[:12]+") runs on 1 of 1", waitForStaging)
+		staging.expect(t, scheduler, "--v=2")
+		production.expect(t, scheduler, "--profiling=false")
+		run(t, 1, "git fetch --unshallow", waitForStaging, "--depth=1")
+		run(t, 0, "runs on 1 of 1", "./promote.sh HEAD")
+		production.expect(t, scheduler, "--v=2")
+		expectPromoted(t, promoted)
+	})
+	t.Run("an unrelated commit does not promote one that staging has refused", func(t *testing.T) {
+		origin.Edit(component, "/spec/containers/0", "/spec/containers/7")
+		bad := origin.CommitAll("Break a shared component")
+		origin.Commit("apps/web/notes.txt", "2")
+		run(t, 4, bad, "./promote.sh HEAD")
+		expectPromoted(t, promoted)
+		origin.Git("revert", "--no-edit", bad)
+	})
+	t.Run("a commit that staging has left behind is not promoted", func(t *testing.T) {
+		origin.Edit(component, "--v=2", "--v=3")
+		overtaken := origin.CommitAll("Change it again")
+		origin.Edit(component, "--v=3", "--v=4")
+		promoted = origin.CommitAll("Correct it")
+		run(t, 0, "runs on 1 of 1", waitForStaging)
+		run(t, 0, "Staging already runs a later change", "./promote.sh "+overtaken)
+		production.expect(t, scheduler, "--v=2")
+	})
+	t.Run("an upgrade of staging leaves production alone", func(t *testing.T) {
+		if out, err := exec.Command(perch, "upgrade", filepath.Join(origin.Dir, "clusters/staging"), "--to", "v1.36.4").CombinedOutput(); err != nil {
+			t.Fatalf("upgrade: %v\n%s", err, out)
+		}
+		promoted = origin.CommitAll("Upgrade staging\n\nBarrier: true")
+		run(t, 0, "runs on 1 of 1", "./promote.sh HEAD")
+		expectPromoted(t, promoted)
+		staging.expect(t, scheduler, "v1.36.4")
+		production.expect(t, scheduler, "v1.36.3")
+		production.expect(t, scheduler, "--v=4")
+	})
+}
