@@ -87,6 +87,7 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 			{run: r.awaitTimeSlice, hasSideEffects: true}, // A snapshot may have outlasted the time slice.
 			{run: r.StandInManager().checkStandIns, hasSideEffects: true},
 			{run: r.checkStillDesired, hasSideEffects: true},
+			{run: r.recheckFleet, hasSideEffects: true}, // The poll may have been slow.
 			{run: r.recheckDirectory, hasSideEffects: true},
 		},
 	)

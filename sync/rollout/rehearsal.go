@@ -22,8 +22,9 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 	if !r.needsRehearsal(p) {
 		return nil
 	}
-	// A rehearsal runs the new code, and the pull before it may have taken an hour. Holds come last, because a poll can be slow.
-	checks := append([]preflightCheck{{run: r.checkStillDesired, hasSideEffects: true}}, r.operatorChecks()...)
+	// A rehearsal runs the new code, and the pull before it may have taken an hour. The poll comes first, because it can be slow.
+	checks := []preflightCheck{{run: r.checkStillDesired, hasSideEffects: true}, {run: r.recheckFleet, hasSideEffects: true}}
+	checks = append(checks, r.operatorChecks()...)
 	if err := runChecks(ctx, p, checks); err != nil {
 		return err
 	}

@@ -264,6 +264,27 @@ func TestRollout_DoesNotRehearseAfterAHoldDuringTheLastPoll(t *testing.T) {
 	})
 }
 
+func TestRollout_AsksTheFleetAgainAfterASlowPoll(t *testing.T) {
+	// The first poll precedes the rehearsal, and the second one the change.
+	for name, slowPoll := range map[string]int{"before the rehearsal": 1, "before the change": 2} {
+		t.Run(name, func(t *testing.T) {
+			testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+				fleet := m.among()
+				polls := 0
+				m.CheckCurrent = func(context.Context, state.Revision) error {
+					if polls++; polls == slowPoll {
+						time.Sleep(20 * time.Second)
+						fleet.answer = errors.New("another node has blocked the commit")
+					}
+					return nil
+				}
+				m.mustApply(checkedWeb(t, "c2", ""), lifecycle.Refused)
+				m.requireRehearsals(slowPoll - 1)
+			})
+		})
+	}
+}
+
 func TestRollout_DoesNotSkipARehearsalDuringAShutdown(t *testing.T) {
 	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
 		next := checkedWeb(t, "c2", fakes.BehaviorBadFile)

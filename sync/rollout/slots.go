@@ -44,8 +44,8 @@ func (r *Rollout) checkNotBlockedByFleet(ctx context.Context, p *plan) error {
 	return r.queryFleet(ctx, p, func() error { return p.CheckFix(ctx, p.next) })
 }
 
-// recheckFleet asks the other nodes again if a rehearsal, a snapshot or a wait has outlasted their approval. A node that
-// changes at the same time may have blocked the commit since, or an operator may have paused the rollout.
+// recheckFleet asks the other nodes again if a poll, a rehearsal, a snapshot or a wait has outlasted their approval. A node
+// that changes at the same time may have blocked the commit since, or an operator may have paused the rollout.
 func (r *Rollout) recheckFleet(ctx context.Context, p *plan) error {
 	if p.fleetApprovedAt.IsZero() || time.Since(p.fleetApprovedAt) < fleetApprovalLifetime {
 		return nil
