@@ -57,6 +57,9 @@ func newEvaluator(config Config, desired DesiredState, now time.Time) *evaluator
 		missingSince:      -1,
 		lastObservation:   now,
 	}
+	if desired.SkipsSoak {
+		e.soak = 0
+	}
 	if desired.Timeout > 0 {
 		e.unhealthyTimeout = desired.Timeout + desired.TerminationTimeout
 		e.unobservedTimeout = e.unhealthyTimeout

@@ -137,3 +137,21 @@ func TestAClockThatIsTurnedProvesNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestEvaluator_SkipsOnlyTheSoakOnRequest(t *testing.T) {
+	for skipsSoak, want := range map[bool]int{false: 31, true: minHealthyObservations} {
+		now := time.Now()
+		e := newEvaluator(Config{Deadline: time.Minute, Soak: 30 * time.Second}, DesiredState{SkipsSoak: skipsSoak}, now)
+		observations := 0
+		for isDone := false; !isDone; observations++ {
+			now = now.Add(time.Second)
+			var err error
+			if isDone, err = e.evaluate(0, nil, now); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if observations != want {
+			t.Errorf("with SkipsSoak %t, the check took %d observations, want %d", skipsSoak, observations, want)
+		}
+	}
+}

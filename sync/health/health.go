@@ -31,6 +31,8 @@ type DesiredState struct {
 	Removed render.Manifests
 	// IsComplete is true if Running holds all of the node's Pods. The configured API server must then be ready too.
 	IsComplete bool
+	// SkipsSoak is true if the Pods only have to become healthy, because a later check covers Config.Soak.
+	SkipsSoak bool
 
 	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
 	TerminationTimeout time.Duration

@@ -24,8 +24,8 @@ func MoveClientsFirst(changes []Change) {
 		return
 	}
 	rest := changes[server:]
-	clients := slices.DeleteFunc(slices.Clone(rest), func(c Change) bool { return !c.replacesAPIClient() })
-	others := slices.DeleteFunc(slices.Clone(rest), Change.replacesAPIClient)
+	clients := slices.DeleteFunc(slices.Clone(rest), func(c Change) bool { return !c.ReplacesAPIClient() })
+	others := slices.DeleteFunc(slices.Clone(rest), Change.ReplacesAPIClient)
 	copy(rest, slices.Concat(clients, others))
 }
 
@@ -43,7 +43,9 @@ func (c Change) revertsEmulatedUpgrade() bool {
 	return next.Version().Minor() < old.Version().Minor() && next.EffectiveVersion().EqualTo(old.EffectiveVersion())
 }
 
-func (c Change) replacesAPIClient() bool {
+// ReplacesAPIClient reports whether a change replaces a Pod with one that runs a controller manager or a scheduler, but
+// no API server.
+func (c Change) ReplacesAPIClient() bool {
 	if c.Action != Replace || controlplane.HasComponent(c.New.Pod, controlplane.APIServer) {
 		return false
 	}

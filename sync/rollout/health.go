@@ -38,14 +38,25 @@ func (r *Rollout) newHealthChecker(in installation) *healthChecker {
 	return &healthChecker{in: in, dir: r.Dir, log: r.Log, node: r.Node, ledger: r.ledger(), waiter: r.waiter(), etcd: r.etcd()}
 }
 
+// waveCheck describes a health check between two writes.
+type waveCheck struct {
+	wave int
+	// changed lists the files that have just been written.
+	changed []string
+	pending []manifestdir.Change
+	// skipsSoak is true if the Pods only have to become healthy.
+	skipsSoak bool
+}
+
 // waitForWave returns nil once all settled Pods are healthy, so that the next change may be applied. After the last
 // change it only verifies etcd upgrades, because the whole set is checked next.
-func (c *healthChecker) waitForWave(ctx context.Context, wave int, changed []string, pending []manifestdir.Change) error {
-	set := findSettledPods(c.in.set, pending, wave, changed)
+func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error {
+	pending := check.pending
+	set := findSettledPods(c.in.set, pending, check.wave, check.changed)
 	if len(pending) == 0 && len(set) == len(c.in.set) {
 		return c.verifyEtcdUpgrades(ctx)
 	}
-	want := health.DesiredState{Running: set, Removed: findDisplacedPods(pending)}
+	want := health.DesiredState{Running: set, Removed: findDisplacedPods(pending), SkipsSoak: check.skipsSoak}
 	if c.in.IsRollingBack() {
 		want.Timeout = rollbackStepTimeout
 	}

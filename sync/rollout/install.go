@@ -73,7 +73,7 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	case len(changes) == 0 && len(written) > 0:
 		err = checker.verifyEtcdUpgrades(ctx)
 	case len(changes) > 0 && isPartlyDone && in.unobservableErr == nil:
-		err = checker.waitForWave(ctx, changes[0].Wave(), written, changes)
+		err = checker.waitForWave(ctx, waveCheck{wave: changes[0].Wave(), changed: written, pending: changes})
 	default:
 		err = nil
 	}
@@ -98,7 +98,7 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	return checker.waitForAll(ctx)
 }
 
-// applyChanges applies the changes in order, with a health check after each. It returns the changes that a rollback has
+// applyChanges applies the changes in order, with health checks in between. It returns the changes that a rollback has
 // postponed; see prepareRollbackWrite.
 func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) ([]manifestdir.Change, error) {
 	var errs []error
@@ -124,7 +124,7 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 			errs = append(errs, err)
 			continue
 		case err == nil && in.unobservableErr == nil:
-			err = checker.waitForWave(ctx, change.Wave(), []string{change.File}, slices.Concat(changes[i+1:], postponed.changes))
+			err = checker.waitAfterWrite(ctx, change, slices.Concat(changes[i+1:], postponed.changes))
 		}
 		if err != nil {
 			return nil, err

@@ -2,10 +2,10 @@
 // healthy.
 //
 // A change is planned, passes the preflight checks, which include a rehearsal of its new Pods, and is recorded.
-// Its manifests are then written wave by wave, with a
-// health check after each write, and finally the revision is confirmed. If a health check fails, the old manifests are
-// restored, and if that makes the node healthy again, the revision is blocked. Every step is recorded before it is taken
-// and writes are idempotent, so the same code finishes a change that a crash has interrupted.
+// Its manifests are then written wave by wave, with health checks in between, and finally the revision is confirmed. If a
+// health check fails, the old manifests are restored, and if that makes the node healthy again, the revision is blocked.
+// Every step is recorded before it is taken and writes are idempotent, so the same code finishes a change that a crash has
+// interrupted.
 package rollout
 
 import (

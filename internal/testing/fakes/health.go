@@ -99,7 +99,7 @@ func (k *Kubelet) checkPod(manifest render.Manifest) error {
 	return k.CheckHealth(manifest.File)
 }
 
-// Wait blocks until the desired Pods have been healthy for soakDuration, or a timeout expires.
+// Wait blocks until the desired Pods have been healthy for soakDuration, unless they skip it, or a timeout expires.
 func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 	maxUnhealthy := healthTimeout + want.TerminationTimeout
 	maxUnreachable := unreachableTimeout
@@ -122,7 +122,7 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 			if unhealthyFor >= maxUnhealthy {
 				return &health.UnhealthyError{Reason: fmt.Sprintf("not healthy after %s: %v", maxUnhealthy, problem), Output: TerminationMessage}
 			}
-		} else if healthyFor += checkInterval; healthyFor > soakDuration {
+		} else if healthyFor += checkInterval; healthyFor > soakDuration || want.SkipsSoak {
 			return nil
 		}
 		select {
