@@ -1,7 +1,7 @@
 // Package suites defines the test suites that `make test` does not run, divides them into shards, and runs the shards.
 //
 // Shards are independent of each other. Each has a full size, which should take at most 20 minutes on two cores, and a
-// smoke size. Some also have a quick size, which every change has to pass. The shards are listed in table.go.
+// smoke size. Some also have a quick size, which every change has to pass. The shards are listed in the table*.go files.
 package suites
 
 import (

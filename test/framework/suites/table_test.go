@@ -82,7 +82,7 @@ func TestTable_CoversEveryTest(t *testing.T) {
 			return isListed && len(shard.full.tests) == 0 && test.isAvailableTo(t, shard)
 		})
 		if !isCovered {
-			t.Errorf("%s in %s belongs to no shard: add it to test/framework/suites/table.go", test.name, test.dir)
+			t.Errorf("%s in %s belongs to no shard: add it to a table in test/framework/suites", test.name, test.dir)
 		}
 	}
 	if checked < 100 {

@@ -1,0 +1,145 @@
+package suites
+
+import (
+	"fmt"
+	"slices"
+)
+
+// cpuShards need no server.
+func cpuShards() []Shard {
+	const (
+		matrix = "TestTheNodeIsAlwaysOnARecordedWayAndGetsToItsEnd"
+		soak   = "TestPollsAndCommitsLeaveNothingBehind"
+		race   = "CGO_ENABLED=1 go test -race -timeout=90m "
+	)
+	return slices.Concat(
+		[]Shard{{
+			Name: "race", kind: script,
+			full:  variant{args: race + "$(test/concurrent.sh)"},
+			smoke: variant{args: race + "./internal/httpserver"},
+			quick: &variant{args: race + "$(test/concurrent.sh)"},
+		}},
+		withDefaults(Shard{module: "test", packages: []string{"integration/crash"}, tag: "crash"},
+			Shard{
+				Name: "crash-upgrades", tests: subtests(matrix, "upgrade", "upgrade,_rolled_back", "upgrade,_damaged_cache"),
+				smoke: variant{args: "-every=50", tests: subtests(matrix, "upgrade/killed")},
+				quick: &variant{args: "-every=8"},
+			},
+			Shard{
+				Name: "crash-rehearsals", tests: subtests(matrix, "rehearsal_passes", "rehearsal_refuses"),
+				smoke: variant{args: "-every=50", tests: subtests(matrix, "rehearsal_refuses/killed")},
+				quick: &variant{args: "-every=16"},
+			},
+			Shard{
+				Name: "crash-other", tests: []string{matrix, "TestAMissingSyncIsFound"},
+				smoke: variant{args: "-every=50", tests: subtests(matrix, "heal/power_cut")},
+				quick: &variant{args: "-every=8"},
+			},
+		),
+		withDefaults(Shard{module: "test", packages: []string{"perf/soak"}, tag: "soak"},
+			Shard{Name: "soak-http", tests: []string{soak}, smoke: variant{args: "-polls=2000 -commits=50"}},
+			Shard{Name: "soak-ssh", tests: subtests(soak, "ssh"), smoke: variant{args: "-ssh-polls=200 -commits=50"}},
+		),
+		[]Shard{
+			{
+				Name: "watcher", module: "test/conformance/parity", packages: []string{"watcher"},
+				smoke: variant{args: "-applies=500"},
+				quick: &variant{args: "-applies=2000"},
+			},
+			{
+				Name: "package-contents", kind: script, module: "test", packages: []string{"integration/contents"}, tag: "packages",
+				full:  variant{args: "make packages-check"},
+				smoke: variant{args: "make packages-check ONCE_MORE=cached ARCHES=$(go env GOARCH)"},
+			},
+			{
+				Name: "release", module: "test", packages: []string{"integration/release"}, tag: "packages",
+				smoke: variant{tests: []string{"TestMakeRelease_RefusesBadInput", "TestMakeInstall_HonorsPrefix"}},
+			},
+			{
+				Name: "sops", module: "test", packages: []string{"conformance/sops"}, tag: "e2e",
+				smoke: variant{tests: []string{"TestFilesOfTheRealSopsAreReadToTheByte"}},
+			},
+			{
+				// `make test` runs this package with -short, which omits the attacks that exhaust a limit on time or size.
+				Name: "attack", module: "test", packages: []string{"integration/attack"},
+				smoke: variant{tests: subtests("TestNoAttackChangesTheNode", "rewrites")},
+				quick: &variant{tests: subtests("TestNoAttackChangesTheNode", "packs", "slow_packs", "sizes", "yaml", "renders")},
+			},
+			{
+				Name: "scaffold", module: ".", packages: []string{"cmd/perch/internal/repo/scaffold"},
+				tests: []string{"TestAnyEditOfBaseReachesAllNodesOrIsAnError"},
+				full:  variant{args: "-fleets=1000"},
+				smoke: variant{args: "-fleets=2"},
+			},
+			{
+				Name: "scaffold-variables", module: ".", packages: []string{"cmd/perch/internal/repo/scaffold"},
+				tests: []string{"TestImport_AnyFlagInBaseReachesEveryNode", "TestImport_AnyPods", "TestConvert_AnyGeneratedRepository", "TestAnyOtherNodeCanBeAdded"},
+				full:  variant{args: "-imported-fleets=30 -added-nodes=15"},
+				smoke: variant{args: "-imported-fleets=1"},
+			},
+			{
+				Name: "pack-index", module: ".", packages: []string{"gitsrc/pack"}, tests: []string{"TestTheIndexIsTheOneThatGitMakes"},
+				full: variant{args: "-times=5"},
+			},
+		},
+	)
+}
+
+// simulatorShards divide the first 100,000 seeds among themselves. Two more shards have the other seeded tests.
+func simulatorShards() []Shard {
+	const count, seeds = 8, 100_000 / 8
+	var shards []Shard
+	for i := range count {
+		from := fmt.Sprintf("-simulate.from=%d", 1+i*seeds)
+		shards = append(shards, Shard{
+			Name: fmt.Sprintf("simulate-%d", i+1), module: ".", packages: []string{"cmd/perch/internal/simulator"},
+			tests: []string{"TestEveryOrderOfEvents"},
+			full:  variant{args: fmt.Sprintf("%s -simulate.runs=%d", from, seeds)},
+			smoke: variant{args: from + " -simulate.runs=10"},
+		})
+	}
+	shards[0].quick = &variant{args: "-simulate.runs=2000 -simulate.commit=$(git rev-parse HEAD)"}
+	scenarios := variant{args: "-simulate.histories=20 -simulate.twice=10 -simulate.upgrades=2"}
+	return append(shards, Shard{
+		Name: "simulate-scenarios", module: ".", packages: []string{"cmd/perch/internal/simulator"},
+		tests: []string{"TestHistory_LengthChangesNoManifest", "TestASeedTellsTheSameStoryEachTime", "TestFleet_MinorUpgrades"},
+		full:  scenarios,
+		smoke: variant{args: "-simulate.histories=1 -simulate.twice=1 -simulate.upgrades=1"},
+		quick: &scenarios,
+	}, Shard{
+		Name: "simulate-barriers", module: ".", packages: []string{"cmd/perch/internal/simulator"},
+		tests: []string{"TestFleet_KeepsBarriersInGitWorkflows"},
+		full:  variant{args: "-simulate.workflows=4000"},
+		smoke: variant{args: "-simulate.workflows=10"},
+		quick: &variant{args: "-simulate.workflows=20"},
+	})
+}
+
+// fuzzShards run each target for two minutes. At smoke size they run the first target for 100 inputs.
+func fuzzShards() []Shard {
+	shard := func(name string, targets ...string) Shard {
+		return Shard{Name: name, kind: fuzzer, tests: targets, full: variant{args: "2m"}, smoke: variant{args: "100x", tests: targets[:1]}}
+	}
+	return []Shard{
+		shard("fuzz-git", "FuzzDelta", "FuzzReceive", "FuzzTree", "FuzzAdvertisement", "FuzzRefs", "FuzzPack", "FuzzParse"),
+		shard("fuzz-files", "FuzzDecode", "FuzzDocuments", "FuzzLoad", "FuzzRead", "FuzzState", "FuzzCommitAndTag", "FuzzTrustFiles", "FuzzOf"),
+		shard("fuzz-fleet", "FuzzWindow", "FuzzFleet", "FuzzOverlays", "FuzzSubstitution", "FuzzDigest", "FuzzCheck", "FuzzDecide", "FuzzByName"),
+	}
+}
+
+// benchmarkShards fail on wrong results, never on timings.
+func benchmarkShards() []Shard {
+	shard := func(name, smoke string, tests ...string) Shard {
+		return Shard{
+			Name: name, kind: benchmark, tests: tests,
+			full:  variant{exclusive: true},
+			smoke: variant{args: "-rounds=1 -source-rounds=1 -polls=101", tests: []string{smoke}},
+		}
+	}
+	return withDefaults(Shard{module: "test", packages: []string{"perf/bench"}, tag: "bench"},
+		shard("bench-agent", "BenchmarkMemory", "BenchmarkApply", "BenchmarkMemory"),
+		shard("bench-render", "BenchmarkRender/few-listed", "BenchmarkRender", "BenchmarkConfigMaps"),
+		shard("bench-source", "BenchmarkSourceFetch/one-commit", "BenchmarkSourceFetch", "BenchmarkSourcePoll"),
+		shard("bench-monorepo", "BenchmarkMonorepo/first", "BenchmarkMonorepo"),
+	)
+}

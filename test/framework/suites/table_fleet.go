@@ -1,0 +1,87 @@
+package suites
+
+// fleetShards run on three real control plane nodes.
+func fleetShards() []Shard {
+	const (
+		holder   = "TestAFleet/the_holder_of_the_slot_fails"
+		disaster = "TestDisasterRecoveryAsItIsWritten"
+		recovery = "TestRecovery_OnThreeNodes"
+		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
+		statuses = "TestCommitStatus_OnGitea"
+		upgrade  = "TestUpgrade_IsReversibleUntilFinalized"
+	)
+	shard := func(name, smoke string, tests ...string) Shard {
+		return Shard{Name: name, tests: tests, full: variant{nodes: maxNodes}, smoke: variant{nodes: maxNodes, tests: []string{smoke}}}
+	}
+	return withDefaults(Shard{module: "test", packages: []string{"e2e/multinode"}, tag: "e2efleet", setup: []string{buildComponents}},
+		shard("fleet-rollout", "TestAFleet/a_bad_commit_stops_at_the_first_node", "TestAFleet"),
+		shard("fleet-rollback", holder+"/killed/changes", "TestAFleet/all_are_told_to_go_back_at_once", holder+"/killed"),
+		shard("fleet-outages", holder+"/cut_off/changes",
+			"TestAFleet/a_member_of_etcd_is_down", "TestAFleet/there_is_no_API_server", holder+"/cut_off"),
+		shard("fleet-reboots", holder+"/rebooted/changes", holder+"/rebooted", holder+"/deleted"),
+		shard("fleet-restore", disaster+"/a_disk_has_died", disaster),
+		shard("fleet-quorum", disaster+"/a_node_is_removed_for_good", disaster+"/quorum_is_lost", disaster+"/a_node_is_removed_for_good"),
+		shard("fleet-backup", recovery+"/a_backup_is_restored", recovery),
+		shard("fleet-adoption", "TestREADME_AdoptsThreeNodes/adopts_without_a_restart", "TestREADME_AdoptsThreeNodes"),
+		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges/dangerous_changes_are_refused", "TestEtcdData_SurvivesOneLineChanges"),
+		shard("fleet-keys", "TestKeyRotation_OnThreeNodes/encryption_is_not_enabled_in_one_commit", "TestKeyRotation_OnThreeNodes"),
+		shard("fleet-bootstrap", "TestACrashLeavesNothing",
+			"TestAgentsBringTheNodesUp", "TestByHand", "TestACrashLeavesNothing", "TestADoomedCluster"),
+		shard("fleet-identity", identity+"/the_kubelet_rotates_its_certificate_under_the_running_agent", identity),
+		shard("fleet-clients", "TestClients_DuringRollback", "TestClients_DuringRollout", "TestClients_DuringBalancedRollout", "TestClients_DuringRollback"),
+		shard("fleet-clients-manual", "TestClients_DuringManualUpgrade/graceful", "TestClients_DuringManualUpgrade"),
+		Shard{
+			Name: "fleet-clients-upgrade", setup: []string{buildComponents + " kubernetes-1.36"},
+			tests: []string{"TestClients_DuringMinorUpgrade", "TestClients_DuringManualMinorUpgrade"},
+			full:  variant{nodes: maxNodes, exclusive: true},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringMinorUpgrade", "adopt")},
+		},
+		shard("fleet-clients-failure", "TestClients_DuringNodeFailure/graceful/a_follower_hangs", "TestClients_DuringNodeFailure"),
+		shard("fleet-restart", "TestRestart_OnThreeNodes/perch_restart", "TestRestart_OnThreeNodes"),
+		Shard{
+			Name: "fleet-commit-status", setup: []string{buildComponents + " gitea"}, tests: []string{statuses},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests(statuses, "an_unknown_flag_fails_with_the_program's_own_error")},
+		},
+		Shard{
+			Name: "fleet-upgrade", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{upgrade},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests(upgrade, "the_new_binaries_emulate_the_old_version")},
+		},
+	)
+}
+
+// kubeadmShards run the real kubeadm against nodes of the previous Kubernetes release.
+func kubeadmShards() []Shard {
+	return withDefaults(Shard{module: "test", packages: []string{"e2e/kubeadm"}, tag: "e2ekubeadm", setup: []string{buildComponents + " kubernetes-1.36"}},
+		Shard{
+			Name: "kubeadm-upgrade", tests: []string{"TestKubeadmUpgradesANode", "TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected"},
+			full:  variant{nodes: 4},
+			smoke: variant{nodes: 1, args: "-short", tests: subtests("TestKubeadmUpgradesANode", "with_a_hold")},
+		},
+		Shard{
+			Name: "kubeadm-recipes", tests: []string{"TestAnUpgradeAndAJoinAsTheyAreWritten"},
+			full:  variant{nodes: 4},
+			smoke: variant{nodes: 1, args: "-short"},
+		},
+	)
+}
+
+// scaleShards run many agents against a real API server.
+func scaleShards() []Shard {
+	const rollout = "TestAFleetChangesOneNodeAfterTheOther"
+	return withDefaults(Shard{module: "test", packages: []string{"perf/scale"}, tag: "scale", setup: []string{buildComponents}},
+		Shard{
+			Name:  "scale-push",
+			full:  variant{nodes: 1, exclusive: true, args: "-only=push"},
+			smoke: variant{nodes: 1, args: "-only=push -nodes=10 -groups=2 -idle=0s", tests: []string{rollout}},
+		},
+		Shard{
+			Name: "scale-faults", tests: []string{rollout},
+			full: variant{nodes: 1, exclusive: true, args: "-only=faults"},
+			// Four groups are the fewest in which two slot holders die, so that one of them is deleted. Its group has two
+			// slots both before and after that, so its slot is taken over.
+			smoke: variant{nodes: 1, args: "-only=faults -nodes=20 -groups=4 -percent=50 -patient=10m"},
+		},
+	)
+}

@@ -1,0 +1,211 @@
+package suites
+
+import "slices"
+
+// nodeShards run on single real nodes.
+func nodeShards() []Shard {
+	return append(withDefaults(Shard{module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e", setup: []string{buildComponents}},
+		Shard{
+			Name: "node-core",
+			// Without a recent runc, only TestStaticPodsWithConfigMaps fails.
+			setup: []string{buildComponents + " runc || true"},
+			tests: []string{
+				"TestAControlPlane", "TestAKubeletWithoutAnyAPI", "TestAnOlderKubeletWithoutAnyAPI", "TestFaultsOfTheMachine",
+				"TestFaultsOfAKubeletWithoutAnyAPI", "TestAKubeadmNodeIsTakenOverWithoutARestart", "TestANodeThatRunsAlready",
+				"TestANodeLikeTyphoonsIsTakenOver", "TestPodsOfAStaticPodURLAreTakenOver", "TestImagesAreOnTheNodeBeforehand",
+				"TestPodsThatMove", "TestARealNodeFaresAsASimulatedOne", "TestStaticPodsWithConfigMaps",
+			},
+			full:  variant{nodes: 4},
+			smoke: variant{nodes: 1, tests: []string{"TestPodsOfAStaticPodURLAreTakenOver"}},
+			quick: &variant{nodes: 3, tests: slices.Concat(
+				[]string{
+					"TestAControlPlane", "TestAnOlderKubeletWithoutAnyAPI", "TestFaultsOfTheMachine", "TestFaultsOfAKubeletWithoutAnyAPI",
+					"TestAKubeadmNodeIsTakenOverWithoutARestart", "TestANodeThatRunsAlready", "TestANodeLikeTyphoonsIsTakenOver/TakeOver",
+					"TestPodsOfAStaticPodURLAreTakenOver", "TestImagesAreOnTheNodeBeforehand", "TestPodsThatMove",
+					"TestARealNodeFaresAsASimulatedOne",
+				},
+				subtests("TestAKubeletWithoutAnyAPI", "Bootstrap", "Upgrade", "BadFlag"),
+				subtests("TestStaticPodsWithConfigMaps", "ReadByOthersThanRoot", "AnAuditPolicyComesByPush", "DeletedUnderARunningPod"),
+			)},
+		},
+		Shard{
+			Name: "node-faults",
+			tests: []string{
+				"TestFaultsOfAControlPlane", "TestRollback_OfAnEtcdMinorUpgrade", "TestOutagesThatOthersHaveReported",
+				"TestEncryptionAtRest", "TestSteering",
+			},
+			full:  variant{nodes: 4},
+			smoke: variant{nodes: 1, tests: subtests("TestFaultsOfAControlPlane", "Bootstrap", "OnlyTheSchedulerChanges")},
+			quick: &variant{nodes: 1, tests: slices.Concat(
+				subtests("TestFaultsOfAControlPlane",
+					"Bootstrap", "RollbackOfTheAPIServer", "OnlyTheSchedulerChanges", "EtcdReadyButNotForTheAPIServer", "APIServerDownDuring"),
+				subtests("TestRollback_OfAnEtcdMinorUpgrade", "Bootstrap", "WrongProbeKeepsTheNewImage"),
+				subtests("TestSteering", "back"),
+			)},
+		},
+		Shard{
+			Name: "node-updates",
+			tests: []string{
+				"TestUpdatesInPlace", "TestUpdatesInPlaceOfAnOlderKubelet", "TestAnOlderKubeletWithItsAPIServer",
+				"TestAnOlderKubeletWhoseAPIServerIsAway",
+			},
+			full:  variant{nodes: 4},
+			smoke: variant{nodes: 1, tests: subtests("TestAnOlderKubeletWithItsAPIServer", "Bootstrap", "Grant")},
+			quick: &variant{nodes: 2, tests: slices.Concat(
+				subtests("TestUpdatesInPlace", "Bootstrap", "MirrorPods", "TheAgentDies", "AnOldContainerThatEndsSlowly"),
+				subtests("TestAnOlderKubeletWithItsAPIServer", "Bootstrap", "Grant", "Upgrade", "Evidence"),
+			)},
+		},
+		Shard{
+			Name: "node-stand-ins",
+			tests: []string{
+				"TestAStandIn", "TestAStandInOfAnOlderKubelet", "TestAStandInThroughOutages", "TestAStandInForALoadBalancer",
+				"TestASelfHostedControlPlane", "TestASelfHostedControlPlaneOfAnOlderKubelet",
+			},
+			full:  variant{nodes: 4},
+			smoke: variant{nodes: 1, tests: subtests("TestAStandIn", "Bootstrap", "FromStaticToNormal")},
+			quick: &variant{nodes: 1, tests: subtests("TestAStandIn",
+				"Bootstrap", "FromStaticToNormal", "MadeFromTheNormalPod", "PowerCutWithoutAPIServerAndGit")},
+		},
+		Shard{
+			// These shards run alone. The containers of all nodes on a machine share one CPU cgroup, in which the Pods of other
+			// nodes would starve a temporary Pod, and delay the real API server beyond the timeout of a request.
+			Name: "node-rehearsal", tests: []string{"TestRehearsal_NewestKubelet"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Apply")},
+			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Mistakes")},
+		},
+		Shard{
+			Name: "node-checks", tests: []string{"TestChecks_NewestKubernetes"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
+			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "KubeletMistakes", "Lockout")},
+		},
+		Shard{
+			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
+			quick: &variant{nodes: 1, exclusive: true},
+		},
+		Shard{
+			Name: "node-restore", tests: []string{"TestRestore_OneNode"}, setup: []string{buildComponents + " minio"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestRestore_OneNode", "Adoption", "Restore")},
+		},
+		Shard{
+			Name: "node-everyday", tests: []string{"TestEverydayChanges_AreConfirmed"}, setup: []string{buildComponents + " sops"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestEverydayChanges_AreConfirmed", "Pod")},
+		},
+		Shard{
+			Name: "node-backup-cost", tests: []string{"TestBackup_Cost"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_Cost", "Adoption", "102MiB")},
+		},
+		Shard{
+			Name:  "node-mirror-pods",
+			tests: subtests("TestUpdatesInPlace", "Bootstrap", "MirrorPods"),
+			full:  variant{nodes: 1, args: "-updates=50"},
+			smoke: variant{nodes: 1, args: "-updates=1"},
+		},
+		Shard{
+			Name: "node-downtime",
+			tests: []string{
+				"TestAnotherImageGoesInPlace", "TestAnotherImageGoesInPlaceOfAnOlderKubelet", "TestAnotherImageGoesInPlaceOfAnEtcdAlone",
+			},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, tests: subtests("TestAnotherImageGoesInPlace", "Bootstrap")},
+		},
+	), Shard{
+		// This shard has its own name prefix, so that `make e2e` does not need the components of a second stack.
+		Name: "oldest-stack", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
+		setup: []string{buildComponents, buildComponents + " stack-1.31"},
+		tests: []string{"TestOldestStack", "TestRehearsal_OldestKubelet", "TestChecks_OldestKubernetes", "TestBackup_OldestEtcd", "TestRestore_OldestEtcd"},
+		full:  variant{nodes: 1, exclusive: true},
+		smoke: variant{nodes: 1, tests: subtests("TestOldestStack", "Adoption")},
+	}, Shard{
+		Name: "upgrade-checks", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
+		setup: []string{buildComponents, buildComponents + " kubernetes-1.36"},
+		tests: []string{"TestChecks_AcceptAnUpgrade"},
+		full:  variant{nodes: 1, exclusive: true},
+		smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_AcceptAnUpgrade", "with_emulation")},
+	}, Shard{
+		Name: "monorepo-node", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
+		setup: []string{buildComponents, buildComponents + " kubernetes-1.36"},
+		tests: []string{"TestMonorepo_AdoptsAndUpgradesOneCluster"},
+		full:  variant{nodes: 1, exclusive: true},
+		smoke: variant{nodes: 1, tests: subtests("TestMonorepo_AdoptsAndUpgradesOneCluster", "Adoption")},
+	})
+}
+
+// serverShards test the framework, the packages, and perch's use of a real API server, etcd and browser.
+func serverShards() []Shard {
+	return withDefaults(Shard{module: "test", setup: []string{buildComponents}},
+		Shard{
+			Name: "node-api", tag: "e2e",
+			packages: []string{"integration/fleetreport", "integration/clusterpolicy", "integration/fleetpage", "integration/fleetcommands"},
+			full:     variant{nodes: 1, args: "-p=1"},
+			smoke:    variant{nodes: 1, args: "-p=1", tests: []string{"TestTheAgentsKeepToWhatAnOperatorDoes"}},
+			quick:    &variant{nodes: 1, args: "-p=1"},
+		},
+		Shard{
+			Name: "node-framework", tag: "e2e", packages: []string{"framework/node", "framework/fleet"},
+			full:  variant{nodes: 2, args: "-p=1"},
+			smoke: variant{nodes: 1, args: "-p=1", tests: []string{"TestNodeLeavesNoTrace"}},
+			quick: &variant{nodes: 2, args: "-p=1"},
+		},
+		Shard{
+			Name: "node-etcd", tag: "e2e", packages: []string{"integration/etcdmembers"},
+			full:  variant{nodes: 2, args: "-kills=50"},
+			smoke: variant{nodes: 1, args: "-kills=1", tests: []string{"TestAKilledEtcdHasAllThatItHasAcknowledged"}},
+			quick: &variant{nodes: 2},
+		},
+		Shard{
+			Name: "node-backup-stores", tag: "e2e", packages: []string{"integration/backup"}, setup: []string{buildComponents + " minio"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1, tests: []string{"TestBackup_ToS3"}},
+			quick: &variant{nodes: 1},
+		},
+		Shard{
+			Name: "commit-status", tag: "e2e", packages: []string{"integration/commitstatus"}, setup: []string{buildComponents + " gitea"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1, tests: []string{"TestCommitStatus_NodeWithoutCluster"}},
+		},
+		Shard{
+			Name: "monorepo-promotion", tag: "e2e", packages: []string{"integration/promotion"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2},
+		},
+		Shard{
+			Name: "node-renewal", tag: "e2e", packages: []string{"integration/renewal"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1},
+			quick: &variant{nodes: 1},
+		},
+		Shard{
+			Name: "package-install", tag: "package", packages: []string{"framework/node", "e2e/packages"},
+			tests: []string{"TestAGuestLeavesNoTrace", "TestADebianPackage", "TestAnRPM", "TestUnit_FollowsKubeletCertificateRotation"},
+			full:  variant{nodes: 3},
+			smoke: variant{nodes: 2, tests: subtests("TestADebianPackage", "it_is_installed,_and_does_nothing_until_there_is_something_to_follow")},
+			quick: &variant{nodes: 3},
+		},
+		Shard{
+			Name: "package-setup", tag: "package", packages: []string{"e2e/packages"},
+			tests: []string{"TestSetup_ManagesTheSystemdUnit"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: subtests("TestSetup_ManagesTheSystemdUnit", "the_package_suggests_perch_setup")},
+		},
+		Shard{
+			Name: "package-backup", tag: "package", packages: []string{"e2e/packages"}, setup: []string{buildComponents + " minio"},
+			tests: []string{"TestUnit_BacksUpOnSchedule"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: subtests("TestUnit_BacksUpOnSchedule", "backups_reach_the_bucket,_and_pass_a_drill")},
+		},
+		Shard{
+			Name: "package-provisioning", tag: "package", packages: []string{"e2e/packages"},
+			tests: []string{"TestProvisioning_InstallsARelease"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: subtests("TestProvisioning_InstallsARelease", "Ansible_installs_and_upgrades_perch")},
+		},
+	)
+}
