@@ -5,13 +5,11 @@ package multinode
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,8 +18,6 @@ import (
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
-
-var latencyDir = flag.String("latencies", "", "directory for the latency of each request, as one CSV file per test")
 
 // settings selects how a cluster's control plane and load balancer are configured.
 type settings int
@@ -35,6 +31,8 @@ const (
 	localEtcdSettings
 	// balancedSettings are like gracefulSettings, but the controller manager and the scheduler use the load balancer.
 	balancedSettings
+	// upgradeSettings are like gracefulSettings, but without the alpha feature gate that a reversible upgrade cannot use.
+	upgradeSettings
 )
 
 var haproxyTimingPattern = regexp.MustCompile(`(?m)^\s*(default-server|option redispatch|retries|timeout check)\b.*\n`)
@@ -42,15 +40,25 @@ var haproxyTimingPattern = regexp.MustCompile(`(?m)^\s*(default-server|option re
 // newImportedWorld starts a cluster behind haproxy from a repository that perch init has generated. It starts no agents.
 func newImportedWorld(ctx context.Context, t *testing.T, s settings) *world {
 	t.Helper()
+	return newImportedWorldWith(ctx, t, s, cluster.Options{})
+}
+
+// newImportedWorldWith is like newImportedWorld, for a cluster with further options.
+func newImportedWorldWith(ctx context.Context, t *testing.T, s settings, options cluster.Options) *world {
+	t.Helper()
 	example, err := os.ReadFile("../../../examples/configmaps/load-balancer/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	haproxy := string(example)
+	options.Kubeadm = true
+	options.HAProxy = string(example)
 	if s == kubeadmSettings {
-		haproxy = haproxyTimingPattern.ReplaceAllString(haproxy, "")
+		options.HAProxy = haproxyTimingPattern.ReplaceAllString(options.HAProxy, "")
 	}
-	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{HAProxy: haproxy, Kubeadm: true})}
+	w := &world{t: t, Cluster: cluster.Start(t, options)}
+	if options.Kubernetes == node.Kubernetes36 {
+		w.importKubernetes36(ctx)
+	}
 	w.git = &cluster.Repository{Repo: gittest.New(t)}
 	w.git.URL, _ = w.git.Serve(w.Switch.IP)
 	w.importManifests(ctx)
@@ -69,6 +77,9 @@ func newImportedWorld(ctx context.Context, t *testing.T, s settings) *world {
 		t.Fatal(err)
 	}
 	if err := w.MarkControlPlanes(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Nodes[0].GrantKubeletClient(ctx); err != nil {
 		t.Fatal(err)
 	}
 	return w
@@ -101,7 +112,11 @@ func (w *world) importManifests(ctx context.Context) {
 
 // enableComponents adds the line to the base that the components' headers suggest.
 func (w *world) enableComponents(s settings) {
-	w.git.Repo.Edit("base/kustomization.yaml", "\nresources:", "\ncomponents: [../components/graceful, ../components/release-lease]\nresources:")
+	components := "../components/graceful"
+	if s != upgradeSettings {
+		components += ", ../components/release-lease"
+	}
+	w.git.Repo.Edit("base/kustomization.yaml", "\nresources:", "\ncomponents: ["+components+"]\nresources:")
 	if s == localEtcdSettings {
 		allMembers := fmt.Sprintf("https://%s:2379,https://%s:2379,https://%s:2379", w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
 		w.git.Repo.Edit("components/graceful/kustomization.yaml", allMembers, "https://127.0.0.1:2379")
@@ -155,41 +170,5 @@ func (w *world) upgradeImages() {
 	w.git.Repo.Edit("base/etcd.yaml", node.Etcd36, node.Etcd37)
 	for _, component := range cluster.Components[1:] {
 		w.git.Repo.Edit("base/"+component+".yaml", node.FormerKubernetes, node.KubernetesVersion)
-	}
-}
-
-// observeClients runs the clients during an operation, and for a few seconds before and after it.
-func (w *world) observeClients(ctx context.Context, operation func()) clients.Result {
-	w.t.Helper()
-	const margin = 5 * time.Second
-	recorder, err := clients.Start(ctx, w.Kubeconfig)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	defer recorder.Stop()
-	w.Say("the clients have started")
-	time.Sleep(margin)
-	started := time.Now()
-	operation()
-	elapsed := time.Since(started)
-	time.Sleep(margin)
-	result := recorder.Stop()
-	w.Say("%s took %.0f s: %s", w.t.Name(), elapsed.Seconds(), result)
-	w.saveLatencies(result)
-	return result
-}
-
-func (w *world) saveLatencies(result clients.Result) {
-	w.t.Helper()
-	if *latencyDir == "" {
-		return
-	}
-	var csv strings.Builder
-	for _, request := range result.Requests {
-		fmt.Fprintf(&csv, "%.3f,%.4f,%t,%s\n", request.Sent.Seconds(), request.Latency.Seconds(), request.Err != nil, request.Client)
-	}
-	file := filepath.Join(*latencyDir, strings.ReplaceAll(w.t.Name(), "/", "-")+".csv")
-	if err := os.WriteFile(file, []byte(csv.String()), 0o644); err != nil {
-		w.t.Error(err)
 	}
 }

@@ -44,6 +44,7 @@ func TestREADME_AdoptsThreeNodes(t *testing.T) {
 	a := newAdoption(ctx, t)
 	a.run("adopts without a restart", func(t *testing.T) { a.adopt(ctx, t, createRepository, setUpNode) })
 	a.run("rolls out to one node at a time", func(t *testing.T) { a.rollOut(ctx, t, pushChange) })
+	a.run("refuses a misspelled flag", func(t *testing.T) { a.refuseMistake(ctx, t) })
 }
 
 func (a *adoption) adopt(ctx context.Context, t *testing.T, createRepository, setUpNode string) {
@@ -107,15 +108,20 @@ func (a *adoption) enrollFromLaptop(ctx context.Context, m *cluster.Member, setU
 	a.runOnNode(ctx, m, "perch setup --kubeconfig /etc/kubernetes/admin.hidden", "to kubernetes.servers", "restart perch.service", "No Pod was restarted.")
 }
 
-func readAdoptionCommands(t *testing.T) (blocks []string) {
+func readREADMESection(t *testing.T, heading string) string {
 	t.Helper()
 	readme, err := os.ReadFile("../../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(readme), "\n## Adopt a kubeadm cluster\n")
+	_, section, _ := strings.Cut(string(readme), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	for _, match := range shell.FindAllStringSubmatch(section, -1) {
+	return section
+}
+
+func readAdoptionCommands(t *testing.T) (blocks []string) {
+	t.Helper()
+	for _, match := range shell.FindAllStringSubmatch(readREADMESection(t, "Adopt a kubeadm cluster"), -1) {
 		blocks = append(blocks, match[1])
 	}
 	if len(blocks) != 3 {
@@ -186,7 +192,7 @@ func (a *adoption) prepareNode(ctx context.Context, m *cluster.Member) {
 }
 
 // runOnLaptop runs commands outside of the nodes, in a directory that is relative to the operator's home.
-func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) {
+func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) string {
 	a.t.Helper()
 	const prelude = `ssh() { local host=$1; shift; nsenter -t "$(cat "$HOME/$host.pid")" -m -n sh -c 'sudo() { "$@"; }; '"$*"; }` + "\n"
 	command := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", prelude+strings.ReplaceAll(commands, exampleURL, a.url)) //nolint:gosec // The commands are the README's.
@@ -200,6 +206,7 @@ func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) {
 	if err != nil {
 		a.t.Fatal(err)
 	}
+	return string(output)
 }
 
 // runOnNode runs commands that must succeed and print the given texts.

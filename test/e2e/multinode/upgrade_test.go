@@ -76,11 +76,7 @@ func newUpgradeWorld(ctx context.Context, t *testing.T) *upgradeWorld {
 	t.Helper()
 	// A kubelet must not be newer than the emulated version.
 	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{Kubernetes: node.Kubernetes36, Kubelet: node.OldKubelet})}
-	for _, m := range w.Nodes {
-		if err := m.ImportKubernetes36(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
+	w.importKubernetes36(ctx)
 	boot(t, w.Cluster)
 	w.apply(ctx, "../../../examples/cluster")
 	w.git = w.Repository(ctx, "")
@@ -90,6 +86,15 @@ func newUpgradeWorld(ctx context.Context, t *testing.T) *upgradeWorld {
 	}
 	w.awaitAll(w.commit, 5*time.Minute)
 	return &upgradeWorld{world: w}
+}
+
+func (w *world) importKubernetes36(ctx context.Context) {
+	w.t.Helper()
+	for _, m := range w.Nodes {
+		if err := m.ImportKubernetes36(ctx); err != nil {
+			w.t.Fatal(err)
+		}
+	}
 }
 
 // runUpgrade runs perch upgrade, and returns the number of remaining steps and the command that commits the first.
@@ -169,11 +174,7 @@ func (u *upgradeWorld) checkSkew(ctx context.Context, m *cluster.Member) {
 func (u *upgradeWorld) wantVersion(ctx context.Context, status, binary, emulationMinor string) {
 	u.t.Helper()
 	for _, m := range u.Nodes {
-		var served version.Info
-		u.get(ctx, m, "/version", &served)
-		if served.GitVersion != binary || served.EmulationMinor != emulationMinor {
-			u.t.Errorf("%s serves %s emulating 1.%s, want %s and 1.%s", m.Name, served.GitVersion, served.EmulationMinor, binary, emulationMinor)
-		}
+		u.wantServedVersion(ctx, m, binary, emulationMinor)
 		if out, err := m.Do(ctx, m.Agent().Command("status")...); err != nil || !strings.Contains(out, status) {
 			u.t.Errorf("perch status on %s does not show %q: %v\n%s", m.Name, status, err, out)
 		}
@@ -184,4 +185,13 @@ func (u *upgradeWorld) wantVersion(ctx context.Context, status, binary, emulatio
 		out, _ := exec.CommandContext(ctx, perch, "fleet", "status", "--kubeconfig", u.Kubeconfig).Output()
 		return strings.Contains(string(out), status)
 	})
+}
+
+func (u *upgradeWorld) wantServedVersion(ctx context.Context, m *cluster.Member, binary, emulationMinor string) {
+	u.t.Helper()
+	var served version.Info
+	u.get(ctx, m, "/version", &served)
+	if served.GitVersion != binary || served.EmulationMinor != emulationMinor {
+		u.t.Errorf("%s serves %s emulating 1.%s, want %s and 1.%s", m.Name, served.GitVersion, served.EmulationMinor, binary, emulationMinor)
+	}
 }

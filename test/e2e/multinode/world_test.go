@@ -23,6 +23,8 @@ type world struct {
 	git    *cluster.Repository
 	commit string // that all of them ran last
 	health string // health is the agents' health configuration. If it is empty, the default of package cluster applies.
+	// schedule is the agents' poll schedule. If it is empty, the default of package cluster applies.
+	schedule string
 }
 
 // newWorld starts three nodes, gives each agent an identity of its own under the manifests of examples/cluster, and has them take over what runs, which
@@ -58,7 +60,7 @@ func (w *world) startAgent(ctx context.Context, m *cluster.Member, through clust
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	config, err := m.Configure(cluster.AgentConfiguration{Source: w.git.URL, Health: w.health, Kubernetes: fmt.Sprintf("kubeconfig: %q", kubeconfig), More: more})
+	config, err := m.Configure(cluster.AgentConfiguration{Source: w.git.URL, Schedule: w.schedule, Health: w.health, Kubernetes: fmt.Sprintf("kubeconfig: %q", kubeconfig), More: more})
 	if err != nil {
 		w.t.Fatal(err)
 	}

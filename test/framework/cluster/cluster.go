@@ -34,6 +34,8 @@ type Options struct {
 	Images []node.Image
 	// Kubeadm gives each node its own /etc, with kubeadm's files in /etc/kubernetes.
 	Kubeadm bool
+	// KubeadmProbes keeps kubeadm's timings of the probes in Manifests. Otherwise, Pods are probed every second.
+	KubeadmProbes bool
 	// EditManifest, if not nil, edits each of a node's Manifests.
 	EditManifest func(m *Member, file, manifest string) string
 	// HAProxy, if not empty, is the configuration of an haproxy that replaces Balancer; see startHAProxy.

@@ -34,8 +34,12 @@ func (m *Member) Manifests(ctx context.Context) (map[string][]byte, error) {
 		return nil, fmt.Errorf("kubeadm wrote %d manifests, want %d", len(manifests), len(Components))
 	}
 	tags := strings.NewReplacer(node.Etcd37, m.cluster.options.EtcdImage, ":"+node.KubernetesVersion, ":"+m.cluster.options.Kubernetes)
+	adapt := fleet.Fit
+	if m.cluster.options.KubeadmProbes {
+		adapt = fleet.FitWithOwnProbes
+	}
 	for name, content := range manifests {
-		fit, err := fleet.Fit(m.Node, content)
+		fit, err := adapt(m.Node, content)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}

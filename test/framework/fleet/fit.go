@@ -13,11 +13,21 @@ import (
 // Fit makes a manifest of kubeadm's fit a test node, as WorkTree does with the example: its ports, its folders, and the patience of probes. All else
 // stays as kubeadm wrote it.
 func Fit(n *node.Node, manifest []byte) ([]byte, error) {
+	return applyRules(adapter(n), manifest)
+}
+
+// FitWithOwnProbes is like Fit, but keeps the timings of the probes, so that the Pod takes as long to become ready as it
+// does for users.
+func FitWithOwnProbes(n *node.Node, manifest []byte) ([]byte, error) {
+	return applyRules(placementRules(n), manifest)
+}
+
+func applyRules(rs rules, manifest []byte) ([]byte, error) {
 	var pod map[string]any
 	if err := yaml.Unmarshal(manifest, &pod); err != nil {
 		return nil, err
 	}
-	for _, o := range adapter(n).walk("", pod) {
+	for _, o := range rs.walk("", pod) {
 		if err := set(pod, strings.Split(strings.TrimPrefix(o.Path, "/"), "/"), o.Value); err != nil {
 			return nil, fmt.Errorf("%s: %w", o.Path, err)
 		}

@@ -57,10 +57,21 @@ type rules []rule
 
 // adapter knows all that is particular about a test node. Paths inside of containers are the example's own.
 func adapter(n *node.Node) rules {
+	// Real nodes take their time; a test has none, and its machine is small.
+	return append(placementRules(n),
+		rule{regexp.MustCompile(inContainer + `/startupProbe/(initialDelaySeconds|periodSeconds)$`), constant("1")},
+		rule{regexp.MustCompile(inContainer + `/startupProbe/failureThreshold$`), constant("240")},
+		rule{regexp.MustCompile(inContainer + `/readinessProbe/periodSeconds$`), constant("1")},
+	)
+}
+
+const inContainer = `^/spec/containers/\d+`
+
+// placementRules adapts the paths, ports and resource requests, without which a Pod cannot run on a test node.
+func placementRules(n *node.Node) rules {
 	ports := strings.NewReplacer(portPairs(n)...)
 	hostPaths := strings.NewReplacer("/etc/kubernetes", n.KubeconfigDir, "/var/lib/etcd", n.EtcdDataDir)
 	portInText := regexp.MustCompile(`(?:[:=])\d{4,5}\b`)
-	const inContainer = `^/spec/containers/\d+`
 	return rules{
 		{regexp.MustCompile(`^/spec/volumes/\d+/hostPath/path$`), hostPaths.Replace},
 		{regexp.MustCompile(inContainer + `/ports/\d+/(containerPort|hostPort)$`), ports.Replace},
@@ -68,10 +79,6 @@ func adapter(n *node.Node) rules {
 		{regexp.MustCompile(inContainer + `/command/\d+$`), func(old string) string {
 			return portInText.ReplaceAllStringFunc(old, ports.Replace)
 		}},
-		// Real nodes take their time; a test has none, and its machine is small.
-		{regexp.MustCompile(inContainer + `/startupProbe/(initialDelaySeconds|periodSeconds)$`), constant("1")},
-		{regexp.MustCompile(inContainer + `/startupProbe/failureThreshold$`), constant("240")},
-		{regexp.MustCompile(inContainer + `/readinessProbe/periodSeconds$`), constant("1")},
 		{regexp.MustCompile(inContainer + `/resources/requests/cpu$`), constant("10m")},
 		{regexp.MustCompile(inContainer + `/resources/requests/memory$`), constant("32Mi")},
 	}

@@ -24,7 +24,11 @@ func (n *Node) hasPodsAPI() bool { return n.options.Kubelet == NewestKubelet }
 
 // readOnlyFlags open a port that asks for no certificate, to the harness alone: they are in no file that the node's agent reads.
 func (n *Node) readOnlyFlags() []string {
-	return []string{"--address=127.0.0.1", "--read-only-port=" + strconv.Itoa(n.KubeletReadOnly)}
+	flags := []string{"--read-only-port=" + strconv.Itoa(n.KubeletReadOnly)}
+	if n.options.Member != nil { // API servers connect to the address of a member, which has a network namespace of its own.
+		return flags
+	}
+	return append(flags, "--address=127.0.0.1")
 }
 
 func (n *Node) readOnlyPods(ctx context.Context) ([]corev1.Pod, error) {

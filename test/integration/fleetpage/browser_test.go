@@ -3,16 +3,12 @@
 package fleetpage
 
 import (
-	"bufio"
 	"context"
 	"iter"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,32 +16,6 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 )
-
-// serve runs `perch fleet serve`, and returns where it listens. The process does not outlive the test, which fails if it does not end well.
-func serve(t *testing.T, perch, kubeconfig string) string {
-	t.Helper()
-	command := exec.Command(perch, "fleet", "serve", "--listen", "127.0.0.1:0", "--kubeconfig", kubeconfig)
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	says, err := command.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	line, err := bufio.NewReader(says).ReadString('\n')
-	t.Cleanup(func() {
-		_ = command.Process.Signal(syscall.SIGTERM)
-		if err := command.Wait(); err != nil {
-			t.Errorf("perch fleet serve: %v", err)
-		}
-	})
-	at := strings.Index(line, "http://")
-	if err != nil || at < 0 {
-		t.Fatalf("perch fleet serve says %q: %v", line, err)
-	}
-	return strings.TrimSpace(line[at:])
-}
 
 // browser is one page in a real one.
 type browser struct {

@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/framework/built"
+	"github.com/perch-gitops/perch/test/framework/page"
 )
 
 const hostile = `<script>window.broken = 1</script><img src=x onerror="window.broken = 2">`
@@ -65,7 +66,7 @@ func TestAPageOfAFleet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	url := serve(t, perch, s.kubeconfig)
+	url := page.Serve(t, perch, s.kubeconfig)
 	b := open(t, url)
 	groups := `[...document.querySelectorAll('.lane')].map((lane) => [lane.querySelector('h3').firstChild.data, ...[...lane.querySelectorAll('.cell')].map((c) => c.innerText.split('\n').at(-1))])`
 

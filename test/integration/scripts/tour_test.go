@@ -200,9 +200,9 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 	}
 }
 
-func TestREADME_ShowsRealFleetStatus(t *testing.T) {
+func TestRollouts_ShowsRealFleetStatus(t *testing.T) {
 	golden := read(t, "cmd/perch/internal/cli/fleetcmd/testdata/fleet-in-progress.txt.golden")
-	says(t, read(t, "README.md"), "$ perch fleet status\n"+golden+"```")
+	says(t, read(t, "docs/rollouts.md"), "$ perch fleet status\n"+golden+"```")
 }
 
 func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
