@@ -72,13 +72,13 @@ func nodeShards() []Shard {
 			// nodes would starve a temporary Pod, and delay the real API server beyond the timeout of a request.
 			Name: "node-rehearsal", tests: []string{"TestRehearsal_NewestKubelet"},
 			full:  variant{nodes: 1, exclusive: true},
-			smoke: variant{nodes: 1, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Apply")},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Apply")},
 			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Mistakes")},
 		},
 		Shard{
 			Name: "node-checks", tests: []string{"TestChecks_NewestKubernetes"},
 			full:  variant{nodes: 1, exclusive: true},
-			smoke: variant{nodes: 1, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
 			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "KubeletMistakes", "Lockout")},
 		},
 		Shard{
