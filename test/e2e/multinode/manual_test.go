@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
@@ -98,9 +99,25 @@ func (d *disaster) serves(ctx context.Context, m *cluster.Member, words []string
 	case "start", "enable":
 		return m.Agent().Restart()
 	case "delete":
-		return d.Do(ctx, http.MethodDelete, "/api/v1/nodes/"+words[3], nil, nil)
+		return d.deleteNode(ctx, words[3])
 	}
 	return fmt.Errorf("nobody does %q", words)
+}
+
+// deleteNode repeats its request, because the load balancer cuts the connections to an API server that is briefly unready
+// after etcd has lost a member. Only a repeated request may find the Node gone.
+func (d *disaster) deleteNode(ctx context.Context, name string) error {
+	const maxAttempts = 30
+	for attempt := 1; ; attempt++ {
+		err := d.Do(ctx, http.MethodDelete, "/api/v1/nodes/"+name, nil, nil)
+		isGone := cluster.IsNotFound(err)
+		if isGone && attempt > 1 {
+			return nil
+		}
+		if err == nil || isGone || attempt == maxAttempts || !wait.Sleep(ctx, time.Second) {
+			return err
+		}
+	}
 }
 
 // shell runs commands on a node, whose folders and addresses are other ones than on the page.

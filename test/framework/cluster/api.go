@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -49,6 +50,12 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string { return fmt.Sprintf("%d: %s", e.code, e.said) }
+
+// IsNotFound reports whether an error of Do is the response 404.
+func IsNotFound(err error) bool {
+	status, isStatus := errors.AsType[*statusError](err)
+	return isStatus && status.code == http.StatusNotFound
+}
 
 func (a *admin) do(ctx context.Context, method, path string, body, to any) error {
 	var content io.Reader
