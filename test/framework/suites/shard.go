@@ -115,7 +115,7 @@ func (j job) command(extraArgs string) string {
 	case script:
 		line = j.variant.args
 	case fuzzer:
-		line = fmt.Sprintf("test/fuzz.sh %s '%s'", j.variant.args, pattern(j.run))
+		line = fmt.Sprintf("test/fuzz.sh %s %s", j.variant.args, quote(pattern(j.run)))
 	default:
 		line = j.goTestCommand()
 	}
@@ -132,12 +132,12 @@ func (j job) goTestCommand() string {
 		words = append(words, fmt.Sprintf("-parallel=%d", j.variant.nodes))
 	}
 	if j.kind == benchmark {
-		words = append(words, fmt.Sprintf("-run='^$' -benchtime=1x -bench='%s'", pattern(j.run)))
+		words = append(words, "-run='^$' -benchtime=1x -bench="+quote(pattern(j.run)))
 	} else if len(j.run) > 0 {
-		words = append(words, fmt.Sprintf("-run='%s'", pattern(j.run)))
+		words = append(words, "-run="+quote(pattern(j.run)))
 	}
 	if len(j.skip) > 0 {
-		words = append(words, fmt.Sprintf("-skip='%s'", pattern(j.skip)))
+		words = append(words, "-skip="+quote(pattern(j.skip)))
 	}
 	for _, dir := range j.packages {
 		words = append(words, "./"+dir)
@@ -181,4 +181,9 @@ func (j job) checkOutput(output []byte) error {
 		return fmt.Errorf("selected tests did not run: %s", strings.Join(missing, ", "))
 	}
 	return nil
+}
+
+// quote returns a text as one word for a shell.
+func quote(text string) string {
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

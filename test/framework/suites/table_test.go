@@ -4,6 +4,7 @@ import (
 	"go/build"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -134,6 +135,23 @@ func TestTable_ShardsCanStart(t *testing.T) {
 			seen[j.Name] = true
 			if !canStart(j, nil) {
 				t.Errorf("%s needs more than %d nodes", j.id(), maxNodes)
+			}
+		}
+	}
+}
+
+func TestTable_CommandsAreValidShell(t *testing.T) {
+	table := Table()
+	for _, size := range []Size{Full, Quick, Smoke} {
+		jobs, err := Selection{Size: size}.jobs(table, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, j := range jobs {
+			bash := exec.CommandContext(t.Context(), "bash", "-n")
+			bash.Stdin = strings.NewReader(j.command(""))
+			if output, err := bash.CombinedOutput(); err != nil {
+				t.Errorf("%s: %v: %s", j.id(), err, output)
 			}
 		}
 	}
