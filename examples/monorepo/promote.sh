@@ -1,4 +1,4 @@
-#!/usr/bin/env bash
+#!/bin/bash
 # Promotes a commit to production once every node of staging runs it, and then waits for production.
 #
 # Usage: promote.sh COMMIT, in a full clone that may push the branch production. STAGING_KUBECONFIG and
