@@ -151,10 +151,14 @@ func commands(t *testing.T, program string, words []string) [][]string {
 	t.Helper()
 	all := [][]string{words}
 	help := run(t, program, append(slices.Clone(words), "--help")...)
+	_, usage, _ := strings.Cut(help, "\nUsage:\n")
+	otherHeadings := []string{"Aliases", "Examples", "Flags", "Global Flags", "Additional help topics"}
 	var list string
-	for _, group := range strings.Split(help, " Commands:\n")[1:] {
-		group, _, _ = strings.Cut(group, "\n\n")
-		list += group + "\n"
+	for paragraph := range strings.SplitSeq(usage, "\n\n") {
+		heading, group, hasHeading := strings.Cut(paragraph, ":\n")
+		if hasHeading && !strings.HasPrefix(heading, " ") && !slices.Contains(otherHeadings, heading) {
+			list += strings.TrimSuffix(group, "\n") + "\n"
+		}
 	}
 	for line := range strings.Lines(list) {
 		if name := strings.Fields(line)[0]; name != "help" {
