@@ -23,7 +23,7 @@ type Backups struct {
 	Drill *Drill `json:"drill,omitempty"`
 	// Proven lists the last drills that have passed, oldest first.
 	Proven []Drill `json:"proven,omitempty"`
-	// Running is the step that a process has begun and not finished.
+	// Running is the step that is in progress, or that a crash has interrupted.
 	Running *BackupStep `json:"running,omitempty"`
 }
 
