@@ -23,6 +23,7 @@ func (w *world) calm() {
 	w.git.SetLatency(0)
 	for _, n := range w.nodes {
 		n.mends()
+		n.waitForKilledPlan()
 		time.Sleep(apart)
 	}
 	commit := w.newest

@@ -200,4 +200,12 @@ func (n *simNode) runKilledPlan() {
 	time.AfterFunc(planDuration+aside, func() { _ = lock.Unlock() })
 }
 
+// waitForKilledPlan returns once the process of runKilledPlan has ended. Only a sync that starts afterward removes its files.
+func (n *simNode) waitForKilledPlan() {
+	n.mutex.Lock()
+	end := n.planEndsAt
+	n.mutex.Unlock()
+	time.Sleep(time.Until(end))
+}
+
 func (n *simNode) rehearsalVolumes() string { return filepath.Join(n.volumes(), "rehearsal") }
