@@ -9,10 +9,12 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -43,7 +45,9 @@ type site struct {
 
 	node   *assembly.Node
 	counts *metrics.Metrics
-	stop   func()
+	// interceptor, if set, receives the requests to the cluster.
+	interceptor atomic.Pointer[http.HandlerFunc]
+	stop        func()
 }
 
 const versionOfEtcd = "registry.k8s.io/etcd:3.6.%s-0"
@@ -59,7 +63,7 @@ func newSite(t *testing.T, checked bool) *site {
 	if err := os.Mkdir(filepath.Join(dir, "manifests"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewTLSServer(s.cluster)
+	server := httptest.NewTLSServer(http.HandlerFunc(s.serveAPI))
 	t.Cleanup(server.Close)
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	s.write("kubeconfig", fmt.Sprintf("apiVersion: v1\nkind: Config\nclusters: [{name: c, cluster: {server: %q, certificate-authority-data: %s}}]\nusers: [{name: u, user: {token: t}}]\n"+
@@ -71,6 +75,14 @@ func newSite(t *testing.T, checked bool) *site {
 	s.push(fmt.Sprintf(versionOfEtcd, "7"))
 	s.sync()
 	return s
+}
+
+func (s *site) serveAPI(w http.ResponseWriter, r *http.Request) {
+	if intercept := s.interceptor.Load(); intercept != nil {
+		(*intercept)(w, r)
+		return
+	}
+	s.cluster.ServeHTTP(w, r)
 }
 
 func (s *site) write(file, text string) {

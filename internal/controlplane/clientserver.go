@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/kubeconfig"
 )
@@ -29,15 +28,11 @@ func FindClientServer(client Component, readFile func(file string) []byte) (serv
 	if master := client.Get("master"); master != "" {
 		return master, ""
 	}
-	kubeconfigFile = client.Get("kubeconfig")
-	// The scheduler ignores --kubeconfig if it has a configuration file (ApplyTo in k8s.io/kubernetes/cmd/kube-scheduler/app/options).
-	if file := client.Get("config"); file != "" {
-		var config struct{ ClientConnection struct{ Kubeconfig string } }
-		if yaml.Unmarshal(readFile(file), &config) != nil {
-			return "", ""
-		}
-		kubeconfigFile = config.ClientConnection.Kubeconfig
+	settings, err := readClientConfig(client, func(file string) ([]byte, error) { return readFile(file), nil })
+	if err != nil {
+		return "", ""
 	}
+	kubeconfigFile = settings.ClientConnection.Kubeconfig
 	config, err := kubeconfig.Parse(readFile(kubeconfigFile))
 	if err != nil {
 		return "", kubeconfigFile

@@ -59,6 +59,9 @@ func StatusCode(err error) int {
 // IsUntrusted reports whether the client has rejected the server's certificate.
 func IsUntrusted(err error) bool { return errors.As(err, new(*tls.CertificateVerificationError)) }
 
+// IsNotFound reports whether the server does not have the requested object.
+func IsNotFound(err error) bool { return StatusCode(err) == http.StatusNotFound }
+
 // IsDenied reports whether the server has rejected the client's credential or request.
 func IsDenied(err error) bool {
 	return StatusCode(err) == http.StatusUnauthorized || StatusCode(err) == http.StatusForbidden

@@ -19,18 +19,23 @@ import (
 // connects there instead, but still expects a certificate for the name in the kubeconfig. An error means that the
 // credential is missing, has expired or comes from a plugin, or that the kubeconfig does not verify its server.
 func FromKubeconfig(file, serverURL string) (Client, error) {
-	data, err := os.ReadFile(file)
+	return FromKubeconfigIn(os.ReadFile, file, serverURL)
+}
+
+// FromKubeconfigIn is like FromKubeconfig, but gets the kubeconfig and the files that it names from readFile.
+func FromKubeconfigIn(readFile func(string) ([]byte, error), file, serverURL string) (Client, error) {
+	data, err := readFile(file)
 	if err != nil {
 		return Client{}, err
 	}
-	client, err := parseClient(data, filepath.Dir(file), serverURL)
+	client, err := parseClient(readFile, data, filepath.Dir(file), serverURL)
 	if err != nil {
 		return Client{}, fmt.Errorf("%s: %w", file, err)
 	}
 	return client, nil
 }
 
-func parseClient(data []byte, dir, serverURL string) (Client, error) {
+func parseClient(readFile func(string) ([]byte, error), data []byte, dir, serverURL string) (Client, error) {
 	config, err := kubeconfig.Parse(data)
 	if err != nil {
 		return Client{}, err
@@ -50,7 +55,7 @@ func parseClient(data []byte, dir, serverURL string) (Client, error) {
 		URL: cmp.Or(serverURL, strings.TrimSuffix(cluster.Server, "/")),
 		TLS: &tls.Config{ServerName: ServerName(cluster)},
 	}
-	authority, err := readInlineOrFile(cluster.CertificateAuthorityData, cluster.CertificateAuthority)
+	authority, err := readInlineOrFile(readFile, cluster.CertificateAuthorityData, cluster.CertificateAuthority)
 	if err != nil {
 		return Client{}, err
 	}
@@ -58,7 +63,7 @@ func parseClient(data []byte, dir, serverURL string) (Client, error) {
 		client.TLS.RootCAs = x509.NewCertPool()
 		client.TLS.RootCAs.AppendCertsFromPEM(authority)
 	}
-	err = client.setCredential(user)
+	err = client.setCredential(readFile, user)
 	return client, err
 }
 
@@ -71,10 +76,10 @@ func ServerName(cluster kubeconfig.Cluster) string {
 	return cmp.Or(cluster.TLSServerName, server.Hostname())
 }
 
-func (c *Client) setCredential(user kubeconfig.User) error {
-	token, tokenErr := readInlineOrFile([]byte(user.Token), user.TokenFile)
-	certificate, certificateErr := readInlineOrFile(user.ClientCertificateData, user.ClientCertificate)
-	key, keyErr := readInlineOrFile(user.ClientKeyData, user.ClientKey)
+func (c *Client) setCredential(readFile func(string) ([]byte, error), user kubeconfig.User) error {
+	token, tokenErr := readInlineOrFile(readFile, []byte(user.Token), user.TokenFile)
+	certificate, certificateErr := readInlineOrFile(readFile, user.ClientCertificateData, user.ClientCertificate)
+	key, keyErr := readInlineOrFile(readFile, user.ClientKeyData, user.ClientKey)
 	if err := errors.Join(tokenErr, certificateErr, keyErr); err != nil {
 		return err
 	}
@@ -97,9 +102,9 @@ func (c *Client) setCredential(user kubeconfig.User) error {
 	return nil
 }
 
-func readInlineOrFile(inline []byte, file string) ([]byte, error) {
+func readInlineOrFile(readFile func(string) ([]byte, error), inline []byte, file string) ([]byte, error) {
 	if len(inline) > 0 || file == "" {
 		return inline, nil
 	}
-	return os.ReadFile(file)
+	return readFile(file)
 }

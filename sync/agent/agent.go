@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -29,6 +30,8 @@ type Agent struct {
 	// PodStartTimes returns when Pods started; see health.Node.StartTimes. If it is nil, Pods with outdated certificates
 	// are not detected.
 	PodStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
+	// ObservePods returns the state of Pods; see health.Node.ObservePods. If it is nil, they are not checked between changes.
+	ObservePods func(context.Context, render.Manifests) ([]health.PodObservation, error)
 	// ReadDataStatus, if not nil, returns the state of etcd's database and its backups. It must not block.
 	ReadDataStatus func() DataStatus
 
@@ -45,6 +48,7 @@ type Agent struct {
 	logged    logState
 	barrier   barrierState
 	merged    mergedSteps
+	pods      podWatch
 
 	restart      restartState
 	certificates certificateState
@@ -95,7 +99,9 @@ func (h Hooks) feedWatchdog(within time.Duration) {
 }
 
 // now returns the current time with the precision of stored timestamps.
-func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
+func now() time.Time { return toStoredTime(time.Now()) }
+
+func toStoredTime(t time.Time) time.Time { return t.UTC().Truncate(time.Second) }
 
 // errorText returns the message of err, or an empty string if err is nil.
 func errorText(err error) string {

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 const (
@@ -165,4 +166,6 @@ type Neighbors interface {
 	CheckBarrier(ctx context.Context, barrier rule.Barrier) (holder *rule.Node, ignored []string, err error)
 	SamplePeers(ctx context.Context, commits []string) ([]rule.Node, error)
 	ReadVersions(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error)
+	FindRegression(ctx context.Context) (string, error)
+	WasSoaking(ctx context.Context, current status.Node, at time.Time) bool
 }

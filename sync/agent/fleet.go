@@ -83,12 +83,14 @@ func (a *Agent) retryFleetReport(ctx context.Context) {
 
 // publishRollback reports a rollback to the fleet in the background, until stop is called. A rollback takes minutes,
 // and other nodes may be about to begin the same revision.
+//
+// stop lets a request finish, because the API server could apply an abandoned one after the report of the result.
 func (a *Agent) publishRollback(ctx context.Context) (stop func()) {
 	fleet, current := a.Fleet, a.fleetStatus()
-	ctx, cancel := context.WithCancel(ctx)
+	retryCtx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		for retryAfter := fleet.SyncStatus(ctx, current); retryAfter > 0 && wait.Sleep(ctx, retryAfter); {
+		for retryAfter := fleet.SyncStatus(ctx, current); retryAfter > 0 && wait.Sleep(retryCtx, retryAfter); {
 			retryAfter = fleet.SyncStatus(ctx, current)
 		}
 	})

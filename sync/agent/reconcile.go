@@ -201,6 +201,7 @@ func (a *Agent) rolloutOptions(req *request) rollout.Options {
 			options.AcquireSlot = a.acquireSlot
 			options.CheckFix = a.checkBlockedByFleet
 			options.ReadVersions = a.Fleet.ReadVersions
+			options.FindRegression = a.Fleet.FindRegression
 		}
 	}
 	return options

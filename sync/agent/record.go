@@ -97,6 +97,8 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 		last.RefusalCause = describeRefusalCause(result.Err)
 	}
 	a.refreshDataStatus()
+	a.checkPods(ctx)
+	last.Pods = a.Store.LastSync().Pods
 	a.updateWarnings(ctx)
 
 	published := *last
@@ -142,7 +144,9 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 
 // saveRecord saves the record of the last sync for `perch status`. A lasting failure is logged once.
 func (a *Agent) saveRecord() {
-	a.record.last.StandIns = a.Store.LastSync().StandIns // Stand-ins are recorded independently of syncs.
+	// Stand-ins and the health of the Pods are recorded independently of syncs.
+	a.record.last.StandIns = a.Store.LastSync().StandIns
+	a.record.last.Pods = a.Store.LastSync().Pods
 	err := errors.Join(a.Store.SaveLastSync(a.record.last), a.Store.SaveProgress(state.Progress{}))
 	if err != nil && !a.logged.hasSaveFailed {
 		a.Log.WithError(err).Warn("failed to record the sync; `perch status` will show outdated results")

@@ -216,7 +216,7 @@ func verifyStoredRevision(dir string, target state.Origin) error {
 	return err
 }
 
-// FindRetriable returns the rolled-back revisions whose digest starts with prefix. An empty prefix selects all of them.
+// FindRetriable returns the rolled-back and suspect revisions whose digest starts with prefix. An empty prefix selects all of them.
 func (n Node) FindRetriable(prefix string) (digest string, result CommandResult, err error) {
 	stored, err := state.Read(n.Dir)
 	if err != nil {
@@ -234,7 +234,15 @@ func (n Node) FindRetriable(prefix string) (digest string, result CommandResult,
 			result.Retried = append(result.Retried, change.To.Digest)
 		}
 	}
+	regression := n.findRegression(stored)
+	isSuspect := regression != nil && strings.HasPrefix(regression.Digest, prefix)
+	if isSuspect && !slices.Contains(result.Retried, regression.Digest) {
+		result.Retried = append(result.Retried, regression.Digest)
+	}
 	switch {
+	case isSuspect && len(result.Retried) == 1:
+		digest = regression.Digest
+		result.Message = fmt.Sprintf("commit %.12s is no longer suspect on this node, although Pod %s is failing", regression.Commit, regression.Pod)
 	case len(result.Retried) == 0 && prefix == "":
 		result.Message = "nothing was rolled back on this node; failed image pulls will be retried"
 	case len(result.Retried) == 0:
@@ -248,6 +256,14 @@ func (n Node) FindRetriable(prefix string) (digest string, result CommandResult,
 		result.Message = fmt.Sprintf("unblocked revision %s; it will be retried on the next sync if it is the desired revision", state.Origin{Digest: digest}.Short())
 	}
 	return digest, result, nil
+}
+
+func (n Node) findRegression(stored state.State) *state.Regression {
+	last, err := state.ReadLastSync(n.Dir)
+	if err != nil || last == nil {
+		return nil
+	}
+	return stored.FindRegression(last.Pods.Failing)
 }
 
 // Retry requests a retry of the revisions that FindRetriable returns. The request is durable when Retry returns, and

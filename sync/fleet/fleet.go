@@ -100,6 +100,7 @@ type Cluster struct {
 	commitWithoutEtcd string
 	// retryCheckedAt is the last time the control Lease was checked for a retry request.
 	retryCheckedAt time.Time
+	regression     regressionCheck
 	// inFlightTimeout is how long a request may remain in flight.
 	inFlightTimeout time.Duration
 }

@@ -38,6 +38,7 @@ func NewLocalMember(node status.Node, previous LocalFailures, now time.Time) (Me
 		DesiredCommit: commitOrEmpty(node.Desired),
 		WaitingFor:    waitReason(node),
 		RolledBack:    failures.RolledBack,
+		Regression:    newRegression(node, true),
 	}}
 	if node.IsBehindBarrier() {
 		m.Newest = node.Newest.Commit

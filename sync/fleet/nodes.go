@@ -108,6 +108,9 @@ type Member struct {
 	Steps []string
 	// Path is the directory of the fleet file that the node follows. It is empty for the root.
 	Path string
+	// WatchesPods is false if the agent does not check its Pods between changes, as released agents do not.
+	WatchesPods bool
+	FailingPods []FailingPod
 }
 
 // listNodes returns the Nodes that match a label selector.
@@ -196,6 +199,7 @@ func parseMember(n *corev1.Node) Member {
 		_ = json.Unmarshal([]byte(annotations[AnnotationBlocked]), m.Blocked)
 		m.Blocked.Commit = n.Labels[LabelBlocked]
 	}
+	m.parsePodHealth(annotations[AnnotationHealth])
 	m.Refused = parseRefusals(annotations[AnnotationRefused])
 	for _, condition := range n.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {

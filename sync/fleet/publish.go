@@ -42,7 +42,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	}
 	annotations[AnnotationEtcdRank] = c.encodeEtcdRank(node)
 	if running != "" {
-		annotations[AnnotationRunningSince] = c.trackRunningSince(running, node.Facts.LastConfirmed, time.Now()).Format(time.RFC3339)
+		annotations[AnnotationRunningSince] = c.trackRunningSince(running, node.Facts.LastConfirmed, node.RecoveredAt, time.Now()).Format(time.RFC3339)
 	}
 	rollbacks := c.updateRollbacks(running, block, time.Now())
 	if block != nil && !block.Replaced {
@@ -60,6 +60,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 		labels[LabelRolledBack] = rollbacks[0].Commit
 		annotations[AnnotationRolledBack] = toJSON(rollbacks)
 	}
+	c.addPodHealth(node, labels, annotations)
 	annotations[AnnotationRefused] = c.trackRefusals(node, block)
 	labels[LabelReporter] = c.config.ReporterID
 	if node.Place != nil {

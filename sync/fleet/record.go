@@ -65,11 +65,12 @@ func (c *Cluster) setMayHoldSlot(mayHold bool) error {
 }
 
 // trackRunningSince returns the time at which this node started running a commit, which is the time of the first call
-// for that commit. The time is reset if the node has left the commit and returned to it.
-func (c *Cluster) trackRunningSince(commit string, lastConfirmed state.Change, now time.Time) time.Time {
+// for that commit. The time is reset if the node has left the commit and returned to it, or has recovered from a regression.
+func (c *Cluster) trackRunningSince(commit string, lastConfirmed state.Change, recoveredAt, now time.Time) time.Time {
 	// A time in the future comes from a clock that was ahead, and is ignored.
-	confirmedAgain := lastConfirmed.Commit == commit && lastConfirmed.Ended.After(c.record.RunningSince) && !lastConfirmed.Ended.After(now)
-	if c.record.RunningCommit == commit && !confirmedAgain {
+	isNew := func(t time.Time) bool { return t.After(c.record.RunningSince) && !t.After(now) }
+	confirmedAgain := lastConfirmed.Commit == commit && isNew(lastConfirmed.Ended)
+	if c.record.RunningCommit == commit && !confirmedAgain && !isNew(recoveredAt) {
 		return c.record.RunningSince
 	}
 	c.record.RunningCommit = commit

@@ -23,10 +23,10 @@ func TestASoakBeginsAnewOnceTheNodeHasChangedToItsCommitAgain(t *testing.T) {
 		"a clock that has been ahead": {lifecycle.Confirmed, now.Add(time.Hour), first},
 	} {
 		node := &Cluster{record: loadRecord(t.TempDir())}
-		node.trackRunningSince("c1", state.Change{}, first)
+		node.trackRunningSince("c1", state.Change{}, time.Time{}, first)
 		facts := factsOf(state.Record{Origin: state.Origin{Commit: "c1"}, Outcome: c.outcome, Ended: c.ended})
 		for _, at := range []time.Time{now, now.Add(time.Minute)} {
-			if got := node.trackRunningSince("c1", facts.LastConfirmed, at); !got.Equal(c.want) {
+			if got := node.trackRunningSince("c1", facts.LastConfirmed, time.Time{}, at); !got.Equal(c.want) {
 				t.Errorf("%s: at %s it runs since %s, want %s", name, at, got, c.want)
 			}
 		}

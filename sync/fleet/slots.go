@@ -92,6 +92,7 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 	want := rule.Request{Node: c.config.Node, Commit: node.Desired.Commit, Place: *node.Place, ChangesEtcd: changesEtcd, IsRetry: isDesiredBlocked(node, block)}
 	want.LaterCommits = node.LaterCommits
 	want.HasOwnRoute = node.HasOwnRoute
+	want.HasRegression = node.Regression != nil
 	// A node that requests a rolled-back commit again was only backing off from it.
 	if want.IsRetry && block.Until.IsZero() {
 		block.Until = block.Time

@@ -27,18 +27,19 @@ func (c *Cluster) SyncStatus(ctx context.Context, node status.Node) (retryDelay 
 		return initialBackoff
 	}
 	defer c.unlock()
+	shouldCheckRegression := c.isRegressionCheckDue(node)
 	block := c.currentBlock(node)
 	next := c.buildMetadata(node, block)
 	shouldRelease := node.IsIdle() && (c.record.MayHoldSlot || !c.hasScannedSlots)
 	shouldCheckRetry := isDesiredBlocked(node, block) && time.Since(c.retryCheckedAt) > retryCheckInterval
-	if c.isPublished(next) && !shouldRelease && !shouldCheckRetry {
+	if c.isPublished(next) && !shouldRelease && !shouldCheckRetry && !shouldCheckRegression {
 		return 0
 	}
 	if wait := c.connection.remainingBackoff(time.Now()); wait > 0 {
 		return wait
 	}
 	// Publish again in case the block was removed from the Node.
-	if shouldCheckRetry {
+	if shouldCheckRetry || shouldCheckRegression {
 		c.published = nil
 	}
 	switch err := c.syncStatus(timeoutCtx, node, next, block, shouldRelease); {
@@ -102,6 +103,12 @@ func (c *Cluster) syncStatus(ctx context.Context, node status.Node, next nodeMet
 	client, err := c.connection.getClient(c.config, c.timeouts.request)
 	if err != nil {
 		return err
+	}
+	if c.isRegressionCheckDue(node) {
+		if err := c.checkRegression(ctx, client, node); err != nil {
+			return err
+		}
+		next = c.buildMetadata(node, block)
 	}
 	// A missing Node is ignored because it cannot block other nodes.
 	if err := c.patchNode(ctx, client, next); err != nil && !hasStatusCode(err, http.StatusNotFound) {

@@ -16,7 +16,7 @@ import (
 type Verdict struct {
 	Commit string `json:"commit"`
 	// Outcome is Confirmed if every node runs the commit or a descendant, and Refused, RolledBack or Degraded if the
-	// commit has failed on a node. Otherwise it is Held.
+	// commit has failed on a node. A regression counts as Degraded. Otherwise it is Held.
 	Outcome lifecycle.Outcome `json:"outcome"`
 	Nodes   int               `json:"nodes"`
 	// Running counts the nodes that run the commit or a descendant.
@@ -28,6 +28,8 @@ type Verdict struct {
 	Uncounted []string `json:"uncounted,omitempty"`
 	// Steps lists the abbreviated commits that barriers require before this one, on the node that has most of them ahead.
 	Steps []string `json:"steps,omitempty"`
+	// Failing lists the nodes with a failing Pod, sorted by name, whether or not the commit is suspect.
+	Failing []string `json:"failing,omitempty"`
 	// Failure is the first failure of the commit, or nil.
 	Failure *Failure `json:"failure,omitempty"`
 	// Remaining lists the nodes that run neither the commit nor a descendant, sorted by name.
@@ -42,6 +44,8 @@ type Failure struct {
 	Time   time.Time `json:"time,omitzero"`
 	// RetryAfter is set if the commit is not known to be the cause, and the node retries it after this time.
 	RetryAfter time.Time `json:"retryAfter,omitzero"`
+	// Suspect is set if the node has confirmed the commit. It is the commit after which a Pod began to fail.
+	Suspect string `json:"suspect,omitempty"`
 
 	outcome lifecycle.Outcome
 }
@@ -54,6 +58,9 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 	v := Verdict{Commit: commit, Outcome: lifecycle.Held, Nodes: len(f.Members)}
 	v.Uncounted = slices.SortedFunc(slices.Values(f.Uncoordinated), rule.CompareNames)
 	for _, m := range f.Members {
+		if len(m.FailingPods) > 0 {
+			v.Failing = append(v.Failing, m.Name)
+		}
 		switch {
 		case m.Commit == commit:
 			v.Running++
@@ -64,6 +71,7 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 			v.Remaining = append(v.Remaining, m)
 		}
 	}
+	slices.SortFunc(v.Failing, rule.CompareNames)
 	slices.SortFunc(v.Remaining, func(a, b Member) int { return rule.CompareNames(a.Name, b.Name) })
 	for _, m := range v.Remaining {
 		if m.Newest == commit && len(m.Steps) > len(v.Steps) {
@@ -73,6 +81,9 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 	failures := listFailures(f, commit)
 	if len(failures) == 0 {
 		failures = listStepFailures(f, commit, v.Remaining, isDescendant)
+	}
+	if len(failures) == 0 {
+		failures = listRegressions(f, commit, isDescendant)
 	}
 	if len(failures) > 0 {
 		first := slices.MinFunc(failures, compareFailures)
@@ -104,6 +115,26 @@ func listStepFailures(f Fleet, commit string, remaining []Member, isDescendant f
 		}
 	}
 	return nil
+}
+
+// listRegressions returns the regressions that stand against a commit: those of the nodes that run it, and those that keep a
+// node at a step on the way to it. A node that ran the commit well before it moved on does not count.
+func listRegressions(f Fleet, commit string, isDescendant func(other string) bool) (failures []Failure) {
+	includesCommit := func(other string) bool { return other == commit || (other != "" && isDescendant(other)) }
+	for _, m := range f.Members {
+		r := m.Regression
+		if r == nil || f.Control.HasLifted(m.Node) {
+			continue
+		}
+		isRunning := includesCommit(m.Commit) && (m.Commit == commit || !includesCommit(r.Previous))
+		isStuckAtStep := r.IsBlocking && slices.ContainsFunc(f.Members, func(other Member) bool {
+			return other.Newest == commit && other.DesiredCommit == r.Commit && other.Commit != r.Commit
+		})
+		if isRunning || isStuckAtStep {
+			failures = append(failures, Failure{Node: m.Name, Reason: r.Reason, Time: r.Time, Suspect: r.Origin, outcome: lifecycle.Degraded})
+		}
+	}
+	return failures
 }
 
 // compareFailures puts degraded nodes first, and then the earliest failure, so that all readers name the same node.

@@ -51,7 +51,7 @@ func elapsedBetween(last, now time.Time) time.Duration {
 
 func newEvaluator(config Config, desired DesiredState, now time.Time) *evaluator {
 	e := &evaluator{
-		soak:              config.Soak,
+		soak:              max(config.Soak, desired.MinSoak),
 		unhealthyTimeout:  config.Deadline + desired.TerminationTimeout,
 		unobservedTimeout: defaultUnobservedTimeout,
 		missingSince:      -1,

@@ -33,6 +33,8 @@ type DesiredState struct {
 	IsComplete bool
 	// SkipsSoak is true if the Pods only have to become healthy, because a later check covers Config.Soak.
 	SkipsSoak bool
+	// MinSoak extends Config.Soak.
+	MinSoak time.Duration
 
 	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
 	TerminationTimeout time.Duration
@@ -44,7 +46,13 @@ type DesiredState struct {
 	OnAPIServerReady func()
 	// KubeletView, if not nil, is what the kubelet must still get from the API server among Running.
 	KubeletView *kubeapi.KubeletView
+	// CheckLeaders, if not nil, is called after each observation.
+	CheckLeaders LeaderCheck
 }
+
+// LeaderCheck keeps a health check from succeeding until it returns true, and ends it with an error. isHealthy is the result
+// of the observation, and countRestarts returns the restart count of the Pod that runs under a manifest's name.
+type LeaderCheck func(ctx context.Context, isHealthy bool, countRestarts func(render.Manifest) int32) (bool, error)
 
 // UnhealthyError is returned by Wait if the node was observed and did not reach the desired state. Other errors from
 // Wait imply nothing about the Pods.
@@ -122,6 +130,8 @@ type Node struct {
 	// mutex guards contact.
 	mutex   sync.Mutex
 	contact apiServerContact
+
+	idle idleWatch
 }
 
 // New returns a Node. It connects lazily, so the sockets need not exist yet.
@@ -148,7 +158,10 @@ func New(config Config) (*Node, error) {
 }
 
 // Close closes the connections to the kubelet and the container runtime.
-func (n *Node) Close() error { return n.client.Close() }
+func (n *Node) Close() error {
+	n.idle.stop()
+	return n.client.Close()
+}
 
 // RuntimeConn returns the connection to the container runtime. It is valid until Close is called.
 func (n *Node) RuntimeConn() *grpc.ClientConn { return n.client.RuntimeConn() }
@@ -220,13 +233,27 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done {
+		hasLeaders, err := n.checkLeaders(ctx, desired, o, problem == nil)
+		if err != nil {
+			return err
+		}
+		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done && (err != nil || hasLeaders) {
 			return err
 		}
 		if !o.watch.WaitForChange(ctx) {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+func (n *Node) checkLeaders(ctx context.Context, desired DesiredState, o *observer, isHealthy bool) (bool, error) {
+	if desired.CheckLeaders == nil {
+		return true, nil
+	}
+	return desired.CheckLeaders(ctx, isHealthy, func(manifest render.Manifest) int32 {
+		sandboxes, err := n.client.ListReadySandboxes(ctx)
+		return n.newPodReport(ctx, o, manifest, sandboxes, err).Restarts
+	})
 }
 
 // observe checks the node once, starting with the most reliable source. It returns the total restart count of the

@@ -31,8 +31,12 @@ type observer struct {
 }
 
 func (n *Node) newObserver(ctx context.Context) *observer {
+	return n.newObserverWith(ctx, n.client.WatchPods(ctx))
+}
+
+func (n *Node) newObserverWith(ctx context.Context, watch *kubelet.PodWatch) *observer {
 	return &observer{
-		watch:     n.client.WatchPods(ctx),
+		watch:     watch,
 		prober:    probe.New(ctx),
 		stuck:     newStuckTracker(time.Now()),
 		tracker:   &restartTracker{baseline: map[string]int32{}},

@@ -40,6 +40,14 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 		r.Log.WithError(err).Warn("failed to check the health of the node before the change")
 		return nil
 	}
+	for _, pod := range r.Store.LastSync().Pods.Failing { // A Pod that keeps crashing may be ready at this moment.
+		if installed := inPlace.Of(pod.File); installed != nil && installed.Digest == pod.Digest && unhealthy[pod.File] == "" {
+			if unhealthy == nil {
+				unhealthy = map[string]string{}
+			}
+			unhealthy[pod.File] = pod.Reason
+		}
+	}
 	for _, file := range slices.Sorted(maps.Keys(unhealthy)) {
 		r.Log.WithField("file", file).Warn("unhealthy before the change: " + unhealthy[file])
 	}

@@ -55,6 +55,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 
 		WaitingDigest: r.findWaitingDigest(p),
 		KubeletView:   view,
+		LeaderFiles:   p.leaderFiles,
 	}}
 	if p.replaces != nil {
 		r.replaceChange(&stored, *p.replaces, t)

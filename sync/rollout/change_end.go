@@ -18,6 +18,7 @@ import (
 func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
 	stored := r.Store.State()
 	ownership := r.Store.Ownership()
+	previous := stored.Confirmed
 	// A drift repair may cover only a part of the confirmed revision, so it must not replace that revision.
 	isRepairOnly := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0
 	if !isRepairOnly || stored.Confirmed == nil {
@@ -29,6 +30,9 @@ func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
 	stored.Unblock(t.To.Digest)
 	blockRevisions(&stored, t.PendingBlocks)
 	stored.AddRecord(t.newRecord(lifecycle.Confirmed))
+	if !t.Kind.IsRestore() {
+		stored.LastUpdate = t.newUpdate(stored.Facts.Clock, previous)
+	}
 	if err := r.ledger().closeChange(stored, ownership); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)
 	}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,12 +31,18 @@ type healthChecker struct {
 	ledger ledger
 	waiter waiter
 	etcd   etcdManager
+	// readLease and timeout are Rollout.ReadLease and Rollout.HealthTimeout.
+	readLease func(context.Context, render.Manifest) (health.Lease, error)
+	timeout   time.Duration
 	// skippedFiles holds the exempt files once they have caused a health check to fail. Later checks skip them.
 	skippedFiles []string
+	// isLastCheck is true once all manifests are in place.
+	isLastCheck bool
 }
 
 func (r *Rollout) newHealthChecker(in installation) *healthChecker {
-	return &healthChecker{in: in, dir: r.Dir, log: r.Log, node: r.Node, ledger: r.ledger(), waiter: r.waiter(), etcd: r.etcd()}
+	return &healthChecker{in: in, dir: r.Dir, log: r.Log, node: r.Node, ledger: r.ledger(), waiter: r.waiter(), etcd: r.etcd(),
+		readLease: r.ReadLease, timeout: r.HealthTimeout}
 }
 
 // waveCheck describes a health check between two writes.
@@ -156,6 +163,7 @@ func (c *healthChecker) waitForAll(ctx context.Context) error {
 			return fmt.Errorf("%s was removed, but another process recreated it during the change", found.File)
 		}
 	}
+	c.isLastCheck = true
 	return c.checkWithExemptions(ctx, health.DesiredState{Running: c.in.set, IsComplete: true})
 }
 
@@ -205,6 +213,10 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 	want.OnAPIServerReady = c.ledger.watchEncryption(c.in.transaction)
 	if !c.in.IsRollingBack() && c.ledger.canRollBack(c.in.transaction) { // Otherwise a failure would only leave the node degraded.
 		want.KubeletView = c.in.KubeletView
+	}
+	if c.isLastCheck && !c.in.IsRollingBack() {
+		want.CheckLeaders = c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout))
+		want.MinSoak = c.in.longestProbeDelay(want.Running)
 	}
 	healthErr := c.waiter.waitForHealth(ctx, want)
 	if healthErr == nil {

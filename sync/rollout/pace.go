@@ -1,8 +1,12 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
+	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -40,4 +44,30 @@ func needsSoak(written manifestdir.Change, pending []manifestdir.Change) bool {
 
 func replacesOnlyAPIClient(change manifestdir.Change) bool {
 	return change.ReplacesAPIClient() && !isAPIServerStop(change) && !isEtcdChange(change)
+}
+
+// maxProbeDelay limits how much a readiness probe extends the soak, so that it cannot delay a fix for an hour.
+const maxProbeDelay = 5 * time.Minute
+
+// longestProbeDelay returns how long the kubelet may take to notice that a change has broken a Pod that it does not restart.
+// Such a Pod may be an operator's own check of the control plane. It stays ready until its readiness probe has failed often
+// enough (doProbe in pkg/kubelet/prober/worker.go; the defaults are from SetDefaults_Probe in pkg/apis/core/v1).
+func (t *transaction) longestProbeDelay(running render.Manifests) time.Duration {
+	if !t.hasRollbackTarget() {
+		return 0
+	}
+	var longestSeconds int64
+	for _, manifest := range running {
+		if manifest.Stamp.Attempt > t.Attempt || len(controlplane.Detect(manifest.Pod)) > 0 {
+			continue
+		}
+		for _, container := range controlplane.LongRunningContainers(manifest.Pod.Spec) {
+			if probe := container.ReadinessProbe; probe != nil {
+				timeout := int64(cmp.Or(probe.TimeoutSeconds, 1))
+				period := max(int64(cmp.Or(probe.PeriodSeconds, 10)), timeout)
+				longestSeconds = max(longestSeconds, period*int64(cmp.Or(probe.FailureThreshold, 3))+timeout)
+			}
+		}
+	}
+	return time.Duration(min(longestSeconds, int64(maxProbeDelay/time.Second))) * time.Second
 }

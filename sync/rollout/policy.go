@@ -14,6 +14,8 @@ type policy struct {
 	snapshot snapshotPolicy
 	// needsBaseline makes the change record which Pods were unhealthy before it began.
 	needsBaseline bool
+	// needsLeaders makes the change leave a working leader for each controller manager or scheduler that it restarts.
+	needsLeaders bool
 	// waitsBeforeWrite repeats the checks of etcd's quorum and of the peers before each write that stops etcd or the API
 	// server. The preflight checks run them for every kind.
 	waitsBeforeWrite bool
@@ -42,6 +44,7 @@ var policies = map[state.ChangeKind]policy{
 		needsRehearsal:   true,
 		snapshot:         snapshotRequired,
 		needsBaseline:    true,
+		needsLeaders:     true,
 		waitsBeforeWrite: true,
 		canUpdateInPlace: true,
 		canRollBack:      true,
@@ -72,6 +75,7 @@ var policies = map[state.ChangeKind]policy{
 	state.KindFix: {
 		snapshot:         snapshotBestEffort,
 		needsBaseline:    true,
+		needsLeaders:     true,
 		waitsBeforeWrite: true,
 		canUpdateInPlace: true,
 		canRollBack:      true,
@@ -82,6 +86,7 @@ var policies = map[state.ChangeKind]policy{
 		needsWindow:      true,
 		snapshot:         snapshotNever,
 		needsBaseline:    true,
+		needsLeaders:     true,
 		waitsBeforeWrite: true,
 		canBeAbandoned:   true,
 	},

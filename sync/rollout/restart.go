@@ -105,6 +105,7 @@ func (r *Rollout) restartChecks(p *plan) []preflightCheck {
 			{run: r.ImageManager().ensureRestartImages, hasSideEffects: true},
 			{run: r.checkQuorum, hasSideEffects: true},
 			{run: r.checkPeers, hasSideEffects: true},
+			{run: r.findLeaders, hasSideEffects: true},
 			{run: r.awaitTimeSlice, hasSideEffects: true},
 		},
 	)

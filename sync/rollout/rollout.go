@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rehearsal"
@@ -61,6 +62,9 @@ type Rollout struct {
 	// ReadKubeletView returns what the kubelet gets from this node's API server; see health.Node. If it is nil, a change is
 	// not checked for locking the kubelet out.
 	ReadKubeletView func(ctx context.Context, installed render.Manifests) *kubeapi.KubeletView
+	// ReadLease returns the Lease of a controller manager or scheduler; see health.Node. If it is nil, a change is not
+	// checked for leaving a working leader.
+	ReadLease func(ctx context.Context, manifest render.Manifest) (health.Lease, error)
 	// Mirrors provides access to this node's mirror Pods. If it is nil, they cannot be renewed, so no Pod is updated in
 	// place.
 	Mirrors Mirrors
@@ -81,7 +85,7 @@ type Rollout struct {
 	RestartKubeletCommand []string
 	// Progress, if not nil, receives a description of each step for display.
 	Progress func(step string)
-	// HealthTimeout is the timeout of a health check. It is only used in progress messages, which omit it if it is zero.
+	// HealthTimeout is the timeout of a health check. Progress messages omit it if it is zero.
 	HealthTimeout time.Duration
 
 	activeRollback atomic.Pointer[RollbackInfo]
@@ -108,6 +112,8 @@ type Options struct {
 	CheckFix func(ctx context.Context, next state.Revision) error
 	// ReadVersions returns the versions on the other nodes, as they were at most maxAge ago.
 	ReadVersions func(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error)
+	// FindRegression describes a regression on another node, or returns an empty string if there is none.
+	FindRegression func(ctx context.Context) (string, error)
 	// CheckCurrent returns an error if a revision was superseded while it was waiting.
 	CheckCurrent func(ctx context.Context, next state.Revision) error
 	// OnRollback is called when a rollback starts. The function that it returns is called when the rollback ends.

@@ -65,7 +65,7 @@ func (p *plan) needsSlot(store *state.Store) bool {
 
 // DependsOnOtherNodes reports whether a revision is waiting for a rollout slot, for etcd or for other nodes.
 func DependsOnOtherNodes(w state.Wait) bool {
-	return slices.Contains([]string{lifecycle.CheckSlot, lifecycle.CheckEtcd, lifecycle.CheckPeers, lifecycle.CheckBarrier, lifecycle.CheckSkew}, w.Check)
+	return slices.Contains([]string{lifecycle.CheckSlot, lifecycle.CheckEtcd, lifecycle.CheckPeers, lifecycle.CheckBarrier, lifecycle.CheckSkew, lifecycle.CheckRegression}, w.Check)
 }
 
 // queryFleet calls query, unless other nodes have recently refused the same commit.

@@ -55,6 +55,9 @@ type LastSync struct {
 	// StandIns lists the static Pods that replace regular Pods while the API server is unavailable.
 	StandIns []StandIn `json:"standIns,omitempty"`
 
+	// Pods holds what the agent has seen of its Pods between changes.
+	Pods PodHealth `json:"pods,omitzero"`
+
 	// Warnings lists the persistent problems that do not stop the node from following Git.
 	Warnings []Warning `json:"warnings,omitempty"`
 }

@@ -78,9 +78,14 @@ func withoutDigest(all []Rejection, digest string) []Rejection {
 func trimRejections(all []Rejection) []Rejection { return all[max(0, len(all)-maxRejections):] }
 
 // Retry unblocks a rolled-back revision, or all of them if the digest is empty, and returns the affected revisions. A
-// revision that is backing off keeps its entry, but its backoff expires immediately.
+// revision that is backing off keeps its entry, but its backoff expires immediately. If the digest is that of the confirmed
+// revision, no failing Pod counts against it any longer.
 func (s *State) Retry(digest string, now time.Time) []Origin {
 	var unblocked []Origin
+	if update := s.CurrentUpdate(); update != nil && update.Digest == digest {
+		unblocked = append(unblocked, *s.Confirmed)
+		s.LastUpdate = nil
+	}
 	isSelected := func(r Rejection) bool { return digest == "" || r.Digest == digest }
 	for _, rejection := range s.Rejected {
 		if isSelected(rejection) {

@@ -90,6 +90,9 @@ type State struct {
 	HighestKubernetes string `json:"highestKubernetes,omitempty"`
 	// HighestMinCompatibility is the highest --min-compatibility-version of such an API server.
 	HighestMinCompatibility string `json:"highestMinCompatibility,omitempty"`
+	// LastUpdate is the last confirmed change to a revision from Git, unless an operator has cleared it with a retry. It is
+	// replaced and never modified.
+	LastUpdate *Update `json:"lastUpdate,omitempty"`
 	// Records is the history, oldest first. It is only used for display.
 	Records []Record `json:"records,omitempty"`
 	// Facts holds the information about past changes that decisions depend on.
@@ -164,6 +167,9 @@ type Transaction struct {
 	ServedDigest string `json:"servedDigest,omitempty"`
 	// KubeletView is what the kubelet got from this node's API server before the change, and must still get afterward.
 	KubeletView *kubeapi.KubeletView `json:"kubeletView,omitempty"`
+	// LeaderFiles lists the files of the controller managers and schedulers that had a working leader before the change, and
+	// must have one afterward.
+	LeaderFiles []string `json:"leaderFiles,omitempty"`
 }
 
 // UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does
@@ -198,6 +204,7 @@ func (t Transaction) Clone() Transaction {
 	t.ReplacedDigests = slices.Clone(t.ReplacedDigests)
 	t.PendingBlocks = slices.Clone(t.PendingBlocks)
 	t.RestartFiles = slices.Clone(t.RestartFiles)
+	t.LeaderFiles = slices.Clone(t.LeaderFiles)
 	t.Overrides = slices.Clone(t.Overrides)
 	t.Baseline = maps.Clone(t.Baseline)
 	t.Rollback = clonePointer(t.Rollback)

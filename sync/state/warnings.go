@@ -49,8 +49,9 @@ const (
 	WarningCertificates WarningKind = "certificates" // A renewal had a problem, or a Pod started before it.
 	WarningBackup       WarningKind = "backup"       // A backup, its copy or its drill has failed, or is overdue.
 	WarningEtcd         WarningKind = "etcd"         // etcd's database is nearly full, or has an alarm.
+	WarningPod          WarningKind = "pod"          // A Pod is failing.
 )
 
 // WarningKinds lists all kinds of warnings.
 var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal, WarningCertificates,
-	WarningBackup, WarningEtcd}
+	WarningBackup, WarningEtcd, WarningPod}

@@ -58,7 +58,7 @@ func (n *Node) UpdateHealth(checksEnabled bool) {
 		n.Health = NotChecked
 	case n.IsRestoring, n.InProgress != nil && !n.IsChanging():
 		n.Health = Unhealthy
-	case n.Live != nil && n.Live.Lockout != nil:
+	case n.Live != nil && n.Live.Lockout != nil, len(n.FailingPods) > 0 && n.InProgress == nil:
 		n.Health = Unhealthy
 	case n.Live != nil:
 		n.Health = aggregateHealth(n.Live.Pods)

@@ -43,6 +43,10 @@ type Node struct {
 	Rehearsal *state.Rehearsal `json:"rehearsal,omitempty"`
 	// Health is the health of the node's Pods. It is empty if the node runs no revision.
 	Health Health `json:"health,omitempty"`
+	// FailingPods lists the Pods that have been unready for minutes, or keep crashing.
+	FailingPods []state.FailingPod `json:"failing,omitempty"`
+	// Regression is set while one of them makes the confirmed revision suspect.
+	Regression *state.Regression `json:"regression,omitempty"`
 	// Evidence describes the basis of the last successful health check.
 	Evidence string `json:"evidence,omitempty"`
 	// Progress is the current step of a change in progress.
@@ -73,6 +77,9 @@ type Node struct {
 	Records []state.Record `json:"-"`
 	// Facts holds the facts about past changes that decisions are based on.
 	Facts state.Facts `json:"-"`
+	// WatchesPods is true if the agent checks the Pods between changes, and RecoveredAt is when its last regression ended.
+	WatchesPods bool      `json:"-"`
+	RecoveredAt time.Time `json:"-"`
 	// Place is the node's position in the fleet file's rollout, or nil if it is unknown.
 	Place *nodeselect.Place `json:"-"`
 	// LaterCommits and HasOwnRoute are set only in a request for a rollout slot; see state.Revision.
@@ -122,6 +129,9 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 		n.Newest = last.Newest
 		n.Desired = last.Desired
 		n.Wait = last.Wait
+		n.FailingPods = last.Pods.Failing
+		n.Regression = stored.FindRegression(last.Pods.Failing)
+		n.RecoveredAt = last.Pods.RecoveredAt
 		if last.Time.IsZero() {
 			// The first sync is still in progress.
 			n.LastSync = nil

@@ -87,6 +87,22 @@ func (k *Kubelet) UnhealthyPods(ctx context.Context, manifests render.Manifests)
 	return unhealthy, nil
 }
 
+// ObservePods fakes health.Node.ObservePods.
+func (k *Kubelet) ObservePods(ctx context.Context, manifests render.Manifests) ([]health.PodObservation, error) {
+	if err := k.CheckReachable(ctx, nil); err != nil {
+		return nil, err
+	}
+	observations := make([]health.PodObservation, len(manifests))
+	for i, manifest := range manifests {
+		observations[i].Manifest = manifest
+		observations[i].StartedAt, observations[i].Restarts = k.InspectContainer(manifest.File)
+		if err := k.checkPod(manifest); err != nil {
+			observations[i].Problem = err.Error()
+		}
+	}
+	return observations, nil
+}
+
 func (k *Kubelet) checkPod(manifest render.Manifest) error {
 	k.mutex.Lock()
 	k.syncPods()
@@ -122,8 +138,13 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 			if unhealthyFor >= maxUnhealthy {
 				return &health.UnhealthyError{Reason: fmt.Sprintf("not healthy after %s: %v", maxUnhealthy, problem), Output: TerminationMessage}
 			}
-		} else if healthyFor += checkInterval; healthyFor > soakDuration || want.SkipsSoak {
-			return nil
+		} else {
+			healthyFor += checkInterval
+		}
+		hasLeaders, err := k.checkLeaders(ctx, want, problem == nil)
+		hasSoaked := problem == nil && (healthyFor > max(soakDuration, want.MinSoak) || want.SkipsSoak)
+		if err != nil || (hasSoaked && hasLeaders) {
+			return err
 		}
 		select {
 		case <-ctx.Done():
@@ -131,6 +152,16 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 		case <-time.After(checkInterval + k.ExtraDelay):
 		}
 	}
+}
+
+func (k *Kubelet) checkLeaders(ctx context.Context, want health.DesiredState, isHealthy bool) (bool, error) {
+	if want.CheckLeaders == nil {
+		return true, nil
+	}
+	return want.CheckLeaders(ctx, isHealthy, func(manifest render.Manifest) int32 {
+		_, restarts := k.InspectContainer(manifest.File)
+		return restarts
+	})
 }
 
 func (k *Kubelet) checkPods(want health.DesiredState) error {

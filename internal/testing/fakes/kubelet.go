@@ -25,8 +25,8 @@ const (
 	slowStartupDelay = time.Minute
 )
 
-// BehaviorVariable is the environment variable of a Pod's first container that selects the Pod's behavior: "slow", or
-// any value that ends in "bad". A Pod with any other value becomes healthy. The registry in the image name can select it
+// BehaviorVariable is the environment variable of a Pod's first container that selects the Pod's behavior: "slow",
+// CannotLead, or any value that ends in "bad". A Pod with any other value becomes healthy. The registry in the image name can select it
 // too, as in v2-bad.example.com.
 const BehaviorVariable = "BEHAVES"
 
@@ -38,6 +38,8 @@ type Kubelet struct {
 	// CheckDependencies, if not nil, returns an error if a dependency of a Pod, such as etcd, keeps it from being
 	// healthy.
 	CheckDependencies func(render.Manifest) error
+	// Election, if not nil, is the leader election in which the node's controller manager takes part.
+	Election *Election
 	// ExtraDelay is added to each wait. It must differ between nodes, because the order of simultaneous events is not
 	// deterministic.
 	ExtraDelay time.Duration
@@ -123,6 +125,9 @@ type pod struct {
 	// isRejected is true if the port was in use. The kubelet never retries such a Pod (kubernetes#138391).
 	isRejected bool
 	mirror     mirror
+	// crashes counts the exits of the container, which is not restarted before restartsAt.
+	crashes    int32
+	restartsAt time.Time
 }
 
 // hasHostPort reports whether the Pod needs the host port.

@@ -17,6 +17,10 @@ func (k *Kubelet) RunningManifest(file string) (render.Manifest, error) {
 	k.mutex.Lock()
 	k.syncPods()
 	p := k.pods[file]
+	var startErr error
+	if p != nil {
+		startErr = p.checkStarted()
+	}
 	isShuttingDown := k.isShuttingDown
 	isBroken := time.Now().Before(k.brokenUntil) && (k.brokenFile == "" || k.brokenFile == file)
 	k.mutex.Unlock()
@@ -28,7 +32,7 @@ func (k *Kubelet) RunningManifest(file string) (render.Manifest, error) {
 	case isShuttingDown:
 		return p.runningManifest(), errShuttingDown
 	}
-	return p.runningManifest(), p.checkStarted()
+	return p.runningManifest(), startErr
 }
 
 // runningManifest returns the manifest from which the container was created, with the Pod's current stamp.
@@ -74,7 +78,7 @@ func (p *pod) checkStarted() error {
 		delay = slowStartupDelay
 	}
 	neverStarts := p.isRejected || strings.HasSuffix(behavior, "bad")
-	if neverStarts || time.Now().Before(p.startsAt.Add(delay)) {
+	if neverStarts || time.Now().Before(p.startsAt.Add(delay)) || time.Now().Before(p.restartsAt) {
 		return fmt.Errorf("the Pod %s is not ready", p)
 	}
 	return nil
@@ -87,4 +91,33 @@ func (k *Kubelet) CheckHealth(file string) error {
 		err = k.CheckDependencies(manifest)
 	}
 	return err
+}
+
+// maxRestartBackoff is the longest time for which the kubelet delays the restart of a container.
+const maxRestartBackoff = 5 * time.Minute
+
+// Crash makes the container of a running Pod exit. The kubelet restarts it after a delay that doubles each time.
+func (k *Kubelet) Crash(file string) {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	k.syncPods()
+	if p := k.pods[file]; p != nil && p.checkStarted() == nil {
+		p.restartsAt = time.Now().Add(min(startupDelay<<min(p.crashes, 10), maxRestartBackoff))
+		p.crashes++
+	}
+}
+
+// InspectContainer returns when the Pod in a file has started, and how often its container has been restarted.
+func (k *Kubelet) InspectContainer(file string) (startedAt time.Time, restarts int32) {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	k.syncPods()
+	switch p := k.pods[file]; {
+	case p == nil:
+		return time.Time{}, 0
+	case time.Now().Before(p.restartsAt):
+		return p.startsAt, p.crashes - 1
+	default:
+		return p.startsAt, p.crashes
+	}
 }

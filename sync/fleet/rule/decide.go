@@ -38,7 +38,7 @@ type Fleet struct {
 	Now     time.Time
 	Control Control
 	// Blocked lists the nodes that have blocked a commit. In a complete fleet, it also includes the nodes that have
-	// rolled one back.
+	// rolled one back, or have a regression.
 	Blocked []Node
 	// RolledBack lists the nodes that have rolled back a commit.
 	RolledBack []Node
@@ -107,13 +107,14 @@ var rules = []struct {
 	{PartControl, checkPaused},
 	{PartBlocked, checkBlockedEarly},
 	{PartRollbacks, checkBlocked},
+	{PartRollbacks, checkRegressions},
 	{PartLagging, checkLaggingNodes},
 	{PartNearestGroups, checkEarlierGroups},
 	{PartSlots, checkNothing},
 	{PartMembers, checkOwnGroup},
 	{PartOtherGroups, checkEarlierGroups},
 	{PartOtherGroups, checkExclusiveChanges},
-	{PartRecheck, checkNothing}, // The first three rules evaluate the refreshed data.
+	{PartRecheck, checkNothing}, // The first four rules evaluate the refreshed data.
 }
 
 func checkNothing(Request, *Fleet, *Decision) error { return nil }

@@ -111,8 +111,9 @@ func checkGroupUpdated(w Request, f *Fleet, group nodeselect.Group) error {
 }
 
 // checkGroupSoaked checks a group whose Ready nodes all run the commit. At most maxUnavailable nodes may be unready,
-// and the others must have run the commit for the soak time. An empty group is accepted only after PriorityTimeout,
-// because a re-registered Node has no group label until its agent polls.
+// and the others must have run the commit for the soak time. A node with a regression counts as unready, and makes later
+// groups wait as soon as that limit is reached. An empty group is accepted only after PriorityTimeout, because a
+// re-registered Node has no group label until its agent polls.
 func checkGroupSoaked(w Request, f *Fleet, group nodeselect.Group) error {
 	members := f.Groups[group.Name].Members
 	if len(members) == 0 {
@@ -122,14 +123,20 @@ func checkGroupSoaked(w Request, f *Fleet, group nodeselect.Group) error {
 		return nil
 	}
 	var unready []string
-	var newest *Node
+	var newest, failing *Node
 	for i := range members {
 		switch node := &members[i]; {
 		case !node.Ready:
 			unready = append(unready, node.Name)
+		case w.isHeldBackBy(*node, f):
+			unready = append(unready, node.Name)
+			failing = node
 		case newest == nil || node.RunningSince.After(newest.RunningSince):
 			newest = node
 		}
+	}
+	if failing != nil && len(unready) >= min(group.Most(len(members)), len(members)) {
+		return w.newRegressionError(*failing)
 	}
 	// The commit must have run on at least one node of the group, regardless of maxUnavailable.
 	if newest == nil {

@@ -15,10 +15,10 @@ type slotQueue struct {
 	queueKey
 	Group
 	fleet            *Fleet
-	apiClients       map[string]int            // apiClients is the result of countAPIClients.
-	nodes            []Node                    // nodes is sorted in queue order.
-	names            []string                  // names is in the same order, except for the nodes with an etcd rank.
-	unavailableCache map[bool]unavailableNodes // unavailableCache is keyed by the readiness of the requesting node.
+	apiClients       map[string]int // apiClients is the result of countAPIClients.
+	nodes            []Node         // nodes is sorted in queue order.
+	names            []string       // names is in the same order, except for the nodes with an etcd rank.
+	unavailableCache map[requester]unavailableNodes
 	free             []Slot
 }
 
@@ -33,7 +33,7 @@ func (f *Fleet) getQueue(q queueKey) *slotQueue {
 	if l := f.queues[q]; l != nil {
 		return l
 	}
-	l := &slotQueue{queueKey: q, Group: f.Groups[q.group], fleet: f, unavailableCache: map[bool]unavailableNodes{}}
+	l := &slotQueue{queueKey: q, Group: f.Groups[q.group], fleet: f, unavailableCache: map[requester]unavailableNodes{}}
 	l.apiClients = countAPIClients(l.Members)
 	for _, node := range l.Members {
 		if l.isEligible(node) {
@@ -81,7 +81,7 @@ func compareQueueOrder(a, b Node, apiClients map[string]int) int {
 }
 
 func healthRank(n Node) int {
-	if !n.Ready || n.Outcome == lifecycle.Degraded {
+	if !n.Ready || n.Outcome == lifecycle.Degraded || n.Regression != nil {
 		return 0
 	}
 	return 1

@@ -40,7 +40,7 @@ func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 		queueKey:         queueKey{group: group, maxUnavailable: w.Place.Group.Most(len(members))},
 		Group:            f.Groups[group],
 		fleet:            f,
-		unavailableCache: map[bool]unavailableNodes{},
+		unavailableCache: map[requester]unavailableNodes{},
 	}
 	if held := FindHeldSlot(w.Node, queue.Slots); held != nil && held.Index < queue.maxUnavailable {
 		return *held, nil

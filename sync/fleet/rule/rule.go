@@ -37,6 +37,10 @@ type Request struct {
 	// HasOwnRoute is true if an agent that does not plan routes would take other steps than the node.
 	HasOwnRoute bool
 
+	// HasRegression is true if the node's own revision is suspect. It then ignores the regressions of other nodes, since two
+	// failing nodes would otherwise hold back each other's fix.
+	HasRegression bool
+
 	// IsFix is true if the commit replaces a failed change. A fix ignores slots, pauses and earlier groups, and is
 	// subject only to other nodes' blocks.
 	IsFix bool
@@ -76,6 +80,8 @@ type Node struct {
 	Blocked *Block
 	// RolledBack lists the node's earlier rollbacks.
 	RolledBack []Rollback
+	// Regression is set while a failing Pod makes the node's revision suspect.
+	Regression *Regression
 }
 
 // Block records a commit that has failed on a node. The node does not retry its digest, or not before Until. Released
@@ -95,6 +101,8 @@ type Block struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Rehearsed is true if the commit failed its rehearsal, and was never applied.
 	Rehearsed bool `json:"rehearsed,omitempty"`
+	// Suspect is true if the block repeats a Regression for released agents. The node still runs the commit.
+	Suspect bool `json:"suspect,omitempty"`
 }
 
 // Verb returns what happened to the commit, for use in a sentence.

@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -94,21 +95,25 @@ func findNode(name string, nodes []Node) *Node {
 	return nil
 }
 
-// unavailableNodes lists the nodes that are changing or not Ready.
+// requester holds the properties of a node that determine which other nodes it counts as unavailable.
+type requester struct{ isReady, hasRegression bool }
+
+// unavailableNodes lists the nodes that are changing, not Ready, or failing with the requested commit.
 type unavailableNodes struct {
 	names       []string
 	isFull      bool // isFull is true if some of them hold slots and all of those holders belong to the group.
 	description string
 }
 
-// findUnavailable returns the nodes that count against maxUnavailable. The result is the same for all Ready nodes, and
-// for all unready nodes. It is not called for a node that holds a slot.
+// findUnavailable returns the nodes that count against maxUnavailable. The result is the same for all equal requesters.
+// It is not called for a node that holds a slot.
 //
 // A holder whose Node was deleted does not count, because its slot is taken over. An unready node waits only for nodes
 // that are changing, since its own change takes nothing down. Otherwise, two unready nodes would block each other's
 // fix. A degraded node counts only through its slot, so that an operator can unlock it.
 func (l *slotQueue) findUnavailable(self *Node) unavailableNodes {
-	found, known := l.unavailableCache[self.Ready]
+	key := requester{isReady: self.Ready, hasRegression: self.Regression != nil}
+	found, known := l.unavailableCache[key]
 	if known {
 		return found
 	}
@@ -120,22 +125,27 @@ func (l *slotQueue) findUnavailable(self *Node) unavailableNodes {
 	found.isFull = len(found.names) > 0 && !slices.ContainsFunc(found.names, func(name string) bool { return findNode(name, l.Members) == nil })
 	if self.Ready {
 		for _, node := range l.Members {
-			if !node.Ready && !slices.Contains(found.names, node.Name) {
+			isFailing := !key.hasRegression && l.fleet.Control.holdsBack(node, l.commit)
+			if (!node.Ready || isFailing) && !slices.Contains(found.names, node.Name) {
 				found.names = append(found.names, node.Name)
 			}
 		}
 	}
 	found.description = l.describeUnavailable(found.names)
-	l.unavailableCache[self.Ready] = found
+	l.unavailableCache[key] = found
 	return found
 }
 
-// describeUnavailable states for each node either that it holds a slot, and since when, or that it is not ready.
+// describeUnavailable states for each node that it holds a slot, and since when, that it is failing, or that it is not ready.
 func (l *slotQueue) describeUnavailable(names []string) string {
 	var parts []string
 	for _, name := range names[:min(len(names), maxListedNodes)] {
 		if slot := FindHeldSlot(name, l.Slots); slot != nil {
 			parts = append(parts, "node "+name+" has held a rollout slot since "+slot.Since.UTC().Format(time.RFC3339)+l.describeStuckHolder(*slot))
+			continue
+		}
+		if node := findNode(name, l.Members); node.Ready {
+			parts = append(parts, fmt.Sprintf("a Pod on node %s has been failing since commit %.12s", name, node.Regression.Origin))
 			continue
 		}
 		parts = append(parts, "node "+name+" is not ready")

@@ -24,6 +24,7 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -87,6 +88,8 @@ type Node struct {
 	backups     *backup.Scheduler
 	etcdMonitor *monitor.Monitor
 
+	// observePods is nil if health checks are disabled.
+	observePods func(context.Context, render.Manifests) ([]health.PodObservation, error)
 	// podStartTimes is nil unless a real kubelet is checked.
 	podStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
 }
@@ -164,6 +167,7 @@ func (n *Node) assemble() (err error) {
 		})
 	}
 	n.Agent.PodStartTimes = n.podStartTimes
+	n.Agent.ObservePods = n.observePods
 	n.wireEtcd(r)
 	n.wireCluster(r)
 	return n.wireBackups(r)

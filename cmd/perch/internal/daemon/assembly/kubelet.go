@@ -21,6 +21,10 @@ type Kubelet interface {
 	rehearsal.Node
 	// InspectNormalPods returns the state of the Pods that a stand-in replaces.
 	InspectNormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
+	// ReadLease returns the Lease of a controller manager or scheduler.
+	ReadLease(ctx context.Context, manifest render.Manifest) (health.Lease, error)
+	// ObservePods returns the state of Pods between changes.
+	ObservePods(ctx context.Context, manifests render.Manifests) ([]health.PodObservation, error)
 	// VolumesInUse returns the digests of the volumes that containers may still mount.
 	VolumesInUse(ctx context.Context) ([]string, error)
 }
@@ -66,6 +70,8 @@ func (n *Node) wireKubelet(r *rollout.Rollout) error {
 		return nil
 	}
 	r.Volumes.InUse = kubelet.VolumesInUse
+	r.ReadLease = kubelet.ReadLease
+	n.observePods = kubelet.ObservePods
 	r.InterruptAPIServer = c.Runtime.InterruptAPIServer
 	r.RestartKubeletCommand = c.Kubelet.Restart
 	r.HealthTimeout = c.Health.Deadline.Duration

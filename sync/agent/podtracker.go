@@ -1,0 +1,182 @@
+package agent
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// A Pod is failing once it has been unready for unreadyTimeout, or has crashed maxCrashes times within crashWindow. It has
+// recovered once neither holds, and it has been ready for recoveryTime.
+const (
+	unreadyTimeout = 2 * time.Minute
+	maxCrashes     = 3
+	crashWindow    = 10 * time.Minute
+	recoveryTime   = 2 * time.Minute
+)
+
+// podTracker decides from a series of observations which Pods are failing. It performs no I/O. The zero value counts no
+// crash from before its first observation.
+type podTracker struct {
+	// histories is keyed by file name.
+	histories map[string]*podHistory
+}
+
+// podHistory is what has been seen of one sandbox.
+type podHistory struct {
+	last health.PodObservation
+	// hasBeenReady is true if the Pod was ready in any observation.
+	hasBeenReady bool
+	// unreadySince is zero while the Pod is ready.
+	unreadySince time.Time
+	// hasLackedServer is true if the API server or etcd that the Pod needs was down at any time since unreadySince.
+	hasLackedServer bool
+	// wasServerDown is true if one of them was down in the last observation.
+	wasServerDown bool
+	// isDisturbed is true if the Pod was unready in the last observation, or had restarted since the one before.
+	isDisturbed bool
+	// crashes holds when each crash within crashWindow was noticed.
+	crashes []time.Time
+}
+
+// newFailure is a Pod that has just begun to count as failing.
+type newFailure struct {
+	state.FailingPod
+	// isExplained is true if the Pod has lacked a server, or has never been ready in a sandbox from after the given time.
+	isExplained func(confirmedAt time.Time) bool
+}
+
+// observe records the observations of the installed Pods.
+func (t *podTracker) observe(installed render.Manifests, observations []health.PodObservation, now time.Time) {
+	histories := map[string]*podHistory{}
+	for _, manifest := range installed {
+		if history := t.histories[manifest.File]; history != nil && history.last.Manifest.Digest == manifest.Digest {
+			histories[manifest.File] = history
+		}
+	}
+	t.histories = histories
+
+	restarts := make([]int, len(observations))
+	for i, observation := range observations {
+		restarts[i] = t.recordReadiness(observation, now)
+	}
+	for i, observation := range observations {
+		history := t.histories[observation.Manifest.File]
+		isServerDown := observation.LacksServer || t.isLocalServerDisturbed(observation.Manifest)
+		if !isServerDown && !history.wasServerDown {
+			history.crashes = append(history.crashes, slices.Repeat([]time.Time{now}, min(restarts[i], maxCrashes))...)
+		}
+		history.crashes = slices.DeleteFunc(history.crashes, func(crash time.Time) bool { return now.Sub(crash) > crashWindow })
+		history.hasLackedServer = observation.Problem != "" && (history.hasLackedServer || isServerDown || history.wasServerDown)
+		history.wasServerDown = isServerDown
+	}
+}
+
+// recordReadiness updates the history of a Pod, and returns the number of restarts since its last observation.
+func (t *podTracker) recordReadiness(observation health.PodObservation, now time.Time) (restarts int) {
+	history := t.histories[observation.Manifest.File]
+	switch {
+	case history == nil:
+		history = &podHistory{}
+		t.histories[observation.Manifest.File] = history
+	case history.last.StartedAt.Equal(observation.StartedAt):
+		restarts = max(0, int(observation.Restarts-history.last.Restarts))
+	}
+	history.last = observation
+	history.isDisturbed = observation.Problem != "" || restarts > 0
+	switch {
+	case observation.Problem == "":
+		history.hasBeenReady = true
+		history.unreadySince = time.Time{}
+	case history.unreadySince.IsZero():
+		history.unreadySince = now
+	}
+	return restarts
+}
+
+// isLocalServerDisturbed reports whether a server on this node that a Pod may need is unready or has restarted. The API
+// server needs etcd. Any Pod but these two may need both, as kube-vip does.
+func (t *podTracker) isLocalServerDisturbed(manifest render.Manifest) bool {
+	if controlplane.HasComponent(manifest.Pod, controlplane.Etcd) {
+		return false
+	}
+	for file, other := range t.histories {
+		if file == manifest.File || !other.isDisturbed {
+			continue
+		}
+		if pod := other.last.Manifest.Pod; controlplane.HasComponent(pod, controlplane.Etcd) || controlplane.HasComponent(pod, controlplane.APIServer) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasTrouble reports whether a Pod is unready or has crashed recently.
+func (t *podTracker) hasTrouble() bool {
+	for _, history := range t.histories {
+		if history.isDisturbed || len(history.crashes) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// dropRecovered returns the Pods that are still failing. A Pod that is no longer installed is not, and neither is one that is
+// ready with another manifest.
+func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.Manifests, now time.Time) []state.FailingPod {
+	var remaining []state.FailingPod
+	for _, pod := range failing {
+		switch history := t.histories[pod.File]; {
+		case installed.Of(pod.File) == nil:
+			continue
+		case history == nil: // The Pod's state is unknown.
+		case history.isDisturbed:
+			pod.ReadySince = time.Time{}
+		case history.last.Manifest.Digest != pod.Digest:
+			continue
+		case pod.ReadySince.IsZero(), pod.ReadySince.After(now): // The clock may have been set back.
+			pod.ReadySince = toStoredTime(now)
+		case now.Sub(pod.ReadySince) >= recoveryTime && len(history.crashes) < maxCrashes:
+			continue
+		}
+		remaining = append(remaining, pod)
+	}
+	return remaining
+}
+
+// findNewFailures returns the installed Pods that are failing, except for the known ones.
+func (t *podTracker) findNewFailures(known []state.FailingPod, installed render.Manifests, now time.Time) (failures []newFailure) {
+	for _, manifest := range installed {
+		history := t.histories[manifest.File]
+		if history == nil || slices.ContainsFunc(known, func(pod state.FailingPod) bool { return pod.File == manifest.File }) {
+			continue
+		}
+		failure := newFailure{FailingPod: state.FailingPod{Pod: manifest.String(), File: manifest.File, Digest: manifest.Digest, ReportedAt: toStoredTime(now)}}
+		switch {
+		case len(history.crashes) >= maxCrashes:
+			failure.Since = toStoredTime(history.crashes[0])
+			failure.Reason = fmt.Sprintf("it has crashed %d times within %.0f minutes", maxCrashes, crashWindow.Minutes())
+			failure.isExplained = func(time.Time) bool { return false }
+		case !history.unreadySince.IsZero() && now.Sub(history.unreadySince) >= unreadyTimeout:
+			failure.Since = toStoredTime(history.unreadySince)
+			failure.Reason = fmt.Sprintf("it has not been ready for %.0f minutes: %s", unreadyTimeout.Minutes(), history.last.Problem)
+			failure.isExplained = history.isUnreadinessExplained
+		default:
+			continue
+		}
+		failures = append(failures, failure)
+	}
+	return failures
+}
+
+// isUnreadinessExplained reports whether a Pod is unready because it has lacked a server, or because it has not come up after
+// a boot, when etcd waits for the other members.
+func (h *podHistory) isUnreadinessExplained(confirmedAt time.Time) bool {
+	isFromBeforeBoot := !h.last.StartedAt.IsZero() && h.last.StartedAt.Before(confirmedAt)
+	return h.hasLackedServer || (!h.hasBeenReady && !isFromBeforeBoot)
+}

@@ -1,0 +1,89 @@
+package agent
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// playPods observes an API server and a scheduler every 15 seconds. A script has one character for each observation of its
+// Pod: "." is ready, "u" is unready, "c" is ready after a crash, and "b" is unready in a new sandbox, as after a boot. It
+// returns one character for each observation of the scheduler: "." if it is not failing, "F" if it is, and "R" if that
+// failure may also count against a revision.
+func playPods(t *testing.T, server, scheduler string) string {
+	t.Helper()
+	confirmedAt := time.Unix(1_700_000_000, 0)
+	var installed render.Manifests
+	var observations []health.PodObservation
+	for _, name := range []string{"kube-apiserver", "kube-scheduler"} {
+		text := fmt.Sprintf("apiVersion: v1\nkind: Pod\nmetadata: {name: %s, namespace: kube-system}\nspec: {containers: [{name: c, image: i, command: [%[1]s]}]}\n", name)
+		manifest, err := render.Parse(name+".yaml", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		installed = append(installed, manifest)
+		observations = append(observations, health.PodObservation{Manifest: manifest, StartedAt: confirmedAt.Add(-time.Minute), Restarts: 7})
+	}
+	var tracker podTracker
+	var failing []state.FailingPod
+	var result strings.Builder
+	for step := range len(scheduler) {
+		now := confirmedAt.Add(time.Duration(step) * podCheckInterval)
+		for i, script := range []string{server + strings.Repeat(".", len(scheduler)), scheduler} {
+			observations[i].Problem = ""
+			switch script[step] {
+			case 'u':
+				observations[i].Problem = "not ready"
+			case 'b':
+				observations[i].Problem = "not ready"
+				observations[i].StartedAt = now
+			case 'c':
+				observations[i].Restarts++
+			}
+		}
+		tracker.observe(installed, observations, now)
+		failing = tracker.dropRecovered(failing, installed, now)
+		for _, failure := range tracker.findNewFailures(failing, installed, now) {
+			if !failure.isExplained(confirmedAt) {
+				failure.Update = 1
+			}
+			failing = append(failing, failure.FailingPod)
+		}
+		mark := "."
+		for _, pod := range failing {
+			if pod.Pod == "kube-system/kube-scheduler" {
+				mark = map[state.Tick]string{0: "F", 1: "R"}[pod.Update]
+			}
+		}
+		result.WriteString(mark)
+	}
+	return result.String()
+}
+
+func TestPodTracker_FindsFailingPods(t *testing.T) {
+	repeat := strings.Repeat
+	for name, test := range map[string]struct{ server, scheduler, want string }{
+		"restarts from before the first observation do not count": {"", "....", "...."},
+		"less than two minutes without readiness is no failure":   {"", ".uuuuuuuu.uuuu", repeat(".", 14)},
+		"two minutes are, until the Pod has been ready as long":   {"", ".uuuuuuuuu" + repeat(".", 10), repeat(".", 9) + repeat("R", 9) + ".."},
+		"a moment of readiness is no recovery":                    {"", "uuuuuuuuu.......u.......", repeat(".", 8) + repeat("R", 16)},
+		"three crashes are a failure for ten minutes":             {"", ".c.c.c" + repeat(".", 38), "....." + repeat("R", 37) + ".."},
+		"three crashes in eleven minutes are none":                {"", ".c" + repeat(".", 20) + "c" + repeat(".", 22) + "c", repeat(".", 46)},
+		"crashes while the API server is unready do not count":    {".uuuuu", ".c.c.cc..", repeat(".", 9)},
+		"crashes right after it has restarted do not count":       {".c.c.c", "..c.c.c..", repeat(".", 9)},
+		"a Pod that lacked its API server is no regression":       {".uu", ".uuuuuuuuuu", repeat(".", 9) + "FF"},
+		"a Pod that has not come up after a boot is none":         {"", "ubuuuuuuuu", repeat(".", 8) + "FF"},
+		"a Pod that fails after it has come up is one":            {"", "ub.uuuuuuuuu", repeat(".", 11) + "R"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := playPods(t, test.server, test.scheduler); got != test.want {
+				t.Errorf("for the script\n%s, got\n%s, want\n%s", test.scheduler, got, test.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,156 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/route"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// This file checks the Pods between changes. It never changes the node, because the cause of a failure may lie elsewhere.
+
+const (
+	// podCheckInterval is the shortest time between two checks. The agent wakes up for it only while a Pod has a problem.
+	podCheckInterval = 15 * time.Second
+	// regressionWindow is how long after a change a new failure makes its revision suspect.
+	regressionWindow = time.Hour
+)
+
+// podWatch holds the state of the checks between changes.
+type podWatch struct {
+	tracker podTracker
+	// clock is the clock of the node's facts when the tracker was created. It advances whenever a change ends.
+	clock     state.Tick
+	checkedAt time.Time
+	// isContinuous is true if the agent keeps running between syncs.
+	isContinuous bool
+}
+
+// nextPodCheck returns when the agent must wake up to check its Pods, or zero if the next round of tasks is early enough.
+func (a *Agent) nextPodCheck() time.Time {
+	if a.pods.checkedAt.IsZero() || !a.pods.tracker.hasTrouble() {
+		return time.Time{}
+	}
+	return a.pods.checkedAt.Add(podCheckInterval)
+}
+
+// watchPods checks the Pods, and reports whether a sync must follow to send the news.
+func (a *Agent) watchPods(ctx context.Context) bool {
+	hasNews := a.checkPods(ctx)
+	// Other nodes must not wait for that sync. A node with a regression also has to learn of an operator's retry.
+	if stored := a.Store.LastSync(); hasNews || (len(stored.Pods.Failing) > 0 && a.nextFleetReport.IsZero()) {
+		a.reportToFleet(ctx)
+	}
+	return hasNews
+}
+
+// checkPods observes the Pods if that is due, and reports whether one has begun to fail or has recovered.
+func (a *Agent) checkPods(ctx context.Context) bool {
+	stored := a.Store.State()
+	previous := a.Store.LastSync().Pods
+	if a.ObservePods == nil {
+		return a.savePodHealth(previous, state.PodHealth{}) // Health checks may have been turned off.
+	}
+	if stored.Facts.Clock != a.pods.clock { // The restarts of a change are no crashes.
+		a.pods = podWatch{clock: stored.Facts.Clock, isContinuous: a.pods.isContinuous}
+	}
+	if time.Since(a.pods.checkedAt) < podCheckInterval || ctx.Err() != nil {
+		return false
+	}
+	a.pods.checkedAt = time.Now()
+	if stored.InProgress != nil { // The change has health checks of its own.
+		a.pods.tracker = podTracker{}
+		return false
+	}
+	installed, err := a.Rollout.InstalledPods()
+	if err != nil {
+		return false // The next sync reports the error.
+	}
+	if len(installed) > 0 {
+		observations, err := a.ObservePods(ctx, installed)
+		if err != nil {
+			a.Log.WithError(err).Debug("failed to check the Pods")
+			return false
+		}
+		a.pods.tracker.observe(installed, observations, time.Now())
+	}
+
+	next := state.PodHealth{Failing: a.pods.tracker.dropRecovered(previous.Failing, installed, time.Now()), RecoveredAt: previous.RecoveredAt}
+	for _, failure := range a.pods.tracker.findNewFailures(next.Failing, installed, time.Now()) {
+		if update := stored.CurrentUpdate(); update != nil && a.isRegression(ctx, failure, *update) {
+			failure.Update = update.Tick
+		}
+		next.Failing = append(next.Failing, failure.FailingPod)
+	}
+	if stored.FindRegression(previous.Failing) != nil && stored.FindRegression(next.Failing) == nil {
+		next.RecoveredAt = now()
+	}
+	return a.savePodHealth(previous, next)
+}
+
+// isRegression reports whether a new failure counts against the node's last update.
+func (a *Agent) isRegression(ctx context.Context, failure newFailure, update state.Update) bool {
+	hasManualEdits := len(a.drift.all()) > 0
+	if hasManualEdits || slices.Contains(update.Unhealthy, failure.File) || failure.isExplained(update.ConfirmedAt) {
+		return false
+	}
+	if failure.Since.Sub(update.ConfirmedAt) <= regressionWindow {
+		return true
+	}
+	// A later commit that changes nothing here has a soak too, which says nothing about a change from long ago.
+	current := a.Status()
+	if a.Fleet == nil || current.Place == nil || current.Place.Group.Soak.Duration == 0 || current.Confirmed.Commit != update.Commit {
+		return false
+	}
+	return a.Fleet.WasSoaking(ctx, current, failure.Since)
+}
+
+// savePodHealth records the failing Pods, and reports whether one has begun to fail or has recovered.
+func (a *Agent) savePodHealth(previous, next state.PodHealth) (hasNews bool) {
+	if slices.Equal(previous.Failing, next.Failing) {
+		return false
+	}
+	last := a.Store.LastSync()
+	last.Pods = next
+	a.Store.SaveLastSync(last) //nolint:errcheck // This process uses the record anyway, and saveRecord reports a lasting error.
+	isSamePod := func(a, b state.FailingPod) bool { return a.File == b.File }
+	for _, pod := range previous.Failing {
+		if !slices.ContainsFunc(next.Failing, func(other state.FailingPod) bool { return isSamePod(pod, other) }) {
+			a.Log.WithField("pod", pod.Pod).Info("the Pod is no longer failing")
+		}
+	}
+	return !slices.EqualFunc(previous.Failing, next.Failing, isSamePod)
+}
+
+// podWarnings returns a warning for each failing Pod.
+func (a *Agent) podWarnings() (warnings []state.Warning) {
+	update := a.Store.State().CurrentUpdate()
+	for _, pod := range a.Store.LastSync().Pods.Failing {
+		advice := lifecycle.Advice{
+			Problem: fmt.Sprintf("Pod %s is failing: %s", pod.Pod, pod.Reason),
+			Fix:     "for details, run `crictl ps -a` and `crictl logs CONTAINER` on the node",
+		}
+		if update != nil && pod.Update == update.Tick {
+			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s: %s", pod.Pod, update.Commit, pod.Reason)
+			advice.Fix = a.adviseOnRegression(*update)
+		}
+		warnings = append(warnings, state.NewWarnings(state.WarningPod, advice)...)
+	}
+	return warnings
+}
+
+func (a *Agent) adviseOnRegression(update state.Update) string {
+	retry := "perch retry"
+	if a.Fleet != nil {
+		retry += " --fleet --reason …"
+	}
+	advice := fmt.Sprintf("push a fix or `git revert %.12s`, or run `%s` if that commit is not the cause", update.Commit, retry)
+	if newest := a.record.last.Newest; newest != nil && newest.Barrier != "" {
+		advice += fmt.Sprintf("; a fix waits behind the barrier %.12s unless that is reverted too: %s", newest.Barrier, route.AdviseCancellation(newest.Barrier))
+	}
+	return advice
+}

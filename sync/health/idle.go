@@ -1,0 +1,155 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health/probe"
+	"github.com/perch-gitops/perch/sync/kubelet"
+)
+
+// This file observes the Pods between changes.
+
+const (
+	// idleObservationTimeout limits one observation, which includes a round of probes if the kubelet's results are unavailable.
+	idleObservationTimeout = 10 * time.Second
+	maxProblemBytes        = 300
+)
+
+// PodObservation is the state of one Pod at one moment.
+type PodObservation struct {
+	Manifest render.Manifest
+	// Problem explains why the Pod is not ready, and is empty if it is. It contains no private output.
+	Problem string
+	// StartedAt is when the Pod's sandbox was created, which a boot repeats. It is zero if there is none.
+	StartedAt time.Time
+	// Restarts is the total restart count of the Pod's containers.
+	Restarts int32
+	// LacksServer is true if the Pod is unready or has restarted, and the API server or external etcd that it names does not
+	// respond.
+	LacksServer bool
+}
+
+// idleWatch holds what ObservePods keeps between calls.
+type idleWatch struct {
+	// watch stays open if it uses the Pods API, because the kubelet logs five lines for each new watch
+	// (pkg/kubelet/apis/pods/server.go).
+	watch *kubelet.PodWatch
+	// restarts holds each Pod's last restart count, by file name.
+	restarts map[string]int32
+}
+
+func (w *idleWatch) stop() {
+	if w.watch != nil {
+		w.watch.Stop()
+		w.watch = nil
+	}
+}
+
+// ObservePods returns the state of the given Pods, except for those whose state is unknown. It sends no request to an API
+// server unless a Pod runs one, or is one of its clients and has a problem. It must not be called concurrently with itself
+// or with Close.
+func (n *Node) ObservePods(ctx context.Context, manifests render.Manifests) ([]PodObservation, error) {
+	n.config.Heartbeat()
+	if n.idle.watch == nil {
+		n.idle.watch = n.client.WatchPods(context.WithoutCancel(ctx))
+	}
+	ctx, cancel := context.WithTimeout(ctx, idleObservationTimeout)
+	defer cancel()
+	o := n.newObserverWith(ctx, n.idle.watch)
+	o.prober.FastMode = true
+	defer func() {
+		o.prober.Stop()
+		if o.watch.Source() != kubelet.SourcePodsAPI { // Any other watch polls.
+			n.idle.stop()
+		}
+	}()
+	if err := n.client.CheckHealthz(ctx); err != nil {
+		return nil, err
+	}
+	o.watch.WaitForSync(ctx)
+	o.beginObservation(ctx, n, manifests)
+	observations, hasPendingProbe, err := n.observeIdlePods(ctx, o, manifests)
+	for end := time.Now().Add(idleObservationTimeout / 2); err == nil && hasPendingProbe && time.Now().Before(end) && wait.Sleep(ctx, kubelet.PollInterval/4); {
+		observations, hasPendingProbe, err = n.observeIdlePods(ctx, o, manifests)
+	}
+	if err := cmp.Or(err, o.watch.ShutdownError(), ctx.Err()); err != nil {
+		return nil, err
+	}
+	n.markMissingServers(ctx, manifests, observations)
+	return observations, nil
+}
+
+func (n *Node) observeIdlePods(ctx context.Context, o *observer, manifests render.Manifests) (observations []PodObservation, hasPendingProbe bool, err error) {
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, manifest := range manifests {
+		_, problem := n.checkPod(ctx, o, manifest)
+		if problem == nil && controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
+			problem = o.checkAPIServer()
+		}
+		hasPendingProbe = hasPendingProbe || errors.Is(problem, probe.ErrNoResult)
+		if errors.Is(problem, probe.ErrNoResult) || errors.As(problem, new(*kubelet.UnavailableError)) {
+			continue
+		}
+		report := n.newPodReport(ctx, o, manifest, sandboxes, nil)
+		observation := PodObservation{Manifest: manifest, StartedAt: report.Since, Restarts: report.Restarts}
+		if problem != nil {
+			observation.Problem = sanitize.Message(problem.Error(), maxProblemBytes)
+		}
+		observations = append(observations, observation)
+	}
+	return observations, hasPendingProbe, nil
+}
+
+// markMissingServers sets LacksServer.
+func (n *Node) markMissingServers(ctx context.Context, manifests render.Manifests, observations []PodObservation) {
+	previous := n.idle.restarts
+	n.idle.restarts = map[string]int32{}
+	for i, observation := range observations {
+		n.idle.restarts[observation.Manifest.File] = observation.Restarts
+		restarts, isKnown := previous[observation.Manifest.File]
+		if observation.Problem != "" || (isKnown && restarts != observation.Restarts) {
+			observations[i].LacksServer = lacksServer(ctx, observation.Manifest, manifests)
+		}
+	}
+}
+
+// lacksServer reports whether the API server that a client names is unready, or whether no external etcd of an API server
+// accepts connections.
+func lacksServer(ctx context.Context, manifest render.Manifest, all render.Manifests) bool {
+	for _, component := range controlplane.Detect(manifest.Pod) {
+		if controlplane.IsAPIClient(component.Name) {
+			return checkAPIServerReady(ctx, controlplane.ReadClientServer(manifest.Pod, component)) != nil
+		}
+		if _, _, hasLocalEtcd := controlplane.FindLocalEtcd(all.ListPods(), component); component.Name == controlplane.APIServer && !hasLocalEtcd {
+			servers := component.EtcdServers()
+			return len(servers) > 0 && !slices.ContainsFunc(servers, func(server string) bool { return acceptsConnections(ctx, server) })
+		}
+	}
+	return false
+}
+
+func acceptsConnections(ctx context.Context, server string) bool {
+	address, err := url.Parse(server)
+	if err != nil {
+		return false
+	}
+	dialer := net.Dialer{Timeout: time.Second}
+	conn, err := dialer.DialContext(ctx, "tcp", address.Host)
+	if err != nil {
+		return false
+	}
+	return conn.Close() == nil
+}
