@@ -15,6 +15,15 @@ groups:
         not the only cause. Run `perch status` on the node to find the failing Pod and the reason. Inspect the Pod with
         `crictl ps -a` and `crictl logs`, and the kubelet with `journalctl -u kubelet`. perch keeps checking the node
         and reports when it recovers. A pushed fix is applied immediately.
+  - alert: PerchPodFailing
+    expr: perch_failing_pods > 0
+    for: 0m
+    labels: {severity: critical}
+    annotations:
+      summary: A static Pod on {{ $labels.instance }} is failing
+      description: >-
+        The Pod has not been ready for two minutes, or keeps crashing. Run `perch status` on the node for the Pod and the
+        reason. If it began to fail after a commit, perch holds that commit back but does not roll it back: revert it.
   - alert: PerchRolledBack
     expr: increase(perch_syncs_total{outcome="RolledBack"}[1h]) > 0
     for: 0m
@@ -48,7 +57,7 @@ groups:
         set or something keeps modifying them. Run `perch status` on the node to list them and `perch plan` to see the
         diff. Commit the edits or let perch repair the drift.
   - alert: PerchWarning
-    expr: perch_warnings > 0
+    expr: perch_warnings{kind!="pod"} > 0
     for: 1h
     labels: {severity: warning}
     annotations:

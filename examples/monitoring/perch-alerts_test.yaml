@@ -21,6 +21,22 @@ tests:
   - expr: ALERTS{alertname="PerchDegraded", alertstate="firing"}
     eval_time: 8m
     exp_samples: []
+- name: "PerchPodFailing: a Pod that begins to fail"
+  interval: 1m
+  input_series:
+  - {series: 'perch_failing_pods{instance="cp-1", job="perch"}', values: '0x5 1x10'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchPodFailing", alertstate="firing"}
+    eval_time: 6m
+    exp_samples: [{labels: 'ALERTS{alertname="PerchPodFailing", alertstate="firing", instance="cp-1", job="perch", severity="critical"}', value: 1}]
+- name: "PerchPodFailing: a Pod that has recovered"
+  interval: 1m
+  input_series:
+  - {series: 'perch_failing_pods{instance="cp-1", job="perch"}', values: '1x5 0x10'}
+  promql_expr_test:
+  - expr: ALERTS{alertname="PerchPodFailing", alertstate="firing"}
+    eval_time: 6m
+    exp_samples: []
 - name: "PerchRolledBack: a revision that was rolled back"
   interval: 1m
   input_series:

@@ -82,7 +82,7 @@ func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Re
 		if blocked.Time.After(retry.Seen[blocked.Node]) {
 			retry.Seen[blocked.Node] = blocked.Time
 		}
-		if blocked.Commit == commit {
+		if blocked.Commit == commit && !blocked.Suspect {
 			nodes = append(nodes, blocked.Node)
 		}
 	}
@@ -110,6 +110,9 @@ func findCommitToRetry(f fleet.Fleet, prefix string) (string, error) {
 	for _, m := range f.Members {
 		known[m.DesiredCommit] = true
 		known[m.Commit] = true
+		if m.Regression != nil {
+			known[m.Regression.Origin] = true
+		}
 	}
 	for _, b := range blocked {
 		known[b.Commit] = true

@@ -163,7 +163,11 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 			text += " (unblocked " + s.Retry.String() + ")"
 			color = terminal.NoColor
 		}
-		printField("Blocked", text, color)
+		label := "Blocked"
+		if c.Suspect {
+			label = "Suspect"
+		}
+		printField(label, text, color)
 	}
 	for _, problem := range s.Problems {
 		printField("Problem", problem, colors.Red)

@@ -23,6 +23,8 @@ func (v statusView) namePhase() string {
 	switch {
 	case v.State != lifecycle.PhaseConfirmed:
 		return cli.DisplayName(v.State)
+	case v.Regression != nil:
+		return "Suspect"
 	case v.UnusableReason() != "":
 		return "Refused"
 	case v.Desired != nil && !v.IsDesiredConfirmed():
@@ -70,6 +72,8 @@ func (v statusView) describePhase() string {
 	}
 	var text string
 	switch {
+	case v.Regression != nil:
+		text = "Pod " + v.Regression.Pod + " began to fail after commit " + sanitize.ShortHash(v.Regression.Commit)
 	case v.UnusableReason() != "":
 		text = "the node is running its last good revision because it cannot use the latest commit"
 	case v.Desired == nil:
@@ -111,6 +115,9 @@ func (v statusView) describeHealth() string {
 	if notReady > 0 {
 		text += fmt.Sprintf(", %d of %d Pods not ready", notReady, len(v.Live.Pods))
 	}
+	if failing := len(v.FailingPods); failing > 0 {
+		text += ", " + terminal.FormatCount(failing, "Pod") + " failing"
+	}
 	if evidence != "" {
 		text += " (source: " + evidence + ")"
 	}
@@ -151,6 +158,9 @@ func (v statusView) suggestNextStep() string {
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}
+	if next := v.suggestRevert(); next != "" {
+		return next
+	}
 	for _, r := range v.Rejected {
 		if v.isDesired(r) {
 			return "push a fix or a revert; if the revision was not at fault, run `perch retry " + sanitize.ShortHash(r.Digest) + "`"
@@ -186,6 +196,19 @@ func (v statusView) suggestNextStep() string {
 		return "for details, run `crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e`"
 	}
 	return ""
+}
+
+// suggestRevert returns the advice for a regression, unless a commit that may be its fix is on its way.
+func (v statusView) suggestRevert() string {
+	isStuck := v.Desired == nil || v.IsDesiredConfirmed() || v.isWaitingFor(lifecycle.CheckBarrier) || v.isWaitingFor(lifecycle.CheckRegression)
+	if v.Regression == nil || v.InProgress != nil || !isStuck {
+		return ""
+	}
+	advice := "run `git revert " + sanitize.ShortHash(v.Regression.Commit) + "` and push; perch does not roll back a confirmed revision by itself"
+	if v.IsBehindBarrier() || v.isWaitingFor(lifecycle.CheckBarrier) {
+		advice += ". Newer commits wait behind a barrier, so revert that too, or add the trailer Cancel-Barrier"
+	}
+	return advice
 }
 
 func (v statusView) isWaitingFor(reason string) bool {

@@ -31,6 +31,9 @@ The user, time and reason are recorded in the perch/retry annotation of the
 "fleet" Lease. --fleet requires a kubeconfig but no agent; see
 "perch fleet --help".
 
+Both forms also release a commit that is held back because a Pod began to fail
+after it. That Pod still shows as failing.
+
 Exit codes:
   0  success
   4  no matching revision was rolled back or failed a rehearsal
@@ -71,7 +74,7 @@ With --wait, the exit codes of "perch sync --wait" also apply.`,
 
 // retryLocally unblocks revisions by updating the stored state directly, while holding the agent's lock.
 func retryLocally(n control.Node, digestPrefix string) (done control.CommandResult, err error) {
-	digest, done, err := n.FindRetriable(digestPrefix)
+	_, done, err = n.FindRetriable(digestPrefix)
 	if err != nil {
 		return done, err
 	}
@@ -86,6 +89,8 @@ func retryLocally(n control.Node, digestPrefix string) (done control.CommandResu
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	stored := store.State()
-	stored.Retry(digest, time.Now().UTC().Truncate(time.Second))
+	for _, digest := range done.Retried {
+		stored.Retry(digest, time.Now().UTC().Truncate(time.Second))
+	}
 	return done, store.Save(stored)
 }

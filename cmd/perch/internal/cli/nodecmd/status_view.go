@@ -87,7 +87,7 @@ func (v statusView) phaseColor() terminal.ColorFunc {
 	isUpToDate := v.UnusableReason() == "" && !v.IsBehindBarrier() && !v.isWaitingFor(lifecycle.CheckBarrier) && (v.Desired == nil || v.IsDesiredConfirmed())
 	isLive := v.AgentRunning && !v.isUsingMirror()
 	switch {
-	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack:
+	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack, v.Regression != nil:
 		return v.colors.Red
 	case v.State == lifecycle.PhaseConfirmed && isUpToDate && isLive:
 		return v.colors.Green

@@ -89,11 +89,14 @@ func (p *Publisher) write(ctx context.Context, commit string, next Status, isNew
 }
 
 // shouldReplace reports whether a status may replace the one on the host, which another reporter may have written with
-// better knowledge. Success is final. A failure or cancellation is revised only while the commit can still be retried.
+// better knowledge. Only a regression revises a success. A failure or cancellation is revised only while the commit can
+// still be retried.
 func shouldReplace(current, next Status, isNewest bool) bool {
 	switch {
-	case current.State == next.State && current.Description == next.Description, current.State == Success:
+	case current.State == next.State && current.Description == next.Description:
 		return false
+	case current.State == Success:
+		return next.isRegression
 	case next.State == Canceled:
 		return current.State == Pending
 	}

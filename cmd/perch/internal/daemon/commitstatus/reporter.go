@@ -50,7 +50,7 @@ type Options struct {
 }
 
 // Reporter posts the statuses of the commits that an agent sees to one repository. It never blocks the agent, and sends no
-// requests once the newest commit has succeeded.
+// requests once the newest commit has succeeded, unless this node has a regression.
 type Reporter struct {
 	options   Options
 	log       logrus.FieldLogger

@@ -37,6 +37,8 @@ type Status struct {
 
 	// hasStarted is true if a pending commit runs on at least one node.
 	hasStarted bool
+	// isRegression is true if a Pod began to fail after its node had confirmed the commit.
+	isRegression bool
 }
 
 const (
@@ -72,7 +74,7 @@ var failureVerbs = map[lifecycle.Outcome]string{
 func NewStatus(v fleet.Verdict) Status {
 	switch {
 	case v.Failure != nil:
-		return Status{State: Failure, Description: describeFailure(v) + ": " + v.Failure.Reason}
+		return Status{State: Failure, Description: describeFailure(v) + ": " + v.Failure.Reason, isRegression: v.Failure.Suspect != ""}
 	case v.Outcome == lifecycle.Confirmed && v.Ahead == v.Nodes:
 		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit" + describeUncounted(v)}
 	case v.Outcome == lifecycle.Confirmed:

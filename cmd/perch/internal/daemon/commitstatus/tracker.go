@@ -27,8 +27,11 @@ type trackedState struct {
 	// Open lists the commits whose status may still change, oldest first.
 	Open []openCommit `json:"open,omitempty"`
 	// IsStandby is true if enough other nodes were reporting when this one last checked.
-	IsStandby bool                `json:"standby,omitempty"`
-	Failures  fleet.LocalFailures `json:"failures,omitzero"`
+	IsStandby bool `json:"standby,omitempty"`
+	// HasRegressed is true if this node has had a regression since Head last succeeded. The other reporters may have closed
+	// that commit, so this node reports on it even as a standby.
+	HasRegressed bool                `json:"regressed,omitempty"`
+	Failures     fleet.LocalFailures `json:"failures,omitzero"`
 }
 
 type openCommit struct {
@@ -92,13 +95,25 @@ func (t *tracker) observe(node status.Node) (hasChanged bool) {
 	// An empty list is read from the disk as nil, and must not count as a change.
 	t.state.Failures = fleet.LocalFailures{Refused: slices.Concat(failures.Refused), RolledBack: slices.Concat(failures.RolledBack)}
 	if node.Newest == nil || node.Newest.Commit == t.state.Head {
+		if self.Regression != nil && !t.state.HasRegressed && t.state.Head != "" {
+			t.state.HasRegressed = true
+			t.reopenHead()
+			return true
+		}
 		return hasChanged
 	}
+	t.state.HasRegressed = self.Regression != nil
 	head := openCommit{Hash: node.Newest.Commit, PreviousHead: t.state.Head}
 	open := append(withoutCommit(t.state.Open, head.Hash), head)
 	t.state.Head = head.Hash
 	t.state.Open = open[max(0, len(open)-maxTrackedCommits):]
 	return true
+}
+
+func (t *tracker) reopenHead() {
+	if !slices.ContainsFunc(t.state.Open, func(c openCommit) bool { return c.Hash == t.state.Head }) {
+		t.state.Open = append(slices.Clone(t.state.Open), openCommit{Hash: t.state.Head})
+	}
 }
 
 func (t *tracker) snapshot() (trackedState, fleet.Member) {
@@ -135,6 +150,7 @@ func (t *tracker) close(commit string) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	t.state.Open = withoutCommit(t.state.Open, commit)
+	t.state.HasRegressed = t.state.HasRegressed && commit != t.state.Head
 }
 
 func withoutCommit(commits []openCommit, hash string) []openCommit {

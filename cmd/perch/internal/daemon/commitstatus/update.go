@@ -26,7 +26,11 @@ type observation struct {
 // error of the host.
 func (r *Reporter) updateStatuses(ctx context.Context) (time.Duration, error) {
 	state, self := r.tracker.snapshot()
-	if len(state.Open) == 0 || r.isStandby(ctx, state.IsStandby) {
+	if len(state.Open) == 0 {
+		return untilWoken, nil
+	}
+	isStandby := r.isStandby(ctx, state.IsStandby)
+	if isStandby && !state.HasRegressed {
 		return untilWoken, nil
 	}
 	o := observation{self: self, fleet: r.readFleet(ctx, self), history: openHistory(r.options.GitDir, r.options.Path)}
@@ -49,6 +53,9 @@ func (r *Reporter) updateStatuses(ctx context.Context) (time.Duration, error) {
 	}
 	hasDeferred := false
 	for i, commit := range slices.Backward(open) {
+		if isStandby && commit.Hash != state.Head {
+			continue
+		}
 		status, ok := o.selectStatus(ctx, commit.Hash, head, len(open)-i > maxOpenCommits)
 		if !ok {
 			continue

@@ -23,7 +23,7 @@ var (
 	WaitReasons = []string{
 		lifecycle.CheckWindow, lifecycle.CheckHold, lifecycle.CheckPodHold, lifecycle.CheckSlot, lifecycle.CheckEtcd, lifecycle.CheckPeers,
 		lifecycle.CheckVersion, lifecycle.CheckStandIn, lifecycle.CheckBarrier, lifecycle.CheckSkew, lifecycle.CheckEdits,
-		lifecycle.CheckImages, "deferral",
+		lifecycle.CheckImages, lifecycle.CheckRegression, "deferral",
 	}
 )
 
@@ -110,6 +110,8 @@ func (s *snapshotCollector) Collect(ch chan<- prometheus.Metric) {
 	sendGauge(ch, float64(len(n.Rejected)), "perch_rejected_revisions", "Number of revisions that are blocked on this node after a rollback or a failed rehearsal.")
 	sendGauge(ch, float64(len(n.Deferred)), "perch_deferred_revisions", "Number of revisions that were rolled back on this node for an external cause and will be retried after a backoff.")
 	sendGauge(ch, float64(len(valueOrZero(n.LastSync).Drift)), "perch_drifted_manifests", "Number of manifests on this node that have drifted from the confirmed revision.")
+	sendGauge(ch, float64(len(n.FailingPods)), "perch_failing_pods", "Number of Pods on this node that have been unready for two minutes, or keep crashing.")
+	sendGauge(ch, boolToFloat(n.Regression != nil), "perch_revision_suspect", "Whether a failing Pod makes the confirmed revision suspect (1) or not (0).")
 	collectData(ch, snap.etcd, n.Backups)
 	collectWarnings(ch, valueOrZero(n.LastSync).Warnings)
 	sendGauge(ch, unixSeconds(last.VerifiedAt), "perch_source_last_verified_timestamp_seconds",

@@ -69,6 +69,7 @@ func (s snapshot) notReadyReasons(now time.Time) []notReadyReason {
 	degraded := lifecycle.Degraded
 	addIf(!s.heartbeatDeadline.IsZero() && now.Sub(s.heartbeatDeadline) > StallTimeout, "Stalled", "the reconcile loop has been stalled for "+StallTimeout.String()+": restart the agent and file a bug report with its log")
 	addIf(s.node.State == lifecycle.PhaseDegraded || last.Outcome == degraded, degraded, failureMessages[degraded])
+	addIf(len(s.node.FailingPods) > 0, "PodFailing", "a Pod has been unready for minutes, or keeps crashing: see perch status")
 	addIf(last.Outcome == "", "NotSynced", "no sync has finished since the agent started")
 	addIf(last.Outcome != degraded && failure != "", last.Outcome, failure)
 	addIf(fallbackReason(last) == "refused" && last.Outcome != lifecycle.Refused, lifecycle.Refused,

@@ -19,9 +19,10 @@ const (
 	Confirmed Kind = "Confirmed"
 	// RolledBack means that a revision failed its health check and was rolled back.
 	RolledBack Kind = "RolledBack"
-	// Degraded means that the node is unhealthy even with its last good revision.
+	// Degraded means that the node is unhealthy even with its last good revision or, with the reason "pod", that a Pod is
+	// failing.
 	Degraded Kind = "Degraded"
-	// Recovered means that the node is no longer degraded.
+	// Recovered means that the node is no longer degraded or, with the reason "pod", that no Pod is failing any longer.
 	Recovered Kind = "Recovered"
 	// Refused means that the node refused the desired revision and made no changes.
 	Refused Kind = "Refused"
@@ -47,7 +48,7 @@ type Event struct {
 	ID   string    `json:"id"`
 	Kind Kind      `json:"event"`
 	Time time.Time `json:"time"`
-	// Reason is the machine-readable reason for a refusal, or the kind of a warning.
+	// Reason is the machine-readable reason for a refusal, or the kind of a warning that has begun or ended.
 	Reason string `json:"reason,omitempty"`
 	// Message is the human-readable text that `perch status` also prints.
 	Message string `json:"message,omitempty"`
@@ -80,7 +81,7 @@ func newEvent(node string, kind Kind, at time.Time, reason, message string, revi
 	if e.Revision != nil {
 		idParts = append(idParts, e.Revision.Digest, e.Revision.Commit)
 	}
-	if kind == Warning { // One sync can raise several warnings of the same kind.
+	if kind == Warning || (kind == Degraded && reason != "") { // One sync can raise several warnings of the same kind.
 		idParts = append(idParts, e.Message)
 	}
 	sum := sha256.Sum256([]byte(strings.Join(idParts, "\x00")))

@@ -90,7 +90,11 @@ var slackHeadlines = map[Kind]string{
 
 func formatSlackText(node string, e Event) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "*%s*: node %s %s", e.Kind, escapeMentions(node), slackHeadlines[e.Kind])
+	headline := slackHeadlines[e.Kind]
+	if e.Kind == Degraded && e.Reason != "" {
+		headline = "has a failing Pod"
+	}
+	fmt.Fprintf(&b, "*%s*: node %s %s", e.Kind, escapeMentions(node), headline)
 	if e.Reason != "" {
 		fmt.Fprintf(&b, " (%s)", escapeMentions(e.Reason))
 	}

@@ -28,6 +28,8 @@ type Memory struct {
 	Summary status.Summary    `json:"standing"`
 
 	Warnings []state.Warning `json:"warnings,omitempty"`
+	// HasFailingPods is true from the report of a failing Pod until that of the recovery of all Pods.
+	HasFailingPods bool `json:"failingPods,omitempty"`
 }
 
 type reportedRefusal struct {
@@ -89,6 +91,7 @@ func (w *Watcher) Next(node status.Node) []Event {
 	w.emitRollbacks()
 	w.emitConfirmation()
 	w.emitHealthTransition()
+	w.emitPodRecovery()
 	w.emitRefusals()
 	w.emitStaleAlarm()
 	w.emitNewWarnings()
@@ -227,6 +230,18 @@ func (w *Watcher) emitHealthTransition() {
 	}
 }
 
+// emitPodRecovery emits Recovered once no Pod is failing any longer. Receivers take that event for an all clear, so it waits
+// while the node is degraded.
+func (w *Watcher) emitPodRecovery() {
+	switch {
+	case len(w.node.FailingPods) > 0:
+		w.memory.HasFailingPods = true
+	case w.memory.HasFailingPods && !w.memory.Degraded:
+		w.memory.HasFailingPods = false
+		w.emit(Recovered, w.syncTime(), string(state.WarningPod), "no Pod is failing any longer", newRevision(w.node.Confirmed))
+	}
+}
+
 // emitRefusals emits one event per refused commit and reason. A refusal of the primary server's commit is reported even
 // if a mirror provides an acceptable one.
 func (w *Watcher) emitRefusals() {
@@ -273,10 +288,15 @@ func (w *Watcher) emitStaleAlarm() {
 	w.memory.Stale = alarm != ""
 }
 
-// emitNewWarnings emits an event for each warning that was not present in the previous sync.
+// emitNewWarnings emits an event for each warning that was not present in the previous sync. A failing Pod is reported as
+// Degraded, because receivers that want only urgent events subscribe to that kind.
 func (w *Watcher) emitNewWarnings() {
 	for _, warning := range w.node.LastSync.Warnings {
-		if !slices.ContainsFunc(w.memory.Warnings, warning.IsSame) {
+		switch {
+		case slices.ContainsFunc(w.memory.Warnings, warning.IsSame):
+		case warning.Kind == state.WarningPod:
+			w.emit(Degraded, w.syncTime(), string(warning.Kind), warning.Message, newRevision(w.node.Confirmed))
+		default:
 			w.emit(Warning, w.syncTime(), string(warning.Kind), warning.Message, nil)
 		}
 	}

@@ -30,7 +30,7 @@ func NewReport(f fleet.Fleet) Report {
 	r.Blocked = v.listBlockedCommits()
 	r.Newest = v.findCommitBehindBarrier()
 	allUpdated := r.Nodes > 0 && r.Running == r.Nodes && r.Newest == ""
-	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing)
+	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing) && !slices.ContainsFunc(v.Members, v.hasRegression)
 	r.Problems = v.listProblems(r)
 	r.Summary = v.summarize(r)
 	return r
@@ -64,7 +64,7 @@ func (v *view) buildGroup(spec groupSpec) Group {
 	}
 	isRolledOut := !hasPendingNodes && g.Running > 0
 	holdsSlot := slices.ContainsFunc(v.listHeldSlots(), func(s rule.Slot) bool { return s.Group == spec.Name })
-	isBusy := g.SoakEndTime != nil || holdsSlot
+	isBusy := g.SoakEndTime != nil || holdsSlot || slices.ContainsFunc(spec.members, v.hasRegression)
 	g.Done = isRolledOut && !isBusy && !slices.ContainsFunc(spec.members, isRefusing)
 	return g
 }
@@ -88,6 +88,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 		Message:      m.Message,
 		WaitingFor:   m.WaitingFor,
 		Blocked:      m.Blocked,
+		Failing:      m.FailingPods,
 		APIServer:    m.APIServer,
 		Kubernetes:   m.Kubernetes,
 		Backups:      m.Backups,
@@ -112,6 +113,8 @@ func (v *view) computeState(n Node, refusing bool) string {
 		return StateHoldsSlot
 	case refusing:
 		return StateRefused
+	case len(n.Failing) > 0:
+		return StateDegraded
 	case n.Running != "" && n.Running == v.commit:
 		return StateDone
 	case n.Blocked != nil && n.Blocked.Commit == v.commit:
@@ -127,6 +130,9 @@ func (v *view) computeState(n Node, refusing bool) string {
 func (v *view) listBlockedCommits() []BlockedCommit {
 	var commits []BlockedCommit
 	for _, n := range v.ruleInput.Blocked {
+		if r := n.Regression; r != nil {
+			commits = append(commits, BlockedCommit{Node: n.Name, Block: r.Block, Retried: v.Control.HasLifted(n)})
+		}
 		for _, b := range n.ActiveBlocks() {
 			isOtherTarget := func(m fleet.Member) bool { return m.DesiredCommit == b.Commit && m.Name != n.Name }
 			if !b.Replaced || slices.ContainsFunc(v.Members, isOtherTarget) {

@@ -56,7 +56,9 @@ func (v *view) summarize(r Report) string {
 			continue
 		}
 		text := "blocked by node " + c.Node
-		if !c.Until.IsZero() {
+		if c.Suspect {
+			text = "suspect because of a failing Pod on node " + c.Node
+		} else if !c.Until.IsZero() {
 			text = "rolled back on node " + c.Node + ", which will retry it"
 		}
 		parts = append(parts, text)
@@ -116,6 +118,9 @@ func (v *view) listNodeProblems(n Node) []string {
 		age := duration.HumanDuration(v.Time.Sub(n.Slot.Since))
 		problems = append(problems, fmt.Sprintf("node %s has held a rollout slot for %s without reporting a problem; "+
 			"check that perch is running on it (restarting perch releases an unneeded slot)", n.Name, age))
+	}
+	for _, pod := range n.Failing {
+		problems = append(problems, fmt.Sprintf("Pod %s on node %s has been failing for %s: %s", pod.Pod, n.Name, duration.HumanDuration(max(0, v.Time.Sub(pod.Since))), pod.Reason))
 	}
 	if n.Target == "" && n.State != StateRefused {
 		problems = append(problems, "node "+n.Name+" has not fetched any commit yet")

@@ -27,7 +27,7 @@ type Report struct {
 	Nodes int `json:"nodes"`
 	// Running is the number of nodes that run Commit.
 	Running int `json:"running"`
-	// Done is true if all nodes run Commit, no slot is held, and no node refuses the latest commit in Git.
+	// Done is true if all nodes run Commit, no slot is held, and no node has a regression or refuses the latest commit in Git.
 	Done bool `json:"done"`
 	// Kubernetes is the version of the API server that has advanced furthest, and whether its upgrade is reversible.
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
@@ -63,8 +63,8 @@ type Group struct {
 	PausedInFleetFile bool `json:"pause,omitempty"`
 	// Running is the number of nodes in the group that run Report.Commit.
 	Running int `json:"running"`
-	// Done is true if all ready nodes run Report.Commit, the soak period has ended, and no node holds a slot or refuses
-	// the latest commit in Git.
+	// Done is true if all ready nodes run Report.Commit, the soak period has ended, and no node holds a slot, has a
+	// regression, or refuses the latest commit in Git.
 	Done bool `json:"done"`
 	// Nodes lists the nodes sorted by name.
 	Nodes []Node `json:"nodes"`
@@ -85,7 +85,7 @@ const (
 	// StateRefused means that the node cannot apply the latest commit in Git, whichever commit it is running.
 	// Node.Message explains why.
 	StateRefused = "refused"
-	// StateDegraded means that the node is unhealthy even on its last good revision.
+	// StateDegraded means that the node is unhealthy even on its last good revision, or has a failing Pod.
 	StateDegraded = "degraded"
 )
 
@@ -113,6 +113,8 @@ type Node struct {
 	// Reason explains why the node is not running Report.Commit.
 	Reason  string      `json:"why,omitempty"`
 	Blocked *rule.Block `json:"condemned,omitempty"`
+	// Failing lists the Pods that have been unready for minutes, or keep crashing.
+	Failing []fleet.FailingPod `json:"failing,omitempty"`
 	// APIServer is the host and port of the API server that the node's agent uses.
 	APIServer string `json:"apiServer,omitempty"`
 	// Kubernetes is the version of the node's own API server, if it has published one.
@@ -133,7 +135,7 @@ type HeldSlot struct {
 	Since  time.Time `json:"since,omitzero"`
 }
 
-// BlockedCommit is a commit that a node has blocked.
+// BlockedCommit is a commit that a node has blocked, or that is suspect because of a regression.
 type BlockedCommit struct {
 	Node string `json:"node"`
 	rule.Block

@@ -41,7 +41,7 @@ func newView(f fleet.Fleet) *view {
 	for i, m := range f.Members {
 		membersByGroup[m.Group] = append(membersByGroup[m.Group], m)
 		nodes[i] = m.Node
-		if m.Blocked != nil || len(m.RolledBack) > 0 {
+		if m.Blocked != nil || len(m.RolledBack) > 0 || m.Regression != nil {
 			blocked = append(blocked, m.Node)
 		}
 	}
@@ -125,10 +125,11 @@ func (v *view) isUpdated(m fleet.Member) bool { return m.Commit != "" && m.Commi
 // buildSlotRequest returns the slot request that the member's agent would make.
 func (v *view) buildSlotRequest(m fleet.Member) rule.Request {
 	request := rule.Request{
-		Node:    m.Name,
-		Commit:  m.DesiredCommit,
-		Place:   nodeselect.Place{Group: parseGroup(m), Index: m.Place.Index},
-		IsRetry: hasBlockedTarget(m),
+		Node:          m.Name,
+		Commit:        m.DesiredCommit,
+		Place:         nodeselect.Place{Group: parseGroup(m), Index: m.Place.Index},
+		IsRetry:       hasBlockedTarget(m),
+		HasRegression: m.Regression != nil,
 	}
 	for _, g := range v.groups {
 		if g.index < m.Place.Index && g.Name != m.Group {
@@ -137,6 +138,9 @@ func (v *view) buildSlotRequest(m fleet.Member) rule.Request {
 	}
 	return request
 }
+
+// hasRegression reports whether a member has a regression that no operator has lifted.
+func (v *view) hasRegression(m fleet.Member) bool { return v.Control.FindRegression(m.Node) != nil }
 
 // hasBlockedTarget reports whether a member has blocked its own target commit.
 func hasBlockedTarget(m fleet.Member) bool {

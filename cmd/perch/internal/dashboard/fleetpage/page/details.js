@@ -25,6 +25,7 @@ function renderDetails(group, node, onClose) {
   const parts = [renderHeading(node.name, onClose), el('p', { class: 'node-state' }, swatch, `${kind.label} `, el('span', { class: 'faint' }, kind.hint))];
   if (node.why) parts.push(el('p', { class: 'message' }, node.why));
   if (node.message && !(node.why || '').includes(node.message)) parts.push(el('p', { class: 'message' }, node.message));
+  for (const pod of node.failing || []) parts.push(el('p', { class: 'message' }, `Pod ${pod.pod} is failing: ${pod.reason}`));
   parts.push(renderFields(group, node), el('h3', {}, 'History'), renderHistory(node.history));
   return parts;
 }

@@ -118,7 +118,7 @@ function listFleetNotices() {
   for (const block of (report.condemned || []).slice(0, maxBlockedNotices)) {
     const time = isTime(block.time) ? ` at ${formatTime(block.time)}` : '';
     const reason = block.reason ? `: ${block.reason}` : '';
-    notices.push([block.retried ? 'paused' : 'bad', `Commit ${abbreviateCommit(block.commit)} is blocked`, `by node ${block.node}${time}${reason}${describeRetry(block)}`]);
+    notices.push([block.retried ? 'paused' : 'bad', `Commit ${abbreviateCommit(block.commit)} is ${block.suspect ? 'held back' : 'blocked'}`, `by node ${block.node}${time}${reason}${describeRetry(block)}`]);
   }
   for (const problem of (report.problems || []).slice(0, maxVisibleProblems)) notices.push(['problem', 'Problem:', problem]);
   return notices;
