@@ -1,4 +1,4 @@
-# This workflow promotes each commit on main to production once staging runs it.
+# This workflow promotes each commit on main to production once staging has run it for ten minutes.
 # Copy it to .github/workflows/promote.yaml, and ../monorepo/promote.sh to the root of the repository.
 #
 # Create the environment production, restrict it to main, and give it required reviewers and these secrets:

@@ -1,4 +1,4 @@
-# This job promotes a commit on the default branch to production once staging runs it.
+# This job promotes a commit on the default branch to production once staging has run it for ten minutes.
 # Append it to gitlab-ci.yml, and copy ../monorepo/promote.sh to the root of the repository.
 #
 # Protect the environment production, and give it these variables:

@@ -1,13 +1,13 @@
 #!/bin/bash
-# Promotes a commit to production once every node of staging runs it, and then waits for production.
+# Promotes a commit to production once every node of staging has run it for a while, and then waits for production.
 #
 # Usage: promote.sh COMMIT, in a full clone that may push the branch production. STAGING_KUBECONFIG and
-# PRODUCTION_KUBECONFIG name kubeconfigs that may read Nodes and Leases.
+# PRODUCTION_KUBECONFIG name kubeconfigs that may read Nodes and Leases. SOAK is the time on staging, 10m by default.
 set -euo pipefail
 commit=$(git rev-parse --verify "$1^{commit}")
 
-# This fails if staging refuses the commit or rolls it back.
-result=$(perch fleet wait "$commit" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
+# This fails if staging refuses the commit or rolls it back, or if a Pod begins to fail after it.
+result=$(perch fleet wait "$commit" --soak "${SOAK:-10m}" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
   code=$?
   echo "$result"
   exit "$code"

@@ -100,7 +100,7 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 		command := exec.CommandContext(t.Context(), "bash", "-c", script)
 		command.Dir = clone
 		command.Env = append(os.Environ(), "PATH="+filepath.Dir(perch)+":"+os.Getenv("PATH"),
-			"STAGING_KUBECONFIG="+staging.kubeconfig, "PRODUCTION_KUBECONFIG="+production.kubeconfig)
+			"SOAK=2s", "STAGING_KUBECONFIG="+staging.kubeconfig, "PRODUCTION_KUBECONFIG="+production.kubeconfig)
 		if out, _ := command.CombinedOutput(); command.ProcessState.ExitCode() != wantCode || !strings.Contains(string(out), wantText) {
 			t.Fatalf("%s exited with %d, want %d and %q:\n%s", script, command.ProcessState.ExitCode(), wantCode, wantText, out)
 		}

@@ -38,6 +38,11 @@ Without one, COMMIT must be a hash, and the nodes must run exactly that commit.
 Nodes with source.path skip the commits that do not change their cluster. The command
 then waits for the last one that does, which it finds in the same repository.
 
+It also exits at once if a Pod began to fail after a node had confirmed the commit.
+That can take minutes to show, so use --soak before you promote a commit: the command
+then succeeds only once every node has run the commit for that long, without a Pod
+beginning to fail.
+
 A control plane node that is in no rollout group is not waited for. The result
 names it.
 
@@ -54,7 +59,7 @@ Exit codes:
   2  invalid usage
   3  the commit was rolled back
   4  the commit was refused, or is still waiting at the timeout
-  5  the commit has left a node degraded`,
+  5  the commit has left a node degraded, or a Pod has been failing since`,
 		Example: `  git push && perch fleet wait
 
   # In a pipeline, where a later push may overtake this one
@@ -76,6 +81,7 @@ Exit codes:
 		},
 	})
 	cmd.Flags().DurationVar(&w.timeout, "timeout", defaultWaitTimeout, "give up after this `duration`; 0 waits indefinitely")
+	cmd.Flags().DurationVar(&w.soak.duration, "soak", 0, "also wait until every node has run the commit for this `duration`; extends the default timeout")
 	cmd.Flags().BoolVar(&w.shouldFetch, "fetch", false, "run git fetch origin for commits that nodes run and this clone lacks")
 	w.status.addFlags(cmd.Flags())
 	return cmd
@@ -85,6 +91,7 @@ Exit codes:
 type waiter struct {
 	timeout     time.Duration
 	shouldFetch bool
+	soak        soak
 	status      statusPoster
 
 	config fleet.Config
@@ -102,6 +109,12 @@ type waiter struct {
 func (w *waiter) complete(flags *pflag.FlagSet, args []string) (err error) {
 	if w.timeout < 0 {
 		return fmt.Errorf("--timeout is %s, must not be negative", w.timeout)
+	}
+	if w.soak.duration < 0 {
+		return fmt.Errorf("--soak is %s, must not be negative", w.soak.duration)
+	}
+	if !flags.Changed("timeout") {
+		w.timeout += w.soak.duration
 	}
 	revision := "HEAD"
 	if len(args) > 0 {
@@ -216,6 +229,7 @@ func (w *waiter) judgeFleet(ctx context.Context, f fleet.Fleet, awaited string) 
 		return isDescendant
 	})
 	result := newWaitResult(f, verdict, func(commit string) bool { return w.clone.dir != "" && unknown[commit] })
+	w.soak.apply(f, result)
 	if awaited != w.commit {
 		result.Commit = w.commit
 		result.LastChange = awaited

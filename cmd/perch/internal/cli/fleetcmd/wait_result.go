@@ -29,8 +29,10 @@ type WaitResult struct {
 	LastChange string `json:"lastChange,omitempty"`
 	TimedOut   bool   `json:"timedOut"`
 	// Waiting lists the nodes that run neither the commit nor a descendant. Changing nodes come first, and the others
-	// follow in rollout order.
+	// follow in rollout order. Once there are none, it lists the nodes that have yet to finish --soak.
 	Waiting []WaitingNode `json:"waiting"`
+	// Unwatched lists, with --soak, the nodes whose agents do not check their Pods between changes.
+	Unwatched []string `json:"unwatched,omitempty"`
 }
 
 // WaitingNode is a node that does not run the awaited commit yet.
@@ -70,7 +72,7 @@ func explainRemainingNode(node fleetview.Node, commit string, isMissing func(str
 	switch {
 	case node.Slot != nil && node.Outcome != lifecycle.Degraded:
 		return "applying commit " + sanitize.ShortHash(node.Slot.Commit)
-	case node.State == fleetview.StateRefused || node.State == fleetview.StateDegraded:
+	case node.State == fleetview.StateRefused || node.Outcome == lifecycle.Degraded:
 		return cmp.Or(node.Reason, node.Message, string(node.Outcome))
 	case node.Target == commit || node.Target != node.Running:
 		return cmp.Or(node.Reason, "about to apply commit "+sanitize.ShortHash(node.Target))
@@ -125,6 +127,12 @@ func (r *WaitResult) printText(out io.Writer) error {
 
 func (r *WaitResult) formatLines() []string {
 	commit := r.describeCommit()
+	if failure := r.Failure; failure != nil && failure.Suspect != "" {
+		return []string{
+			commit + " is suspect on node " + failure.Node + ": " + failure.Reason,
+			fmt.Sprintf("push a fix or `git revert %.12s`, or run `perch retry --fleet --reason …` if that commit is not the cause", failure.Suspect),
+		}
+	}
 	if failure := r.Failure; failure != nil {
 		verbs := map[lifecycle.Outcome]string{
 			lifecycle.Refused:    " was refused on node %s: %s",
@@ -153,8 +161,23 @@ func (r *WaitResult) formatLines() []string {
 	if omitted := len(r.Waiting) - maxWaitingNodes; omitted > 0 {
 		lines = append(lines, fmt.Sprintf("  and %d more; run `perch fleet status` to list them", omitted))
 	}
+	if len(r.Failing) > 0 {
+		lines = append(lines, "a Pod is failing on "+listNodes(r.Failing)+"; run `perch fleet status` for details")
+	}
+	if len(r.Unwatched) > 0 {
+		lines = append(lines, "the soak cannot see the Pods on "+listNodes(r.Unwatched)+", where perch is too old, has no health checks, or runs from a timer")
+	}
 	for _, node := range r.Uncounted {
 		lines = append(lines, "control plane node "+node+" was not counted, because it is in no rollout group; run `perch status` on it to see its commit")
 	}
 	return lines
+}
+
+// listNodes names the first few nodes.
+func listNodes(names []string) string {
+	text := strings.Join(names[:min(len(names), maxWaitingNodes)], ", ")
+	if omitted := len(names) - maxWaitingNodes; omitted > 0 {
+		text += fmt.Sprintf(" and %d more", omitted)
+	}
+	return text
 }
