@@ -84,6 +84,11 @@ func (n *simNode) runAgent() {
 	}
 	defer assembled.Close() //nolint:errcheck // Only the lock is released.
 	p.agent = assembled.Agent
+	if w.begin.ignoresFailures[n.index] {
+		p.agent.ObservePods = nil
+		p.agent.Rollout.ReadLease = nil
+		p.agent.Fleet = ignoresRegressions{p.agent.Fleet}
+	}
 	if w.hasSlots() && !w.begin.keen {
 		p.agent.Fleet = &asksLess{Fleet: p.agent.Fleet, node: n}
 	}
@@ -186,7 +191,11 @@ func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.HasSuffix(r.URL.Path, "/events") {
 		return t.events.RoundTrip(r)
 	}
-	return t.loop.RoundTrip(r)
+	response, err := t.loop.RoundTrip(r)
+	if err == nil && t.node.world.begin.ignoresFailures[t.node.index] {
+		err = hideRegressions(response)
+	}
+	return response, err
 }
 
 // kubelet completes the fake kubelet with no-op implementations of the methods that it does not model. It does not embed

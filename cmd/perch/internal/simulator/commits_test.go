@@ -106,10 +106,11 @@ func (c content) anew(e event) content {
 }
 
 // podImages are without their registry, which manifestOf adds.
-var podImages = map[string]string{"etcd": "etcd:3.6.16-0", "kube-apiserver": "kube-apiserver:v1.37.2", "web": "web:1", "dns": "dns:1", "proxy": "proxy:1", standInPod: "vip:1"}
+var podImages = map[string]string{"etcd": "etcd:3.6.16-0", "kube-apiserver": "kube-apiserver:v1.37.2", "web": "web:1", "dns": "dns:1", "proxy": "proxy:1", standInPod: "vip:1",
+	controllerManager: "kube-controller-manager:v1.37.2"}
 
 // waves have a Pod changed before etcd: much may happen until its turn comes.
-var waves = map[string]int{"kube-apiserver": 10, "web": 30, "proxy": 30}
+var waves = map[string]int{"kube-apiserver": 10, controllerManager: 20, "web": 30, "proxy": 30}
 
 // manifestOf says by the image alone which version it is of, and how that fares, if that is 1 or 2: from one to the other the kubelet can update a Pod in
 // place. All others have the image of version 1, and say it by the environment, of which a running container learns nothing.
@@ -125,7 +126,7 @@ func manifestOf(name, version string) string {
 	}
 	annotations, command, mounts := "", "", ""
 	switch name {
-	case "etcd", "kube-apiserver":
+	case "etcd", "kube-apiserver", controllerManager:
 		command = name
 	case "web", "dns":
 		annotations = ", perch/check-command: check"

@@ -20,6 +20,7 @@ func (n *simNode) isNext(inProgress state.Transaction) {
 	}
 	n.checkUpgradeStep(inProgress)
 	n.checkRoute(inProgress)
+	n.checkNotSuspect(inProgress)
 	n.holdsSlot(inProgress)
 	n.comes(inProgress)
 	n.soaks(inProgress)

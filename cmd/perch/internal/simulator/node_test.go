@@ -91,6 +91,9 @@ func newSimNode(w *world, index int, name string) *simNode {
 	n.kubelet.HasUniqueInodes = w.inodes
 	n.kubelet.CheckDependencies, n.kubelet.ExtraDelay = w.needs, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
 	w.etcd.Add(n.kubelet, "etcd.yaml")
+	if w.begin.election != nil {
+		w.begin.election.Join(n.kubelet)
+	}
 	return n
 }
 

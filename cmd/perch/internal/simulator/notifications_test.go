@@ -16,8 +16,9 @@ import (
 
 // heard is what a node has told those who are notified.
 type heard struct {
-	news []notices.Payload // each once, as they have arrived
-	from *process          // the newest
+	news    []notices.Payload // each once, as they have arrived
+	from    *process          // the newest
+	podNews []notices.Kind    // These are the notifications about failing Pods.
 }
 
 // hear receives notifications. Some it takes and says all the same that it has no time. They come again, and it knows them by their id.
@@ -41,6 +42,10 @@ func (n *simNode) hear(w http.ResponseWriter, r *http.Request) {
 	}
 	n.checkIsPublic("a notification", fmt.Sprintf("%+v", news))
 	n.world.say(n.name, "tells: %s %s", news.Kind, news.Message)
+	if news.Reason == string(state.WarningPod) {
+		n.podNews = append(n.podNews, news.Kind)
+		return
+	}
 	if last := len(n.news) - 1; last >= 0 && n.from == n.process && sameNews(n.news[last], news) {
 		n.world.fault("once: node %s tells twice that it is %s: %s", n.name, news.Kind, news.Message)
 	}

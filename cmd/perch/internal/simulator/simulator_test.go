@@ -2,8 +2,6 @@
 package simulator
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"flag"
 	"fmt"
 	"os"
@@ -29,7 +27,6 @@ var (
 	simulateFleets = flag.Bool("simulate.fleets", true, "some have three nodes")
 	simulateTwice  = flag.Int("simulate.twice", 2, "how many are played twice, to see that they are the same")
 	simulateFrom   = flag.Uint64("simulate.from", 1, "the seed of the first one")
-	simulateCommit = flag.String("simulate.commit", "", "derive every second seed from this commit `hash`, so that each commit tests new sequences")
 	simulateFor    = flag.Duration("simulate.for", 0, "after what time no other one is begun; 0: all are played")
 )
 
@@ -47,7 +44,7 @@ func TestEveryOrderOfEvents(t *testing.T) {
 		}
 		return
 	}
-	s, before := search{lab: lab, began: time.Now()}, worked()
+	s, before := search{lab: lab, seeds: listSeeds(*simulateRuns, failedSequenceSeeds), began: time.Now()}, worked()
 	t.Run("", func(t *testing.T) {
 		for range runtime.GOMAXPROCS(0) {
 			t.Run("", func(t *testing.T) {
@@ -58,19 +55,6 @@ func TestEveryOrderOfEvents(t *testing.T) {
 	})
 	each := (worked() - before) / time.Duration(max(1, s.played.Load()))
 	t.Logf("%d sequences in %s, each with %s of a processor", s.played.Load(), time.Since(s.began).Round(time.Second), each.Round(100*time.Microsecond))
-}
-
-// nthSeed returns the seed of the nth sequence, counted from 0.
-func nthSeed(n uint64) uint64 {
-	if *simulateCommit == "" {
-		return *simulateFrom + n
-	}
-	if n%2 == 0 {
-		return *simulateFrom + n/2
-	}
-	sum := sha256.Sum256([]byte(*simulateCommit))
-	first := binary.BigEndian.Uint64(sum[:])>>24 | 1<<40 // This is short enough to read, and far above the fixed seeds.
-	return first + n/2
 }
 
 func replayHint(seed uint64) string {
@@ -87,6 +71,7 @@ func worked() time.Duration {
 // search looks for promises that some sequence breaks.
 type search struct {
 	*lab
+	seeds         []uint64
 	began         time.Time
 	begun, played atomic.Uint64 // sequences
 	told          sync.Map      // the promises that were broken: one story each is enough
@@ -96,10 +81,10 @@ type search struct {
 func (s *search) play(t *testing.T) {
 	for !s.ended.Load() && (*simulateFor == 0 || time.Since(s.began) < *simulateFor) {
 		n := s.begun.Add(1) - 1
-		if n >= uint64(*simulateRuns) {
+		if n >= uint64(len(s.seeds)) {
 			return
 		}
-		seed := nthSeed(n)
+		seed := s.seeds[n]
 		events := sequence(seed)
 		run := s.lab.play(t, seed, events, false)
 		saveTrace(t, seed, run)

@@ -121,14 +121,14 @@ func TestFleet_MinorUpgrades(t *testing.T) {
 	l := newLab(t)
 	for _, name := range slices.Sorted(maps.Keys(upgradeScenarios)) {
 		t.Run(name, func(t *testing.T) {
-			for i := range uint64(*simulateUpgrades) {
+			for _, seed := range listSeeds(*simulateUpgrades, nil) {
 				synctest.Test(t, func(t *testing.T) {
-					u := newUpgrade(t, l, nthSeed(i))
+					u := newUpgrade(t, l, seed)
 					defer u.end()
 					upgradeScenarios[name](u)
 					u.arrive(u.newest)
 					if broken := u.broken(); broken != "" {
-						t.Errorf("%s\n%sto replay it, add -simulate.from %d -simulate.upgrades 1", broken, u.told(), nthSeed(i))
+						t.Errorf("%s\n%sto replay it, add -simulate.from %d -simulate.upgrades 1", broken, u.told(), seed)
 					}
 				})
 			}

@@ -37,15 +37,16 @@ func TestFleet_KeepsBarriersInGitWorkflows(t *testing.T) {
 	gcPercent := debug.SetGCPercent(800)
 	t.Cleanup(func() { debug.SetGCPercent(gcPercent) })
 	l := newLab(t)
+	seeds := listSeeds(*simulateWorkflows, failedWorkflowSeeds)
 	var begun atomic.Uint64
 	for range runtime.GOMAXPROCS(0) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			for i := begun.Add(1) - 1; i < uint64(*simulateWorkflows); i = begun.Add(1) - 1 {
+			for i := begun.Add(1) - 1; i < uint64(len(seeds)); i = begun.Add(1) - 1 {
 				var broken, story string
-				synctest.Test(t, func(t *testing.T) { broken, story = playWorkflow(t, l, nthSeed(i)) })
+				synctest.Test(t, func(t *testing.T) { broken, story = playWorkflow(t, l, seeds[i]) })
 				if broken != "" {
-					t.Errorf("%s\n%sto replay it, add -simulate.from %d -simulate.workflows 1", broken, story, nthSeed(i))
+					t.Errorf("%s\n%sto replay it, add -simulate.from %d -simulate.workflows 1", broken, story, seeds[i])
 				}
 			}
 		})

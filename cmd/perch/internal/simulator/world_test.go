@@ -41,6 +41,8 @@ type world struct {
 	upgrade  atomic.Pointer[upgrade]  // This is nil unless the world goes through minor versions.
 	workflow atomic.Pointer[workflow] // This is nil unless a team pushes barriers with random Git workflows.
 
+	incident atomic.Pointer[incident] // This is nil unless commits fail after they are confirmed.
+
 	commitNumbers sync.Map // These name the commits in the trace.
 	commitCount   atomic.Int64
 
@@ -93,6 +95,9 @@ type start struct {
 	skipsRehearsals    [3]bool // This is true for the nodes on which health.rehearse is false at first.
 
 	lacksRestartLock [3]bool // This is true for the nodes whose agents know only time slices, like released ones.
+
+	ignoresFailures [3]bool         // This is true for the nodes whose agents know neither Leases nor regressions, like released ones.
+	election        *fakes.Election // This is nil unless the nodes run a controller manager.
 
 	lastNodeJoinsLater bool // This is true if the test starts the agent of the third node.
 
@@ -238,7 +243,7 @@ func (w *world) files() map[string]string {
 		atOnce = 2
 	}
 	files, overlays := map[string]string{}, []string{}
-	for _, pod := range pods {
+	for _, pod := range append(slices.Clip(pods), controllerManager) {
 		version, named := c[pod]
 		if !named {
 			continue

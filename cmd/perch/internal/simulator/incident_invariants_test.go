@@ -1,0 +1,163 @@
+package simulator
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// detectionTime is the time after which the fleet must know that a Pod keeps crashing, even if its agent restarts meanwhile.
+const detectionTime = 7 * time.Minute
+
+// ignoresRegressions is the fleet as a released agent sees it.
+type ignoresRegressions struct{ agent.Fleet }
+
+func (ignoresRegressions) FindRegression(context.Context) (string, error) { return "", nil }
+
+// hideRegressions removes from a response what a released agent does not read.
+func hideRegressions(response *http.Response) error {
+	body, err := io.ReadAll(response.Body)
+	body = bytes.ReplaceAll(body, []byte(fleet.AnnotationHealth), []byte("example.com/unknown"))
+	body = bytes.ReplaceAll(body, []byte(`,\"suspect\":true`), nil)
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return err
+}
+
+// listKnownFailures returns the nodes whose agents must have noticed that their Pod is failing.
+func (in *incident) listKnownFailures() (nodes []*simNode) {
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	for _, n := range in.nodes {
+		since := in.failingSince[n]
+		if since.IsZero() || time.Since(since) < detectionTime || in.begin.ignoresFailures[n.index] || in.isReleased {
+			continue
+		}
+		// A change that has left the Pod failing has ended the suspicion.
+		stored, err := n.stores()
+		if update := stored.CurrentUpdate(); err == nil && stored.InProgress == nil && update != nil && update.ConfirmedAt.Before(since) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// checkNotSuspect checks that a node begins neither a revision that is failing elsewhere, nor a step that cannot be undone.
+func (n *simNode) checkNotSuspect(change state.Transaction) {
+	in := n.world.incident.Load()
+	if in == nil {
+		return
+	}
+	in.mutex.Lock()
+	isFailing := !in.failingSince[n].IsZero()
+	in.mutex.Unlock()
+	isFinal := in.minorOf(change.To.Commit) > in.minorOf(change.From.Commit) && !in.begin.ignoresFailures[n.index]
+	for _, other := range in.listKnownFailures() {
+		theirs, _ := other.stores()
+		isAtLimit := !in.begin.wide || in.groupOf(other.name) != "then"
+		switch {
+		case isFinal:
+			in.fault("irreversible: node %s begins commit %s while a Pod on node %s is failing", n.name, change.To.ShortCommit(), other.name)
+		case isAtLimit && !isFailing && other.getsTheSame(theirs.Confirmed.Commit, in.names(change.To.Commit)):
+			in.fault("suspect: node %s begins commit %s, with which a Pod on node %s is failing", n.name, change.To.ShortCommit(), other.name)
+		}
+	}
+}
+
+// awaitFailure waits until a late behavior has shown on the first nodes, and checks that they have reported it.
+func (in *incident) awaitFailure() {
+	for deadline := time.Now().Add(50 * time.Minute); len(in.listKnownFailures()) == 0 && time.Now().Before(deadline); {
+		time.Sleep(time.Minute)
+	}
+	in.sleepMinutes(1, 20)
+	for _, n := range in.listKnownFailures() {
+		stored, _ := n.stores()
+		if verdict := in.judge(stored.Confirmed.Commit); verdict.Outcome != lifecycle.Degraded {
+			in.fault("success: a Pod on node %s is failing, but the outcome of its commit is %s", n.name, verdict.Outcome)
+		}
+		if !slices.Contains(n.listPodNews(), notify.Degraded) {
+			in.fault("silent: a Pod on node %s is failing, but no notification was sent", n.name)
+		}
+	}
+}
+
+// checkLeaderRemains checks that a commit with which no controller manager can lead has left an old one running.
+func (in *incident) checkLeaderRemains() {
+	// The node that replaces the last old instance must check, and the leader must be steady when it begins.
+	if slices.Contains(in.begin.ignoresFailures[:], true) || in.begin.wide {
+		return
+	}
+	verdict := in.judge(in.culprit)
+	if verdict.Failure == nil {
+		in.fault("success: no controller manager can lead with the commit, but its outcome is %s", verdict.Outcome)
+	} else if verdict.Failure.Suspect == "" && !strings.Contains(verdict.Failure.Reason, "Lease kube-system/"+controllerManager) {
+		in.fault("named: the failure does not name the Lease: %s", verdict.Failure.Reason)
+	}
+	// A node that backs off takes the leader away again with each retry.
+	for deadline := time.Now().Add(15 * time.Minute); !in.begin.election.HasWorkingLeader(); time.Sleep(10 * time.Second) {
+		if time.Now().After(deadline) {
+			in.fault("leader: the fleet has no working controller manager")
+			return
+		}
+	}
+}
+
+// awaitFix waits until every node runs the newest commit. Unlike arrive, it never retries a commit.
+func (in *incident) awaitFix() {
+	for deadline := time.Now().Add(2 * time.Hour); in.findLaggard() != "" && in.broken() == ""; time.Sleep(10 * time.Second) {
+		if time.Now().After(deadline) {
+			in.fault("fix: node %s does not reach the newest commit", in.findLaggard())
+		}
+	}
+}
+
+func (in *incident) findLaggard() string {
+	for _, n := range in.nodes {
+		if n.arrived(in.newest) != "" {
+			return n.name
+		}
+	}
+	return ""
+}
+
+// checkAllClear checks that the fleet reports success again, and that each failure was followed by its recovery.
+func (in *incident) checkAllClear() {
+	if in.broken() != "" {
+		return
+	}
+	time.Sleep(15 * time.Minute)
+	if verdict := in.judge(in.newest); verdict.Outcome != lifecycle.Confirmed || len(verdict.Failing) > 0 {
+		in.fault("all clear: every node runs a good commit, but its verdict is %s, %+v, with failing Pods on %v", verdict.Outcome, verdict.Failure, verdict.Failing)
+	}
+	if !in.begin.election.HasWorkingLeader() {
+		in.fault("leader: every node runs a good commit, but there is no working controller manager")
+	}
+	for _, n := range in.nodes {
+		if news := n.listPodNews(); len(news) > 0 && news[len(news)-1] != notify.Recovered {
+			in.fault("all clear: the notifications of node %s about its Pods are %v", n.name, news)
+		}
+	}
+}
+
+func (in *incident) judge(commit string) fleet.Verdict {
+	f, err := fleet.Inspect(in.ctx, in.fleet())
+	if err != nil {
+		in.fault("inspect: %v", err)
+	}
+	return fleet.JudgeCommit(f, commit, func(other string) bool { return in.git.IsDescendant(other, commit) })
+}
+
+func (n *simNode) listPodNews() []notify.Kind {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	return slices.Clone(n.podNews)
+}

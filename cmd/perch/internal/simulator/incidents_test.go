@@ -1,0 +1,253 @@
+package simulator
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/internal/wait"
+)
+
+var simulateIncidents = flag.Int("simulate.incidents", 16, "number of seeds with commits that fail after they are confirmed")
+
+const controllerManager = "kube-controller-manager"
+
+// lateBehaviors maps the behaviors of a Pod that starts well to the time after which it keeps crashing.
+var lateBehaviors = map[string]time.Duration{"soon": 2 * time.Minute, "later": 25 * time.Minute}
+
+// incident is a fleet that gets a commit whose health checks pass although it does not work. The invariants of upgrades and
+// of the simulator apply too.
+type incident struct {
+	*upgrade
+	good content
+	// culprit is the commit that brought the fault.
+	culprit string
+
+	// The mutex of the upgrade guards these fields.
+	// failingSince holds when the Pod of each node with a late behavior first crashed.
+	failingSince map[*simNode]time.Time
+	isReleased   bool
+}
+
+// incidentScenarios each end with a newest commit that every node must reach without an operator's help.
+var incidentScenarios = []func(*incident){
+	(*incident).failLate,
+	(*incident).failLate,
+	(*incident).failBehindBarrier,
+	(*incident).failBeforeFinalStep,
+	(*incident).failToLead,
+	(*incident).failToLead,
+	(*incident).recoverByItself,
+	(*incident).disturbGoodCommit,
+}
+
+func TestFleet_HoldsBackWhatFailsLater(t *testing.T) {
+	gcPercent := debug.SetGCPercent(800)
+	t.Cleanup(func() { debug.SetGCPercent(gcPercent) })
+	l := newLab(t)
+	seeds := listSeeds(*simulateIncidents, failedIncidentSeeds)
+	var begun atomic.Uint64
+	for range runtime.GOMAXPROCS(0) {
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			for i := begun.Add(1) - 1; i < uint64(len(seeds)); i = begun.Add(1) - 1 {
+				var broken, story string
+				synctest.Test(t, func(t *testing.T) { broken, story = playIncident(t, l, seeds[i]) })
+				if broken != "" {
+					t.Errorf("%s\n%sto replay it, add -simulate.from %d -simulate.incidents 1", broken, story, seeds[i])
+				}
+			}
+		})
+	}
+}
+
+func playIncident(t *testing.T, l *lab, seed uint64) (broken, story string) {
+	random := rand.New(rand.NewPCG(seed, 4))
+	begin := start{nodes: 3, found: true, runs: "1", content: content{"etcd": "1", "kube-apiserver": "1", "web": "1", controllerManager: "1"}}
+	begin.groups = []string{oneFirst, oneGroup, canaryFirst, canaryFirst}[random.IntN(4)]
+	begin.wide = random.IntN(4) == 0
+	begin.skipsRehearsals = [3]bool{true, true, true}
+	if random.IntN(3) == 0 {
+		begin.ignoresFailures[random.IntN(3)] = true
+	}
+	begin.election = &fakes.Election{File: controllerManager + ".yaml", Random: rand.New(rand.NewPCG(seed, 5))}
+	in := &incident{upgrade: startUpgrade(t, l, begin, random), good: begin.content, failingSince: map[*simNode]time.Time{}}
+	defer in.end()
+	in.world.incident.Store(in)
+	in.running.Go(in.runPods)
+	in.awaitFix()
+	time.Sleep(2 * time.Minute) // A controller manager becomes the leader.
+
+	incidentScenarios[seed%uint64(len(incidentScenarios))](in)
+	in.crashSomeAgents()
+	in.awaitFix()
+	in.checkAllClear()
+	return in.broken(), in.told()
+}
+
+// runPods runs the leader election, and crashes the Pods with a late behavior.
+func (in *incident) runPods() {
+	for step := 0; wait.Sleep(in.ctx, fakes.ElectionInterval+aside); step++ {
+		in.begin.election.Step()
+		if step%5 == 0 {
+			for _, n := range in.nodes {
+				in.crashLatePod(n)
+			}
+		}
+	}
+}
+
+func (in *incident) crashLatePod(n *simNode) {
+	manifest, _ := n.kubelet.RunningManifest("web.yaml")
+	_, behavior, _ := strings.Cut(versionOf(manifest), ":")
+	delay, isLate := lateBehaviors[behavior]
+	startedAt, _ := n.kubelet.InspectContainer("web.yaml")
+	in.mutex.Lock()
+	defer in.mutex.Unlock()
+	if !isLate || time.Since(startedAt) < delay {
+		delete(in.failingSince, n)
+		return
+	}
+	n.kubelet.Crash("web.yaml")
+	if in.failingSince[n].IsZero() {
+		in.say(n.name, "web begins to crash")
+		in.failingSince[n] = time.Now()
+	}
+}
+
+// pushVersion pushes the newest content with another version of one Pod.
+func (in *incident) pushVersion(pod, version, message string) string {
+	next := maps.Clone(in.content)
+	next[pod] = version
+	return in.pushContent(next, message)
+}
+
+func (in *incident) pushContent(next content, message string) string {
+	in.mutex.Lock()
+	in.content = next
+	hash := in.push(message)
+	in.mutex.Unlock()
+	in.say("", "> %q is pushed", message)
+	in.tell(event{node: in.random.IntN(2)})
+	return hash
+}
+
+func (in *incident) pushLateFailure() {
+	behaviors := slices.Sorted(maps.Keys(lateBehaviors))
+	in.culprit = in.pushVersion("web", "11:"+behaviors[in.random.IntN(len(behaviors))], "Fail later")
+}
+
+// pushFix pushes a revert or another version of a Pod.
+func (in *incident) pushFix(pod, trailer string) {
+	in.pushVersion(pod, []string{in.good[pod], "12"}[in.random.IntN(2)], "Fix it"+trailer)
+}
+
+func (in *incident) failLate() {
+	in.pushLateFailure()
+	if in.random.IntN(2) == 0 {
+		in.sleepMinutes(0, 20)
+		in.pushContent(in.content, "Change no Pod")
+	}
+	in.crashSomeAgents()
+	in.awaitFailure()
+	if in.random.IntN(4) == 0 {
+		in.releaseCulprit()
+	}
+	in.pushFix("web", "")
+}
+
+// releaseCulprit has an operator decide that the commit is not the cause, after which it must reach every node.
+func (in *incident) releaseCulprit() {
+	in.mutex.Lock()
+	in.isReleased = true
+	in.mutex.Unlock()
+	for deadline := time.Now().Add(2 * time.Hour); in.findLaggard() != ""; time.Sleep(12 * time.Minute) {
+		if time.Now().After(deadline) {
+			in.fault("released: node %s does not reach the commit after a retry", in.findLaggard())
+			return
+		}
+		in.retryCommit(in.newest) // Each node that gets the commit reports a regression of its own.
+	}
+}
+
+func (in *incident) failBehindBarrier() {
+	in.pushLateFailure()
+	barrier := in.pushVersion("dns", "11", "Take a step"+barrierTrailer)
+	in.awaitFailure()
+	in.pushFix("web", "\n\nCancel-Barrier: "+barrier[:12])
+}
+
+func (in *incident) failBeforeFinalStep() {
+	in.pushLateFailure()
+	in.awaitFailure()
+	trailer := []string{"", barrierTrailer}[in.random.IntN(2)]
+	final := in.pushVersion("kube-apiserver", fmt.Sprintf("1.%d", firstMinor+1), "Finalize an upgrade"+trailer)
+	in.sleepMinutes(15, 25)
+	fixed := maps.Clone(in.good)
+	if in.hasBegun(final) { // A released agent does not wait, and neither does a fleet in which only its Pod fails.
+		in.mutex.Lock()
+		in.isReleased = true
+		in.mutex.Unlock()
+		fixed["kube-apiserver"] = in.content["kube-apiserver"]
+		in.pushContent(fixed, "Fix it\n\nCancel-Barrier: "+final[:12])
+		in.releaseCulprit()
+		return
+	}
+	in.pushContent(fixed, "Revert both\n\nCancel-Barrier: "+final[:12])
+}
+
+// hasBegun reports whether any node has begun a commit, or can do so without asking about regressions.
+func (in *incident) hasBegun(commit string) bool {
+	return slices.Contains(in.begin.ignoresFailures[:], true) || slices.ContainsFunc(in.nodes, func(n *simNode) bool { return n.arrived(commit) == "" })
+}
+
+func (in *incident) failToLead() {
+	in.culprit = in.pushVersion(controllerManager, "11:"+fakes.CannotLead, "Break the leader")
+	in.sleepMinutes(45, 55)
+	in.checkLeaderRemains()
+	in.pushFix(controllerManager, "")
+}
+
+// recoverByItself breaks the canary's Pod for a while after a good commit, which must then soak again.
+func (in *incident) recoverByItself() {
+	commit := in.pushVersion("web", "11", "Change a Pod")
+	canary := in.nodes[1]
+	for deadline := time.Now().Add(time.Hour); canary.arrived(commit) != "" && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Second)
+	}
+	in.sleepMinutes(1, 3)
+	outage := time.Duration(6+in.random.IntN(20)) * time.Minute
+	canary.kubelet.Break("web.yaml", outage)
+	time.Sleep(outage + 9*time.Minute)
+	isSoaking := in.begin.groups == canaryFirst && !in.begin.ignoresFailures[canary.index]
+	if isSoaking && (in.nodes[0].arrived(commit) == "" || in.nodes[2].arrived(commit) == "") {
+		in.fault("soaks: the commit has left the canary within nine minutes of its recovery")
+	}
+}
+
+// disturbGoodCommit does what must not make a commit suspect.
+func (in *incident) disturbGoodCommit() {
+	in.pushVersion([]string{"etcd", "kube-apiserver", controllerManager}[in.random.IntN(3)], "11", "Change the control plane")
+	in.awaitFix()
+	for range 1 + in.random.IntN(3) {
+		in.sleepMinutes(0, 4)
+		n := in.pickNode()
+		in.do(event{what: []string{"cut the power", "shut down and boot", restartEvents[0].what}[in.random.IntN(3)], node: n.index, a: in.random.IntN(1000)})
+	}
+	in.sleepMinutes(10, 12)
+	for _, n := range in.nodes {
+		if news := n.listPodNews(); len(news) > 0 {
+			in.fault("false alarm: node %s has sent %v about a Pod", n.name, news)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package simulator
+
+import (
+	"flag"
+	"slices"
+)
+
+var simulateFailed = flag.Bool("simulate.failed", false, "also play the seeds that have failed before")
+
+// These lists hold every seed that is known to have failed, because of a fault in perch or in the simulator. Add a seed in
+// the commit that fixes its failure. A seed draws other events after a change to the kinds of events or to their odds, so a
+// fault in perch also needs a test of its own.
+var (
+	failedSequenceSeeds = []uint64{
+		9, 216, 810, 1076, 1131, 1209, 2183, 8675, 15424, 16639, 19183, 20222, 83238, 108594, 112856,
+		42005766, 42034423, 42037098, 42037828, 42039905, 42040161,
+		50021635, 50023684, 50027877, 50081403, 50145823, 50159852, 50210004, 50225995, 50379007, 50400353, 50418197,
+		50435528, 50439495, 50485650, 50504609, 50532494, 50552216, 50578859, 50635399, 50674958, 50698823,
+		1192168207379, 2090922355043,
+	}
+	failedWorkflowSeeds = []uint64{664, 848, 1017, 2340}
+	failedIncidentSeeds = []uint64{19}
+)
+
+// listSeeds returns count consecutive seeds from -simulate.from. With -simulate.failed, the given failed seeds come first.
+func listSeeds(count int, failed []uint64) []uint64 {
+	var seeds []uint64
+	if *simulateFailed {
+		seeds = slices.Clone(failed)
+	}
+	for i := range uint64(count) {
+		if seed := *simulateFrom + i; !*simulateFailed || !slices.Contains(failed, seed) {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
