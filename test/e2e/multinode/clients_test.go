@@ -58,6 +58,7 @@ func testRollout(t *testing.T, s settings) {
 		t.Errorf("the agent of %s did not transfer the leadership", leader.Name)
 	}
 	checkOnlyDroppedProposals(t, result)
+	w.checkNoPodHasFailed(t)
 }
 
 // checkOnlyDroppedProposals fails the test if requests have failed, except for writes that etcd dropped in the instant

@@ -52,6 +52,7 @@ func (w *world) onePush(t *testing.T) {
 	}
 	o.Stop(t)
 	w.oneByOne(o)
+	w.checkNoPodHasFailed(t)
 	for _, m := range w.Nodes {
 		if n := strings.Count(w.agentLog(m), "acquired rollout slot"); n != 1 {
 			t.Errorf("%s held the slot %d times", m.Name, n)

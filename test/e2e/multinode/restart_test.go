@@ -25,6 +25,7 @@ func TestRestart_OnThreeNodes(t *testing.T) {
 	w.adoptWithSlots(ctx, "certificates: {restart: true}\n")
 	w.run("perch restart", func(t *testing.T) { w.restartSchedulers(ctx, t) })
 	w.run("renewed certificates", func(t *testing.T) { w.renewCertificates(ctx, t) })
+	w.checkNoPodHasFailed(t)
 }
 
 // onAllNodes runs a function for all nodes at the same time.

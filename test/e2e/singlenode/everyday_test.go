@@ -25,20 +25,7 @@ func TestEverydayChanges_AreConfirmed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRig(t, node.Options{Name: "everyday"})
-	if _, err := r.n.MountVolumes(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	r.runsWhatKubeadmWrote(func(manifest []byte) []byte {
-		return []byte(strings.Replace(string(manifest), "    - kube-apiserver\n", "    - kube-apiserver\n    - --shutdown-watch-termination-grace-period=2s\n", 1))
-	})
-	clone := r.cloneRepository()
-	key := filepath.Join(t.TempDir(), "age.txt")
-	r.runTool("", "age-keygen", "-o", key)
-	r.runInClone(clone, "perch init . --from everyday="+r.n.ManifestDir+" && git add -A && git commit -qm Adopt && git push -q origin HEAD:main")
-	clone.Write(".sops.yaml", "creation_rules: [{age: "+strings.TrimSpace(r.runTool("", "age-keygen", "-y", key))+"}]\n")
-	r.runInClone(clone, "perch setup --url "+r.git.url+" --identity-file "+key+" --config "+r.config+" --kubeconfig "+r.n.Kubeconfig)
-
+	r, clone := startEverydayNode(t)
 	local := strings.NewReplacer("login.example.com", "127.0.0.1:1", "audit.example.com", "127.0.0.1:1",
 		"ghcr.io/kube-vip/kube-vip:v1.0.0", node.App1, "{path: /etc/kubernetes/admin.conf}", "{path: "+r.n.Kubeconfig+"}")
 	environment := "export KUBECONFIG=" + r.n.Kubeconfig + " PATH=$PATH:" + filepath.Dir(sops) + "\n"
@@ -62,6 +49,25 @@ func TestEverydayChanges_AreConfirmed(t *testing.T) {
 			}
 		})
 	}
+}
+
+// startEverydayNode adopts a kubeadm node with perch init and perch setup, and returns a clone of its repository.
+func startEverydayNode(t *testing.T) (*rig, *gittest.Repo) {
+	t.Helper()
+	r := newRig(t, node.Options{Name: "everyday"})
+	if _, err := r.n.MountVolumes(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	r.runsWhatKubeadmWrote(func(manifest []byte) []byte {
+		return []byte(strings.Replace(string(manifest), "    - kube-apiserver\n", "    - kube-apiserver\n    - --shutdown-watch-termination-grace-period=2s\n", 1))
+	})
+	clone := r.cloneRepository()
+	key := filepath.Join(t.TempDir(), "age.txt")
+	r.runTool("", "age-keygen", "-o", key)
+	r.runInClone(clone, "perch init . --from everyday="+r.n.ManifestDir+" && git add -A && git commit -qm Adopt && git push -q origin HEAD:main")
+	clone.Write(".sops.yaml", "creation_rules: [{age: "+strings.TrimSpace(r.runTool("", "age-keygen", "-y", key))+"}]\n")
+	r.runInClone(clone, "perch setup --url "+r.git.url+" --identity-file "+key+" --config "+r.config+" --kubeconfig "+r.n.Kubeconfig)
+	return r, clone
 }
 
 // applyDiff applies a diff without line numbers. A hunk without context is appended to its file.
