@@ -41,9 +41,8 @@ test-parity: # Compare podcheck with the kubelet's file source.
 	cd test/conformance/parity && $(GO) test -count=1 .
 
 # These targets run shards from test/framework/suites/table.go. CONTRIBUTING.md describes the variables.
-SIZE   ?= full
-ROTATE ?= 0
-shards = $(GO) run -C test ./framework/suites/run -size $(SIZE) -skip '$(SKIP)' -rotate $(ROTATE) -args '$(ARGS)' $(if $(RESUME),-resume)
+SIZE ?= full
+shards = $(GO) run -C test ./framework/suites/run -size $(SIZE) -skip '$(SKIP)' -args '$(ARGS)' $(if $(RESUME),-resume)
 selected = $(foreach pattern,$(SHARDS),'$(pattern)')
 
 release-check: needs-ci build ## Run all shards, or those in SHARDS, and record the results in .suites/ (hours; see SIZE=smoke and RESUME=1)

@@ -8,9 +8,16 @@ concurrency:
   group: ci-${{ github.event.pull_request.number || github.sha }}
   cancel-in-progress: true
 jobs:
-  test:
+  check:
+    name: ${{ matrix.job }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [nodes, cluster, test, verify, compute]
+    env:
+      JOB: ${{ matrix.job }}
     steps:
     - uses: actions/checkout@v5
       with:
@@ -18,14 +25,24 @@ jobs:
         persist-credentials: false
     - id: setup
       uses: ./.github/actions/setup
-    - run: sudo --preserve-env=PERCH_TEST_CACHE env "PATH=$PATH" .ci/run
-    - name: Make the components readable for the cache
-      run: sudo chown -R "$USER" "$PERCH_TEST_CACHE"
-    - if: steps.setup.outputs.missing-cache-key
+      with:
+        job: ${{ matrix.job }}
+    - run: sudo --preserve-env=PERCH_TEST_CACHE,GOCACHE,GOMODCACHE env "PATH=$PATH" .ci/run "$JOB"
+    - name: Make the caches readable
+      run: sudo chown -R "$USER" "$PERCH_TEST_CACHE" "$RUNNER_TEMP/go"
+    - if: steps.setup.outputs.missing-components-key
       uses: actions/cache/save@v4
       with:
         path: ${{ runner.temp }}/perch-test
-        key: ${{ steps.setup.outputs.missing-cache-key }}
+        key: ${{ steps.setup.outputs.missing-components-key }}
+    - if: steps.setup.outputs.missing-go-key
+      uses: actions/cache/save@v4
+      with:
+        path: ${{ runner.temp }}/go
+        key: ${{ steps.setup.outputs.missing-go-key }}
     - if: failure()
       uses: actions/upload-artifact@v4
-      with: {name: logs, path: .suites, include-hidden-files: true}
+      with:
+        name: logs-${{ matrix.job }}
+        path: .suites
+        include-hidden-files: true

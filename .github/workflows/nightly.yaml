@@ -36,7 +36,7 @@ jobs:
         fetch-depth: 0 # The compatibility tests build the released commits.
         persist-credentials: false
     - uses: ./.github/actions/setup
-    - run: sudo --preserve-env=PERCH_TEST_CACHE env "PATH=$PATH" make release-check SHARDS="$SHARD"
+    - run: sudo --preserve-env=PERCH_TEST_CACHE,GOCACHE,GOMODCACHE env "PATH=$PATH" make release-check SHARDS="$SHARD"
     - if: always()
       uses: actions/upload-artifact@v4
       with:

@@ -93,7 +93,7 @@ func (r Runner) List(selection Selection) error {
 }
 
 func (r Runner) pendingJobs(selection Selection) ([]job, error) {
-	jobs, err := selection.jobs(r.Table, r.Commit)
+	jobs, err := selection.jobs(r.Table)
 	if err != nil || !r.Resume {
 		return jobs, err
 	}

@@ -1,7 +1,6 @@
 package suites
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -151,27 +150,8 @@ func TestSelection_RejectsEmptySelections(t *testing.T) {
 		{Size: Full, Skip: []string{"misspelled"}},
 		{Size: Quick, Shards: []string{"fuzz-*"}},
 	} {
-		if _, err := selection.jobs(Table(), ""); err == nil {
+		if _, err := selection.jobs(Table()); err == nil {
 			t.Errorf("%+v was accepted", selection)
-		}
-	}
-}
-
-func TestSelection_RotatesThroughAllShards(t *testing.T) {
-	table := Table()
-	seen := map[string]bool{}
-	for commit := range 200 {
-		jobs, err := Selection{Size: Quick, Rotate: 3}.jobs(table, fmt.Sprint(commit))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, j := range jobs {
-			seen[j.Name] = true
-		}
-	}
-	for _, shard := range table {
-		if !seen[shard.Name] {
-			t.Errorf("no commit runs shard %s", shard.Name)
 		}
 	}
 }

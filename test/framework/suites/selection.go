@@ -2,7 +2,6 @@ package suites
 
 import (
 	"fmt"
-	"hash/crc32"
 	"path"
 	"slices"
 	"strings"
@@ -14,13 +13,10 @@ type Selection struct {
 
 	// Shards and Skip hold shell patterns of shard names. If Shards is empty, all shards that have the size are selected.
 	Shards, Skip []string
-
-	// Rotate is the number of shards without a quick size that are added at smoke size. The commit determines which.
-	Rotate int
 }
 
-// jobs returns the selected jobs in the order of the table, followed by the rotating ones.
-func (s Selection) jobs(table []Shard, commit string) ([]job, error) {
+// jobs returns the selected jobs in the order of the table.
+func (s Selection) jobs(table []Shard) ([]job, error) {
 	if !slices.Contains([]Size{Full, Quick, Smoke}, s.Size) {
 		return nil, fmt.Errorf("unknown size %q: use full, quick or smoke", s.Size)
 	}
@@ -40,23 +36,7 @@ func (s Selection) jobs(table []Shard, commit string) ([]job, error) {
 	if len(jobs) == 0 {
 		return nil, fmt.Errorf("no selected shard has the size %s", s.Size)
 	}
-	for _, shard := range rotatingShards(table, commit, s.Rotate) {
-		jobs = append(jobs, newJob(table, shard, Smoke))
-	}
 	return jobs, nil
-}
-
-// rotatingShards returns count shards that have no quick size. They are spread evenly over the table, so that no commit
-// gets several of the slow cluster shards.
-func rotatingShards(table []Shard, commit string, count int) []Shard {
-	candidates := slices.DeleteFunc(slices.Clone(table), func(shard Shard) bool { return shard.quick != nil })
-	count = min(count, len(candidates))
-	first := int(crc32.ChecksumIEEE([]byte(commit)) >> 1)
-	var shards []Shard
-	for i := range count {
-		shards = append(shards, candidates[(first+i*len(candidates)/count)%len(candidates)])
-	}
-	return shards
 }
 
 func matchesAny(globs []string, name string) bool {

@@ -44,7 +44,7 @@ func cpuShards() []Shard {
 			{
 				Name: "watcher", module: "test/conformance/parity", packages: []string{"watcher"},
 				smoke: variant{args: "-applies=500"},
-				quick: &variant{args: "-applies=2000"},
+				quick: &variant{args: "-applies=1000 -seed=1"},
 			},
 			{
 				Name: "package-contents", kind: script, module: "test", packages: []string{"integration/contents"}, tag: "packages",
@@ -85,34 +85,40 @@ func cpuShards() []Shard {
 	)
 }
 
-// simulatorShards divide the first 100,000 seeds among themselves. Two more shards have the other seeded tests.
+// simulatorShards explore new seeds at full size: each day has a million, which begin with its date. At quick size they play
+// fixed seeds that follow those of `make test`, and every seed that has failed before.
 func simulatorShards() []Shard {
-	const count, seeds = 8, 100_000 / 8
+	const (
+		count, seeds = 8, 100_000 / 8
+		fixed        = "-simulate.failed -simulate.from=101 "
+	)
+	today := func(offset int) string { return fmt.Sprintf("-simulate.from=$(date -u +%%Y%%m%%d)%06d ", offset) }
 	var shards []Shard
 	for i := range count {
-		from := fmt.Sprintf("-simulate.from=%d", 1+i*seeds)
 		shards = append(shards, Shard{
-			Name: fmt.Sprintf("simulate-%d", i+1), module: ".", packages: []string{"cmd/perch/internal/simulator"},
-			tests: []string{"TestEveryOrderOfEvents"},
-			full:  variant{args: fmt.Sprintf("%s -simulate.runs=%d", from, seeds)},
-			smoke: variant{args: from + " -simulate.runs=10"},
+			Name: fmt.Sprintf("simulate-%d", i+1), tests: []string{"TestEveryOrderOfEvents"},
+			full:  variant{args: today(i*seeds) + fmt.Sprintf("-simulate.runs=%d", seeds)},
+			smoke: variant{args: today(i*seeds) + "-simulate.runs=10"},
 		})
 	}
-	shards[0].quick = &variant{args: "-simulate.runs=2000 -simulate.commit=$(git rev-parse HEAD)"}
-	scenarios := variant{args: "-simulate.histories=20 -simulate.twice=10 -simulate.upgrades=2"}
-	return append(shards, Shard{
-		Name: "simulate-scenarios", module: ".", packages: []string{"cmd/perch/internal/simulator"},
+	shards[0].quick = &variant{args: fixed + "-simulate.runs=500"}
+	shards = append(shards, Shard{
+		Name:  "simulate-scenarios",
 		tests: []string{"TestHistory_LengthChangesNoManifest", "TestASeedTellsTheSameStoryEachTime", "TestFleet_MinorUpgrades"},
-		full:  scenarios,
+		full:  variant{args: "-simulate.histories=20 -simulate.twice=10 -simulate.upgrades=2"},
 		smoke: variant{args: "-simulate.histories=1 -simulate.twice=1 -simulate.upgrades=1"},
-		quick: &scenarios,
 	}, Shard{
-		Name: "simulate-barriers", module: ".", packages: []string{"cmd/perch/internal/simulator"},
-		tests: []string{"TestFleet_KeepsBarriersInGitWorkflows"},
-		full:  variant{args: "-simulate.workflows=4000"},
+		Name: "simulate-barriers", tests: []string{"TestFleet_KeepsBarriersInGitWorkflows"},
+		full:  variant{args: today(0) + "-simulate.workflows=4000"},
 		smoke: variant{args: "-simulate.workflows=10"},
-		quick: &variant{args: "-simulate.workflows=20"},
+		quick: &variant{args: fixed + "-simulate.workflows=10"},
+	}, Shard{
+		Name: "simulate-incidents", tests: []string{"TestFleet_HoldsBackWhatFailsLater"},
+		full:  variant{args: today(0) + "-simulate.incidents=4000"},
+		smoke: variant{args: "-simulate.incidents=10"},
+		quick: &variant{args: fixed + "-simulate.incidents=40"},
 	})
+	return withDefaults(Shard{module: ".", packages: []string{"cmd/perch/internal/simulator"}}, shards...)
 }
 
 // fuzzShards run each target for two minutes. At smoke size they run the first target for 100 inputs.

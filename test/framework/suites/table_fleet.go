@@ -14,7 +14,14 @@ func fleetShards() []Shard {
 		return Shard{Name: name, tests: tests, full: variant{nodes: maxNodes}, smoke: variant{nodes: maxNodes, tests: []string{smoke}}}
 	}
 	return withDefaults(Shard{module: "test", packages: []string{"e2e/multinode"}, tag: "e2efleet", setup: []string{buildComponents}},
-		shard("fleet-rollout", "TestAFleet/a_bad_commit_stops_at_the_first_node", "TestAFleet"),
+		Shard{
+			Name: "fleet-rollout", tests: []string{"TestAFleet"},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestAFleet", "a_bad_commit_stops_at_the_first_node")},
+			quick: &variant{nodes: maxNodes, tests: subtests("TestAFleet", "one_push_upgrades_all")},
+		},
+		shard("fleet-late-failures", "TestLateFailure_KeepsAControllerManagerThatCanLead",
+			"TestLateFailure_KeepsAControllerManagerThatCanLead", "TestLateFailure_StopsTheNextGroup"),
 		shard("fleet-rollback", holder+"/killed/changes", "TestAFleet/all_are_told_to_go_back_at_once", holder+"/killed"),
 		shard("fleet-outages", holder+"/cut_off/changes",
 			"TestAFleet/a_member_of_etcd_is_down", "TestAFleet/there_is_no_API_server", holder+"/cut_off"),

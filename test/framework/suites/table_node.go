@@ -17,14 +17,11 @@ func nodeShards() []Shard {
 			},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, tests: []string{"TestPodsOfAStaticPodURLAreTakenOver"}},
-			quick: &variant{nodes: 3, tests: slices.Concat(
+			quick: &variant{nodes: 2, tests: slices.Concat(
 				[]string{
-					"TestAControlPlane", "TestAnOlderKubeletWithoutAnyAPI", "TestFaultsOfTheMachine", "TestFaultsOfAKubeletWithoutAnyAPI",
-					"TestAKubeadmNodeIsTakenOverWithoutARestart", "TestANodeThatRunsAlready", "TestANodeLikeTyphoonsIsTakenOver/TakeOver",
-					"TestPodsOfAStaticPodURLAreTakenOver", "TestImagesAreOnTheNodeBeforehand", "TestPodsThatMove",
-					"TestARealNodeFaresAsASimulatedOne",
+					"TestAControlPlane", "TestAnOlderKubeletWithoutAnyAPI", "TestAKubeadmNodeIsTakenOverWithoutARestart",
+					"TestPodsOfAStaticPodURLAreTakenOver", "TestImagesAreOnTheNodeBeforehand", "TestARealNodeFaresAsASimulatedOne",
 				},
-				subtests("TestAKubeletWithoutAnyAPI", "Bootstrap", "Upgrade", "BadFlag"),
 				subtests("TestStaticPodsWithConfigMaps", "ReadByOthersThanRoot", "AnAuditPolicyComesByPush", "DeletedUnderARunningPod"),
 			)},
 		},
@@ -36,12 +33,7 @@ func nodeShards() []Shard {
 			},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, tests: subtests("TestFaultsOfAControlPlane", "Bootstrap", "OnlyTheSchedulerChanges")},
-			quick: &variant{nodes: 1, tests: slices.Concat(
-				subtests("TestFaultsOfAControlPlane",
-					"Bootstrap", "RollbackOfTheAPIServer", "OnlyTheSchedulerChanges", "EtcdReadyButNotForTheAPIServer", "APIServerDownDuring"),
-				subtests("TestRollback_OfAnEtcdMinorUpgrade", "Bootstrap", "WrongProbeKeepsTheNewImage"),
-				subtests("TestSteering", "back"),
-			)},
+			quick: &variant{nodes: 1, tests: subtests("TestFaultsOfAControlPlane", "Bootstrap", "RollbackOfTheAPIServer", "OnlyTheSchedulerChanges")},
 		},
 		Shard{
 			Name: "node-updates",
@@ -51,10 +43,7 @@ func nodeShards() []Shard {
 			},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, tests: subtests("TestAnOlderKubeletWithItsAPIServer", "Bootstrap", "Grant")},
-			quick: &variant{nodes: 2, tests: slices.Concat(
-				subtests("TestUpdatesInPlace", "Bootstrap", "MirrorPods", "TheAgentDies", "AnOldContainerThatEndsSlowly"),
-				subtests("TestAnOlderKubeletWithItsAPIServer", "Bootstrap", "Grant", "Upgrade", "Evidence"),
-			)},
+			quick: &variant{nodes: 1, tests: subtests("TestUpdatesInPlace", "Bootstrap", "MirrorPods", "TheAgentDies")},
 		},
 		Shard{
 			Name: "node-stand-ins",
@@ -79,13 +68,13 @@ func nodeShards() []Shard {
 			Name: "node-checks", tests: []string{"TestChecks_NewestKubernetes"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
-			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "KubeletMistakes", "Lockout")},
+			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
 		},
 		Shard{
 			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
-			quick: &variant{nodes: 1, exclusive: true},
+			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
 		},
 		Shard{
 			Name: "node-restore", tests: []string{"TestRestore_OneNode"}, setup: []string{buildComponents + " minio"},
@@ -93,7 +82,8 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestRestore_OneNode", "Adoption", "Restore")},
 		},
 		Shard{
-			Name: "node-everyday", tests: []string{"TestEverydayChanges_AreConfirmed"}, setup: []string{buildComponents + " sops"},
+			Name: "node-everyday", setup: []string{buildComponents + " sops"},
+			tests: []string{"TestEverydayChanges_AreConfirmed", "TestEverydayChanges_LoginCheckFailsAWrongClientID"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestEverydayChanges_AreConfirmed", "Pod")},
 		},
@@ -146,19 +136,21 @@ func serverShards() []Shard {
 			packages: []string{"integration/fleetreport", "integration/clusterpolicy", "integration/fleetpage", "integration/fleetcommands"},
 			full:     variant{nodes: 1, args: "-p=1"},
 			smoke:    variant{nodes: 1, args: "-p=1", tests: []string{"TestTheAgentsKeepToWhatAnOperatorDoes"}},
-			quick:    &variant{nodes: 1, args: "-p=1"},
+			quick: &variant{nodes: 1, args: "-p=1", tests: []string{
+				"TestAClusterIsToldWhatBecomesOfItsNode", "TestWhoMayDoWhat", "TestEnroll_ManagesGrants", "TestEnroll_GrantsNothingWithoutEnforcement",
+				"TestAPageOfAFleet", "TestTheAgentsKeepToWhatAnOperatorDoes",
+			}},
 		},
 		Shard{
 			Name: "node-framework", tag: "e2e", packages: []string{"framework/node", "framework/fleet"},
 			full:  variant{nodes: 2, args: "-p=1"},
 			smoke: variant{nodes: 1, args: "-p=1", tests: []string{"TestNodeLeavesNoTrace"}},
-			quick: &variant{nodes: 2, args: "-p=1"},
 		},
 		Shard{
 			Name: "node-etcd", tag: "e2e", packages: []string{"integration/etcdmembers"},
 			full:  variant{nodes: 2, args: "-kills=50"},
 			smoke: variant{nodes: 1, args: "-kills=1", tests: []string{"TestAKilledEtcdHasAllThatItHasAcknowledged"}},
-			quick: &variant{nodes: 2},
+			quick: &variant{nodes: 1, args: "-kills=1"},
 		},
 		Shard{
 			Name: "node-backup-stores", tag: "e2e", packages: []string{"integration/backup"}, setup: []string{buildComponents + " minio"},
@@ -187,7 +179,7 @@ func serverShards() []Shard {
 			tests: []string{"TestAGuestLeavesNoTrace", "TestADebianPackage", "TestAnRPM", "TestUnit_FollowsKubeletCertificateRotation"},
 			full:  variant{nodes: 3},
 			smoke: variant{nodes: 2, tests: subtests("TestADebianPackage", "it_is_installed,_and_does_nothing_until_there_is_something_to_follow")},
-			quick: &variant{nodes: 3},
+			quick: &variant{nodes: 3, tests: []string{"TestADebianPackage"}},
 		},
 		Shard{
 			Name: "package-setup", tag: "package", packages: []string{"e2e/packages"},

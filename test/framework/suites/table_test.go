@@ -123,7 +123,7 @@ func TestTable_NamesExistingTests(t *testing.T) {
 
 func TestTable_ShardsCanStart(t *testing.T) {
 	for _, size := range []Size{Full, Quick, Smoke} {
-		jobs, err := Selection{Size: size}.jobs(Table(), "")
+		jobs, err := Selection{Size: size}.jobs(Table())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +143,7 @@ func TestTable_ShardsCanStart(t *testing.T) {
 func TestTable_CommandsAreValidShell(t *testing.T) {
 	table := Table()
 	for _, size := range []Size{Full, Quick, Smoke} {
-		jobs, err := Selection{Size: size}.jobs(table, "")
+		jobs, err := Selection{Size: size}.jobs(table)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,5 +154,22 @@ func TestTable_CommandsAreValidShell(t *testing.T) {
 				t.Errorf("%s: %v: %s", j.id(), err, output)
 			}
 		}
+	}
+}
+
+// A commit must not fail for a reason that an amended commit with the same tree would hide.
+func TestTable_QuickSetIsRepeatable(t *testing.T) {
+	jobs, err := Selection{Size: Quick}.jobs(Table())
+	if err != nil {
+		t.Fatal(err)
+	}
+	varies := regexp.MustCompile(`\b(date|git|RANDOM)\b`)
+	for _, j := range jobs {
+		if varies.MatchString(j.variant.args) {
+			t.Errorf("the arguments of %s depend on more than the tree: %s", j.id(), j.variant.args)
+		}
+	}
+	if !slices.ContainsFunc(jobs, func(j job) bool { return j.tag == "e2efleet" }) {
+		t.Error("no quick shard runs on three real nodes")
 	}
 }

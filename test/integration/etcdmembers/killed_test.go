@@ -27,8 +27,9 @@ func TestAKilledEtcdHasAllThatItHasAcknowledged(t *testing.T) {
 			m.ready(t)
 			var rounds []map[string]int64
 			total := 0
+			random := rand.New(rand.NewPCG(1, 0))
 			for round := range *kills {
-				written := m.writeUntilKilled(t, round, 1+rand.IntN(300))
+				written := m.writeUntilKilled(t, round, 1+random.IntN(300))
 				rounds, total = append(rounds, written), total+len(written)
 				m.start(t)
 				m.ready(t)

@@ -26,13 +26,12 @@ func run() error {
 	runner := suites.Runner{Table: suites.Table(), Out: os.Stdout}
 	size := flag.String("size", "full", "the size of the shards: full, quick or smoke")
 	skip := flag.String("skip", "", "omit the shards that match these space-separated `patterns`")
-	rotate := flag.Int("rotate", 0, "also run this `number` of other shards at smoke size, chosen by the commit")
 	list := flag.Bool("list", false, "print the shards and their commands instead of running them")
 	flag.StringVar(&runner.Args, "args", "", "append these `flags` to each command, and record no results")
 	flag.BoolVar(&runner.Resume, "resume", false, "omit the shards that have already passed on this commit")
 	flag.BoolVar(&runner.Verbose, "v", false, "print the log of each shard")
 	flag.Parse()
-	selection := suites.Selection{Size: suites.Size(*size), Shards: flag.Args(), Skip: strings.Fields(*skip), Rotate: *rotate}
+	selection := suites.Selection{Size: suites.Size(*size), Shards: flag.Args(), Skip: strings.Fields(*skip)}
 
 	var err error
 	if runner.Root, err = git("rev-parse", "--show-toplevel"); err != nil {
