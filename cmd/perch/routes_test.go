@@ -31,11 +31,12 @@ func TestEveryReleasedRouteIsAnswered(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}}}
-	routes := strings.Split(strings.TrimSpace(textOf(t, "test/conformance/surface/routes.txt")), "\n")
+	routes := readPins(t, "routes.txt")
 	if len(routes) < 10 {
 		t.Errorf("only %d are recorded", len(routes))
 	}
-	for _, route := range routes {
+	for _, pin := range routes {
+		route := pin.line
 		method, at, _ := strings.Cut(route, " ")
 		request, err := http.NewRequestWithContext(ctx, method, "http://perch"+strings.TrimSpace(at), strings.NewReader("{}"))
 		if err != nil {

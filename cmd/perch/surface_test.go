@@ -3,98 +3,102 @@ package main
 import (
 	"flag"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/configcmd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/nodecmd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/repocmd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/inventory"
-
-	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
-	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/state"
-	"github.com/perch-gitops/perch/sync/status"
+	"github.com/spf13/cobra"
 )
 
-// The files of test/conformance/surface hold what commit 477bb69 has shown to the world, by names and types: each line has to be true of every later release. Who adds
-// something changes none of them. They were written by this test, laid beside the program of that commit:
-//
-//	git worktree add ../released 477bb69
-//	cp cmd/perch/surface*_test.go ../released/cmd/perch && mkdir ../released/test/conformance/surface
-//	cd ../released && go test ./cmd/perch -run TestReleasedInterfacesStay -record && cp test/conformance/surface/* ../perch/test/conformance/surface
-//
-// What was added since is recorded in the same way once a release has it.
-var record = flag.Bool("record", false, "write test/conformance/surface anew, as this program has it")
+// surfaceDir has one directory for each release, which test/pin-release.sh writes. Its files list the names and types
+// that the release added to perch's interfaces. Every line must remain true, so a change to perch never edits them.
+const surfaceDir = "../../test/conformance/surface"
 
-// Where the types that are named here go another way, the new one takes the old one's place in these tables.
-var (
-	// printed is what commands print as JSON, and what the agent's socket and receivers of notifications are sent.
-	printed = map[string]any{
-		"perch status": status.Node{}, "perch history": state.History{}, "perch plan": nodecmd.Preview{}, "perch once": nodecmd.SyncResult{}, "perch sync": nodecmd.SyncAccepted{},
-		"perch sync --wait": nodecmd.SyncResult{}, "perch hold, release, retry and rollback": nodecmd.OperationResult{},
-		"perch init": repocmd.InitResult{}, "perch render": repocmd.RenderResult{}, "perch validate": repocmd.Validation{}, "perch validate --nodes": repocmd.FleetValidation{}, "perch diff": repocmd.Comparison{},
-		"perch fleet status": fleetcmd.Status{}, "perch fleet pause, resume and unlock, and retry --fleet": fleetcmd.Result{},
-		"perch config check": configcmd.CheckResult{}, "perch version": cli.VersionInfo{},
-		"POST": api.Response{}, "notification": notices.Payload{},
-	}
-	// taken is what perch reads: files that people write, orders, what an older perch has stored, and what one has written into the cluster.
-	taken = map[string]any{
-		"agent configuration": config.AgentConfiguration{}, "fleet file": nodeselect.Fleet{}, "inventory": inventory.File{}, "POST": api.Request{},
-		"state.json": state.State{}, "holds.json": state.Holds{}, "last-sync.json": state.LastSync{}, "progress.json": state.Progress{},
-		"perch/paused": rule.OperatorAction{}, "perch/unlocked": rule.OperatorAction{}, "perch/retry": rule.Retry{}, "perch/condemned": rule.Block{}, "perch/condemned of a slot": rule.NodeBlock{},
-		"perch/place": fleet.Place{}, "perch/history": []fleet.Change{},
-	}
-)
+// optional marks an output field that is omitted when it is empty. A field that was always present must stay so.
+const optional = ", optional"
+
+// replacedStateField is the only released line that is no longer true. Release dc98d2ca ignores this field and stores
+// memory.clock instead, so its first sync after an upgrade does not look for confirmations that a crash left unreported.
+const replacedStateField = "notifications.json memory.since string"
+
+var recordDir = flag.String("record", "", "write the current interfaces to this `directory`; used by test/pin-release.sh")
 
 func TestReleasedInterfacesStay(t *testing.T) {
 	root := newRootCommand()
 	root.InitDefaultCompletionCmd()
-	for file, lines := range map[string][]string{
+	source := newSourceTypes(t)
+	for file, current := range map[string][]string{
 		"commands.txt": commands(root),
 		"outcomes.txt": outcomes(),
-		"printed.txt":  shapes(printed, true),
-		"taken.txt":    shapes(taken, false),
+		"printed.txt":  shapes(source, printed, true),
+		"taken.txt":    shapes(source, taken, false),
 		"routes.txt":   matches(newAPIHelpTopic().Long, `(?m)^  ((?:GET|POST) +/\S+)`),
 		"metrics.txt":  shownMetrics(t),
 		"alerts.txt":   matches(textOf(t, "examples/monitoring/perch-alerts.yaml"), `- alert: (\w+)`),
 		"cluster.txt":  matches(textOf(t, "sync", "render"), `(Label|Annotation|ControlLease)\w*\s*= "((?:perch/|fleet)[^"]*)"`),
 		"packages.txt": matches(textOf(t, "packaging/nfpm.yaml"), `(?m)^(name: \S+)|(dst: [^,}]+)`),
 	} {
-		t.Run(file, func(t *testing.T) { stays(t, "../../test/conformance/surface/"+file, lines) })
+		t.Run(file, func(t *testing.T) {
+			slices.Sort(current)
+			current = slices.Compact(current)
+			if *recordDir != "" {
+				if err := os.WriteFile(filepath.Join(*recordDir, file), []byte(strings.Join(current, "\n")+"\n"), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, pin := range readPins(t, file) {
+				isKept := slices.Contains(current, pin.line) || slices.Contains(current, strings.TrimSuffix(pin.line, optional))
+				if !isKept && pin.line != replacedStateField {
+					t.Errorf("release %s has %q, which was removed or changed; similar lines: %q", pin.release, pin.line, findSimilarLines(current, pin.line))
+				}
+			}
+		})
 	}
 }
 
-// optional marks a field that is left out when it is empty. One that always was there may not be.
-const optional = ", optional"
+func TestPrinted_CoversEveryCommandWithJSONOutput(t *testing.T) {
+	var check func(cmd *cobra.Command)
+	check = func(cmd *cobra.Command) {
+		path := cmd.CommandPath()
+		if cmd.Flags().Lookup("output") != nil && printed[path] == nil && printed[sharedOutputs[path]] == nil {
+			t.Errorf("%s has an --output flag, so add the type of its result to the table printed", path)
+		}
+		for _, sub := range cmd.Commands() {
+			check(sub)
+		}
+	}
+	check(newRootCommand())
+}
 
-// stays compares a recording with what there is now.
-func stays(t *testing.T, path string, now []string) {
-	slices.Sort(now)
-	now = slices.Compact(now)
-	if *record {
-		if err := os.WriteFile(path, []byte(strings.Join(now, "\n")+"\n"), 0o644); err != nil { //nolint:gosec // for all to read
+// A pin is a line of a file in surfaceDir.
+type pin struct {
+	release string
+	line    string
+}
+
+// readPins returns the lines that all releases have in the file with the given name.
+func readPins(t *testing.T, file string) []pin {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(surfaceDir, "*", file))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no release in %s has %s: %v", surfaceDir, file, err)
+	}
+	var pins []pin
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSuffix(line, "\n")
-		if slices.Contains(now, line) || slices.Contains(now, strings.TrimSuffix(line, optional)) {
-			continue
+		for line := range strings.Lines(string(text)) {
+			pins = append(pins, pin{release: filepath.Base(filepath.Dir(path)), line: strings.TrimSuffix(line, "\n")})
 		}
-		name := line[:strings.LastIndex(strings.TrimSuffix(line, optional), " ")+1]
-		is := slices.DeleteFunc(slices.Clone(now), func(other string) bool { return name == "" || !strings.HasPrefix(other, name) })
-		t.Errorf("released is %q, which is not so any more; there is %q", line, is)
 	}
+	return pins
+}
+
+// findSimilarLines returns the lines that differ from line only in the last word, such as the type of a field.
+func findSimilarLines(lines []string, line string) []string {
+	prefix := line[:strings.LastIndex(strings.TrimSuffix(line, optional), " ")+1]
+	return slices.DeleteFunc(slices.Clone(lines), func(other string) bool { return prefix == "" || !strings.HasPrefix(other, prefix) })
 }

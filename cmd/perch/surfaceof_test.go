@@ -70,9 +70,9 @@ func outcomes() []string {
 	return all
 }
 
-func shapes(types map[string]any, output bool) (all []string) {
+func shapes(source *sourceTypes, types map[string]any, output bool) (all []string) {
 	for name, value := range types {
-		all = append(all, shape(name+" ", reflect.TypeOf(value), output, "")...)
+		all = append(all, shape(name+" ", source.typeOf(value), output, "")...)
 	}
 	return all
 }
