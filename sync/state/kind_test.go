@@ -33,11 +33,13 @@ func kindsOf(records []state.Record) []state.ChangeKind {
 }
 
 func TestChangeKind_IsDerivedForReleasedStates(t *testing.T) {
-	// The first release did not record that an operator had requested a change.
-	lastKinds := map[string]state.ChangeKind{"477bb69": state.KindUpdate, "2796997": state.KindRollback}
 	for release, fixture := range releasedStates {
 		t.Run(release, func(t *testing.T) {
-			want := []state.ChangeKind{state.KindUpdate, state.KindUpdate, state.KindUpdate, lastKinds[release]}
+			want := []state.ChangeKind{state.KindUpdate, state.KindUpdate, state.KindUpdate, state.KindRollback}
+			if release == "477bb69" {
+				// The first release did not record that an operator had requested a change.
+				want[3] = state.KindUpdate
+			}
 			stored, err := state.Read(fixture)
 			if got := kindsOf(stored.Records); err != nil || !slices.Equal(got, want) {
 				t.Errorf("kinds = %q, %v; want %q", got, err, want)

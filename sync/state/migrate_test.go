@@ -5,14 +5,29 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// releasedStates are state directories that released commits of perch have written. In both, Git took over web.yaml with its first
-// commit and added proxy.yaml. Two more commits followed, and an operator rolled the last one back.
-var releasedStates = map[string]string{"477bb69": "testdata/format-1", "2796997": "testdata/format-1-2796997"}
+// releasedStates maps each release to a state directory that it has written. In all of them, Git took over web.yaml with its
+// first commit and added proxy.yaml. Two more commits followed, and an operator rolled the last one back.
+var releasedStates = findReleasedStates()
+
+// findReleasedStates returns the state of the first release, and those that test/pin-release.sh has added.
+func findReleasedStates() map[string]string {
+	const prefix = "testdata/format-1-"
+	states := map[string]string{"477bb69": "testdata/format-1"}
+	dirs, err := filepath.Glob(prefix + "*")
+	if err != nil {
+		panic(err)
+	}
+	for _, dir := range dirs {
+		states[strings.TrimPrefix(dir, prefix)] = dir
+	}
+	return states
+}
 
 func copyState(t *testing.T, fixture string) string {
 	t.Helper()

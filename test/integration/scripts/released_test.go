@@ -8,13 +8,23 @@ import (
 
 // Each fixture is a node that a released commit of perch has managed: testdata/released has its configuration, manifests and
 // repository, and package state has its state directory. The age key in it was made for the fixture and protects nothing.
+// test/pin-release.sh adds the fixture of a new release.
 //
 // The node found web.yaml and foreign.yaml, and ran the commits "first", "web two" and "proxy two". An operator then rolled back to
 // "web two" and held the Pod proxy. The newest commit is broken.
 func TestUpgrade_FromReleasedState(t *testing.T) {
 	t.Parallel()
 	bin := buildPerch(t)
-	for release, state := range map[string]string{"477bb69": "format-1", "2796997": "format-1-2796997"} {
+	releases, err := os.ReadDir("../../conformance/surface")
+	if err != nil || len(releases) == 0 {
+		t.Fatalf("found no releases: %v", err)
+	}
+	for _, entry := range releases {
+		release := entry.Name()
+		state := "format-1-" + release
+		if release == "477bb69" {
+			state = "format-1"
+		}
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			work := t.TempDir()
@@ -34,6 +44,11 @@ const releasedPrelude = `
 set -x
 perch() { command perch --config "$PWD/node/agent.yaml" "$@"; }
 manifests() { stat -c '%n %i %y' node/manifests/*; cat node/manifests/*; }
+check_history() {
+  perch history -o json > current.json
+  grep -q '"kind":' history.json || sed -i '/"kind":/d' current.json
+  diff history.json current.json
+}
 git init -q -b main fleet
 git -C fleet fast-import --quiet < fleet.export
 git -C fleet reset -q --hard
@@ -44,15 +59,15 @@ manifests > before
 `
 
 const upgradeFromRelease = `
-# The upgrade changes no manifest, and only adds the kind of each change to the history.
+# The upgrade changes no manifest, and only adds the kind of each change to a history that lacks it.
 test "$(perch history -o json | grep -c '"kind":')" = 4
-perch history -o json | grep -v '"kind":' | diff history.json -
+check_history
 perch status > out || true
 grep 'latency since the push' out
 grep 'somebody works on it' out
 perch once > out 2>&1 && exit 1
 grep 'invalid YAML' out
-perch history -o json | grep -v '"kind":' | diff history.json -
+check_history
 manifests | diff before -
 
 # The commit that the node runs still renders to the same manifests.
