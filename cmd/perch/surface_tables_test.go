@@ -134,6 +134,7 @@ var taken = map[string]any{
 	"perch/condemned":           rule.Block{},
 	"perch/condemned of a slot": rule.NodeBlock{},
 	"perch/etcd-rank":           unexported("sync/fleet.etcdRank"),
+	"perch/health":              unexported("sync/fleet.podHealth"),
 	"perch/history":             []fleet.Change{},
 	"perch/kubernetes":          guard.Kubernetes{},
 	"perch/paused":              rule.OperatorAction{},

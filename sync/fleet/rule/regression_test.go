@@ -50,6 +50,7 @@ func TestDecide_HoldsBackOnlyASuspectRevision(t *testing.T) {
 		"a failing node does not wait for another one": {func(s *scene) {
 			requestFix(s)
 			s.request.HasRegression = true
+			s.nodes[0].Name = "d" // Failing nodes queue by name.
 			s.nodes[2].Regression = &Regression{Block: Block{Commit: "old"}}
 		}, ""},
 		"below the limit, the next group starts": {widen, ""},
