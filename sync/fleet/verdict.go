@@ -152,7 +152,8 @@ func listFailures(f Fleet, commit string) []Failure {
 	var failures []Failure
 	isBlockKnown := false
 	for _, m := range f.Members {
-		isBlockKnown = isBlockKnown || m.hasEverBlocked(commit)
+		// To a released agent, a regression is a block.
+		isBlockKnown = isBlockKnown || m.hasEverBlocked(commit) || (m.Regression != nil && m.Regression.Commit == commit)
 		if block := m.findBlock(commit); block != nil && !m.isRetrying(*block, f.Control) {
 			failures = append(failures, m.newBlockFailure(*block))
 		} else if refusal := m.findRefusal(commit); refusal != nil {

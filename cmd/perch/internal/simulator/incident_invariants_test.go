@@ -33,8 +33,9 @@ func hideRegressions(response *http.Response) error {
 	return err
 }
 
-// listKnownFailures returns the nodes whose agents must have noticed that their Pod is failing.
-func (in *incident) listKnownFailures() (nodes []*simNode) {
+// listKnownFailures returns the nodes whose agents must have noticed that their Pod is failing. It omits those in
+// the middle of a change, except for the one that is just beginning it.
+func (in *incident) listKnownFailures(beginning *simNode) (nodes []*simNode) {
 	in.mutex.Lock()
 	defer in.mutex.Unlock()
 	for _, n := range in.nodes {
@@ -44,7 +45,7 @@ func (in *incident) listKnownFailures() (nodes []*simNode) {
 		}
 		// A change that has left the Pod failing has ended the suspicion.
 		stored, err := n.stores()
-		if update := stored.CurrentUpdate(); err == nil && stored.InProgress == nil && update != nil && update.ConfirmedAt.Before(since) {
+		if update := stored.CurrentUpdate(); err == nil && (stored.InProgress == nil || n == beginning) && update != nil && update.ConfirmedAt.Before(since) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -61,7 +62,7 @@ func (n *simNode) checkNotSuspect(change state.Transaction) {
 	isFailing := !in.failingSince[n].IsZero()
 	in.mutex.Unlock()
 	isFinal := in.minorOf(change.To.Commit) > in.minorOf(change.From.Commit) && !in.begin.ignoresFailures[n.index]
-	for _, other := range in.listKnownFailures() {
+	for _, other := range in.listKnownFailures(n) {
 		theirs, _ := other.stores()
 		isAtLimit := !in.begin.wide || in.groupOf(other.name) != "then"
 		switch {
@@ -75,11 +76,11 @@ func (n *simNode) checkNotSuspect(change state.Transaction) {
 
 // awaitFailure waits until a late behavior has shown on the first nodes, and checks that they have reported it.
 func (in *incident) awaitFailure() {
-	for deadline := time.Now().Add(50 * time.Minute); len(in.listKnownFailures()) == 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(50 * time.Minute); len(in.listKnownFailures(nil)) == 0 && time.Now().Before(deadline); {
 		time.Sleep(time.Minute)
 	}
 	in.sleepMinutes(1, 20)
-	for _, n := range in.listKnownFailures() {
+	for _, n := range in.listKnownFailures(nil) {
 		stored, _ := n.stores()
 		if verdict := in.judge(stored.Confirmed.Commit); verdict.Outcome != lifecycle.Degraded {
 			in.fault("success: a Pod on node %s is failing, but the outcome of its commit is %s", n.name, verdict.Outcome)

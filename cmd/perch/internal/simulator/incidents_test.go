@@ -32,6 +32,8 @@ type incident struct {
 	good content
 	// culprit is the commit that brought the fault.
 	culprit string
+	// spared, if not nil, is a node on which a late behavior does not show.
+	spared *simNode
 
 	// The mutex of the upgrade guards these fields.
 	// failingSince holds when the Pod of each node with a late behavior first crashed.
@@ -83,6 +85,9 @@ func playIncident(t *testing.T, l *lab, seed uint64) (broken, story string) {
 	begin.election = &fakes.Election{File: controllerManager + ".yaml", Random: rand.New(rand.NewPCG(seed, 5))}
 	in := &incident{upgrade: startUpgrade(t, l, begin, random), good: begin.content, failingSince: map[*simNode]time.Time{}}
 	defer in.end()
+	if random.IntN(3) == 0 {
+		in.spared = in.nodes[1] // It is the first to change, so a fix must pass a healthy node to reach the failing ones.
+	}
 	in.world.incident.Store(in)
 	in.running.Go(in.runPods)
 	in.awaitFix()
@@ -114,7 +119,7 @@ func (in *incident) crashLatePod(n *simNode) {
 	startedAt, _ := n.kubelet.InspectContainer("web.yaml")
 	in.mutex.Lock()
 	defer in.mutex.Unlock()
-	if !isLate || time.Since(startedAt) < delay {
+	if !isLate || n == in.spared || time.Since(startedAt) < delay {
 		delete(in.failingSince, n)
 		return
 	}

@@ -19,7 +19,7 @@ var (
 		1192168207379, 2090922355043,
 	}
 	failedWorkflowSeeds = []uint64{664, 848, 1017, 2340}
-	failedIncidentSeeds = []uint64{19}
+	failedIncidentSeeds = []uint64{19, 60000018, 60000032, 60000090, 60000099, 60000131, 60000136, 60000137, 60000160, 60000282, 60000299}
 )
 
 // listSeeds returns count consecutive seeds from -simulate.from. With -simulate.failed, the given failed seeds come first.
