@@ -176,11 +176,11 @@ func TestRollout_LeavesAWorkingLeader(t *testing.T) {
 
 func TestRollout_WaitsForTheProbeOfAnUnchangedPod(t *testing.T) {
 	check := pod("check", "check:1") + "    readinessProbe: {periodSeconds: 20, exec: {command: [login]}}\n"
-	newRevision := func(commit, image string) (set render.Manifests) {
+	newManifests := func(image string) (set render.Manifests) {
 		for file, text := range map[string]string{"check.yaml": check, "web.yaml": pod("web", image)} {
 			manifest, err := render.Parse(file, []byte(text))
 			if err != nil {
-				t.Fatalf("%s of %s: %v", file, commit, err)
+				t.Fatalf("%s: %v", file, err)
 			}
 			set = append(set, manifest)
 		}
@@ -195,7 +195,7 @@ func TestRollout_WaitsForTheProbeOfAnUnchangedPod(t *testing.T) {
 	}
 	for i, want := range []time.Duration{0, 61 * time.Second} {
 		next := revision(fmt.Sprint("c", i))
-		next.Manifests = newRevision(next.Commit, fmt.Sprint("web:", i))
+		next.Manifests = newManifests(fmt.Sprint("web:", i))
 		next.Digest = next.Manifests.Digest()
 		if err := m.apply(next, lifecycle.Confirmed); err != nil || minSoak != want {
 			t.Errorf("change %d: the last check soaks for at least %s, want %s: %v", i, minSoak, want, err)

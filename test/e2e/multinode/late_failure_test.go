@@ -4,11 +4,14 @@ package multinode
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +19,7 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/client-go/util/cert"
 
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -128,7 +132,7 @@ func TestLateFailure_StopsTheNextGroup(t *testing.T) {
 	if err := canary.Agent().Stop(); err != nil {
 		t.Fatal(err)
 	}
-	w.startAgent(ctx, canary, cluster.Balanced, fmt.Sprintf("notifications: [{url: %q, events: [Degraded, Recovered]}]\n", receiver))
+	w.startAgent(ctx, canary, cluster.Balanced, fmt.Sprintf("notifications: [{%s, events: [Degraded, Recovered]}]\n", receiver))
 	for _, m := range w.Nodes {
 		w.git.Write(m.Name+"/app.yaml", fmt.Sprintf(checkedApp, node.App1))
 		w.git.Repo.Edit(m.Name+"/kustomization.yaml", "resources:\n", "resources:\n- app.yaml\n")
@@ -169,8 +173,8 @@ func TestLateFailure_StopsTheNextGroup(t *testing.T) {
 	w.await(2*time.Minute, "the recovery is reported", func() bool { return slices.Equal(listEvents(), []string{"Degraded pod", "Recovered pod"}) })
 }
 
-// startReceiver returns the URL of a receiver of notifications, and a function that lists their kinds and reasons.
-func startReceiver(t *testing.T, ip string) (url string, list func() []string) {
+// startReceiver returns the settings for a receiver of notifications, and a function that lists their kinds and reasons.
+func startReceiver(t *testing.T, ip string) (settings string, list func() []string) {
 	t.Helper()
 	var mutex sync.Mutex
 	var events []string
@@ -188,13 +192,33 @@ func startReceiver(t *testing.T, ip string) (url string, list func() []string) {
 		events = append(events, payload.Event+" "+payload.Reason)
 	}
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(receive), ReadHeaderTimeout: time.Minute}}
-	server.Start()
-	t.Cleanup(server.Close)
-	return server.URL, func() []string {
+	caFile := startTLS(t, server, ip)
+	return fmt.Sprintf("url: %q, caFile: %q", server.URL, caFile), func() []string {
 		mutex.Lock()
 		defer mutex.Unlock()
 		return slices.Clone(events)
 	}
+}
+
+// startTLS starts a server with a certificate for an address, and returns the file of its CA.
+func startTLS(t *testing.T, server *httptest.Server, ip string) string {
+	t.Helper()
+	chain, key, err := cert.GenerateSelfSignedCertKey(ip, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	caFile := filepath.Join(t.TempDir(), "ca.crt")
+	if err := os.WriteFile(caFile, chain, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return caFile
 }
 
 // checkNoPodHasFailed fails the test if an agent has taken a restart for a failure, or has skipped the check of a leader.

@@ -94,9 +94,13 @@ func (n *setupNode) addEtcd() {
 
 func (n *setupNode) installPod() { n.write("manifests/a.yaml", n.read("fleet/pods/pod.yaml")) }
 
-// snapshot describes every file that setup or an agent may write.
+// snapshot describes every file that setup or an agent may write, except the record that a running agent replaces at each poll.
 func (n *setupNode) snapshot() string {
-	return n.sh("cat perch.yaml; find perch.yaml unit manifests state volumes -not -name '*.log' -printf '%p %i %T@\n' 2> /dev/null || true")
+	var omitted string
+	if strings.Contains(n.sh("systemctl show perch"), "ActiveState=active") {
+		omitted = " -not -path state -not -name '*last-sync.json*'"
+	}
+	return n.sh("cat perch.yaml; find perch.yaml unit manifests state volumes -not -name '*.log'" + omitted + " -printf '%p %i %T@\n' 2> /dev/null || true")
 }
 
 func (n *setupNode) wantUnchanged(before string) {
