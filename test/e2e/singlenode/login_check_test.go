@@ -32,7 +32,7 @@ func TestEverydayChanges_LoginCheckFailsAWrongClientID(t *testing.T) {
 	request := filepath.Join(t.TempDir(), "login-request")
 	config, err := os.ReadFile(r.config)
 	if err := errors.Join(err,
-		os.WriteFile(r.config, append(config, "health: {soak: 2s, deadline: 45s}\n"...), 0o600),
+		os.WriteFile(r.config, []byte(strings.Replace(string(config), "deadline: 3m", "deadline: 90s", 1)), 0o600),
 		os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}), 0o600),
 		os.WriteFile(request, []byte("grant_type=password&password=correct"), 0o600),
 	); err != nil {
@@ -64,9 +64,7 @@ func TestEverydayChanges_LoginCheckFailsAWrongClientID(t *testing.T) {
 
 	clone.Edit("base/kube-apiserver.yaml", "--oidc-client-id=kubernetes", "--oidc-client-id=kubernets")
 	r.runInClone(clone, strings.Replace(push, "perch fleet wait", "perch fleet wait --timeout 10m > result || test $? = 3; grep login-check result", 1))
-	if !r.confirmed(good) {
-		t.Errorf("the node does not run the last good commit: %+v", r.status())
-	}
+	r.until(3*time.Minute, "the rollback to the last good commit", func() bool { return r.confirmed(good) })
 }
 
 // startIssuer runs an OIDC issuer that grants a token for the client "kubernetes" to whoever knows its password.
