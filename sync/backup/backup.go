@@ -21,6 +21,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup/archive"
@@ -49,7 +50,7 @@ type Manager struct {
 	Etcd      *etcd.Client
 	// Etcdutl is the host path of the program that restores snapshots, or empty.
 	Etcdutl string
-	Space   Space
+	Space   headroom.Disk
 	// NewRehearser returns the rehearser for one drill, and the function that releases it.
 	NewRehearser func() (*rehearsal.Rehearser, func() error, error)
 	// IsAgentRunning reports whether an agent would continue a change that the state shows as in progress.
@@ -137,18 +138,21 @@ func (m *Manager) capture(ctx context.Context, snapshotPath string) (archive.Des
 		err = checkSource(status)
 	}
 	if err == nil {
-		// The snapshot may grow meanwhile, and may not shrink when it is compressed.
+		// The snapshot may not shrink when it is compressed.
 		size := status.Local().SizeBytes
-		err = m.Space.Check(m.Dir(), 2*size+size/5)
+		err = m.Space.Check(m.Dir(), etcd.EstimateSnapshotBytes(size)+size)
 	}
 	if err != nil {
 		return archive.Description{}, nil, preferCause(ctx, err)
 	}
 	files := m.collectFiles(installed)
 	description := m.describe(installed, member, status, files)
-	if description.Etcd.Hash, description.Etcd.SizeBytes, err = m.saveSnapshot(ctx, member, snapshotPath); err != nil {
+	saved, err := m.Etcd.SaveTemporarySnapshot(ctx, member.Pod, snapshotPath)
+	if err != nil {
 		return description, nil, preferCause(ctx, err)
 	}
+	description.Etcd.Hash = saved.Hash
+	description.Etcd.SizeBytes = saved.SizeBytes
 	// A separate request for the revision would race with writes.
 	info, err := etcd.InspectSnapshot(snapshotPath)
 	description.Etcd.Revision = info.Revision
@@ -170,17 +174,6 @@ func checkSource(status etcd.ClusterStatus) error {
 		}
 	}
 	return nil
-}
-
-func (m *Manager) saveSnapshot(ctx context.Context, member render.Manifest, path string) (hash string, size int64, err error) {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return "", 0, err
-	}
-	if hash, err = m.Etcd.StreamSnapshot(ctx, member.Pod, file); err == nil {
-		size, err = file.Seek(0, io.SeekCurrent)
-	}
-	return hash, size, errors.Join(err, file.Close())
 }
 
 // describe returns the description of a backup, except for the facts that only the snapshot has.

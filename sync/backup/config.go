@@ -14,6 +14,7 @@ import (
 	"github.com/robfig/cron/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/sync/backup/store"
 )
@@ -52,9 +53,9 @@ type Destination struct {
 }
 
 // String returns the name of the destination, which is its path or its URL.
-func (d Destination) String() string { return d.open(Space{}).String() }
+func (d Destination) String() string { return d.open(headroom.Disk{}).String() }
 
-func (d Destination) open(space Space) store.Store {
+func (d Destination) open(space headroom.Disk) store.Store {
 	if d.S3 != nil {
 		return *d.S3
 	}

@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/rehearsal"
@@ -61,7 +62,7 @@ func (m *Manager) Verify(ctx context.Context, reference string, identities []age
 	switch {
 	case err == nil:
 		result = m.drill(ctx, unpacked, o.workDir)
-	case errors.As(err, new(*SpaceError)):
+	case errors.As(err, new(*headroom.SpaceError)):
 		result.Verdict, result.Message = rehearsal.Skipped, err.Error()
 	case errors.As(err, new(*archive.FormatError)), isNewest:
 		result.Verdict, result.Message = rehearsal.Failed, sanitize.Text(err.Error(), maxMessageBytes)

@@ -47,7 +47,6 @@ func (m *Manager) Unpack(ctx context.Context, reference string, identities []age
 		return u, err
 	}
 	err = u.read(store.NewContextReader(ctx, content), sizeOf(content), identities, func(size int64) (io.Writer, error) {
-		u.SizeBytes = size
 		return snapshot, m.Space.Check(dir, 2*size+walBytes)
 	})
 	if err = errors.Join(err, snapshot.Close()); err != nil {
@@ -103,8 +102,13 @@ func (u *Unpacked) read(content io.Reader, size int64, identities []age.Identity
 	return err
 }
 
-// VerifySnapshot checks the snapshot at path, and sets its hash and its SnapshotInfo.
-func (u *Unpacked) VerifySnapshot(path string) (err error) {
+// VerifySnapshot checks the snapshot at path, and sets its size, its hash and its SnapshotInfo.
+func (u *Unpacked) VerifySnapshot(path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	u.SizeBytes = info.Size()
 	u.Hash, err = etcd.VerifySnapshot(path)
 	if errors.As(err, new(*fs.PathError)) {
 		return err

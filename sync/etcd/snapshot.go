@@ -13,11 +13,11 @@ import (
 
 	"github.com/sirupsen/logrus"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/headroom"
 )
 
 // ErrDown means that no snapshot was taken because the member is not running. Its data is untouched.
@@ -57,14 +57,14 @@ func (e *Client) Snapshot(ctx context.Context, old *corev1.Pod, progress func(st
 	if i := slices.IndexFunc(members, func(m *etcdserverpb.Member) bool { return m.ID == status.Header.GetMemberId() }); i >= 0 {
 		member = members[i].Name
 	}
-	if err := e.checkFreeSpace(size); err != nil {
-		return "", err
+	if err := e.checkFreeSpace(headroom.Disk{}, size); err != nil {
+		return "", fmt.Errorf("take etcd snapshot: %w", err)
 	}
 	name := snapshotName(old, member, time.Now())
 	path := filepath.Join(e.config.Dir, name)
 	started := time.Now()
-	if err := e.saveSnapshot(ctx, a, path, size, progress); err != nil {
-		return "", fmt.Errorf("take etcd snapshot: %w", err)
+	if _, err := a.saveSnapshot(ctx, path, saveOptions{isDurable: true, expectedBytes: size, progress: progress}); err != nil {
+		return "", err
 	}
 	e.config.Log.WithFields(logrus.Fields{"pod": podName(old), "file": path, "bytes": size, "took": time.Since(started).Round(time.Millisecond)}).Info("saved etcd snapshot")
 	// A failure to prune does not affect the new snapshot.
@@ -74,59 +74,94 @@ func (e *Client) Snapshot(ctx context.Context, old *corev1.Pod, progress func(st
 	return path, nil
 }
 
-// StreamSnapshot writes a snapshot of a Pod's member to w, checks it against its trailing hash, and returns that hash. An
-// open stream blocks a defragmentation, and with it the member, so w must be a local file.
-func (e *Client) StreamSnapshot(ctx context.Context, pod *corev1.Pod, w io.Writer) (string, error) {
+// CheckSnapshotSpace returns an error if Snapshot would leave less space than the given limits require. A member that is
+// down or has an alarm is exempt, because the change may be what repairs it.
+func (e *Client) CheckSnapshotSpace(ctx context.Context, pod *corev1.Pod, limits headroom.Disk) error {
+	usage, err := e.Usage(ctx, pod)
+	if err != nil || len(usage.Alarms) > 0 || e.prepareSnapshotDir() != nil {
+		return nil //nolint:nilerr // Snapshot reports the errors that matter.
+	}
+	return e.checkFreeSpace(limits, usage.SizeBytes)
+}
+
+func (e *Client) checkFreeSpace(limits headroom.Disk, databaseBytes int64) error {
+	err := limits.Check(e.config.Dir, EstimateSnapshotBytes(databaseBytes))
+	if errors.As(err, new(*headroom.SpaceError)) {
+		return fmt.Errorf("%w; free up space, or set etcd.snapshots to another directory", err)
+	}
+	return err
+}
+
+// EstimateSnapshotBytes returns the space for the snapshot of a database that may grow by a fifth in the meantime.
+func EstimateSnapshotBytes(databaseBytes int64) int64 { return databaseBytes + databaseBytes/5 }
+
+// SnapshotFile describes a verified snapshot.
+type SnapshotFile struct {
+	// Hash is the hash with which the file ends, in hexadecimal.
+	Hash      string
+	SizeBytes int64
+}
+
+// SaveTemporarySnapshot saves a verified snapshot of a Pod's member for a caller that removes it soon. The file is not
+// flushed, because the disk may be etcd's own. An open stream blocks a defragmentation, and with it the member, so the path
+// must be on a local disk.
+func (e *Client) SaveTemporarySnapshot(ctx context.Context, pod *corev1.Pod, path string) (SnapshotFile, error) {
 	local, err := e.locateMember(pod)
 	if err != nil {
-		return "", err
+		return SnapshotFile{}, err
 	}
-	verifier := newSnapshotVerifier()
-	err = local.dialer.call(ctx, local.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		return downloadSnapshot(ctx, conn, io.MultiWriter(w, verifier), 0, func(string) {})
-	})
-	if err != nil {
-		return "", fmt.Errorf("take etcd snapshot: %w", err)
-	}
-	return verifier.finish()
+	return local.saveSnapshot(ctx, path, saveOptions{progress: func(string) {}})
 }
 
-// checkFreeSpace returns an error if a snapshot could fill the file system, which may also hold etcd's data. It
-// reserves 5% of the file system and allows for the database to grow by 20% in the meantime.
-func (e *Client) checkFreeSpace(size int64) error {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(e.config.Dir, &fs); err != nil {
-		return fmt.Errorf("check free space in %s: %w", e.config.Dir, err)
-	}
-	blockSize := int64(fs.Bsize)                                          // The field has another type on macOS.
-	free, total := int64(fs.Bavail)*blockSize, int64(fs.Blocks)*blockSize //nolint:gosec // Block counts are far below 2^63.
-	if needed := size + size/5 + total/20; free < needed {
-		return fmt.Errorf("take etcd snapshot: the database is %s, but %s has only %s free and %s is required including headroom; "+
-			"free up space, or set etcd.snapshots to another directory",
-			formatMiB(size), e.config.Dir, formatMiB(free), formatMiB(needed))
-	}
-	return nil
+type saveOptions struct {
+	// isDurable makes the file survive a loss of power.
+	isDurable bool
+	// expectedBytes appears in the messages that progress receives.
+	expectedBytes int64
+	progress      func(string)
 }
 
-// saveSnapshot downloads and verifies a snapshot, and moves it to path. It leaves no partial file behind.
-func (e *Client) saveSnapshot(ctx context.Context, a localMember, path string, size int64, progress func(string)) error {
+// saveSnapshot downloads a snapshot, checks it against its trailing hash, and moves it to path. It leaves no partial file.
+func (a localMember) saveSnapshot(ctx context.Context, path string, options saveOptions) (SnapshotFile, error) {
 	tempPath := filepath.Join(filepath.Dir(path), "."+filepath.Base(path))
-	err := durable.Create(tempPath, nil, func(file *os.File) error {
-		return a.dialer.call(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-			return downloadSnapshot(ctx, conn, file, size, progress)
+	var saved SnapshotFile
+	download := func(file *os.File) error {
+		verifier := newSnapshotVerifier()
+		err := a.dialer.call(ctx, a.endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+			return downloadSnapshot(ctx, conn, io.MultiWriter(file, verifier), options.expectedBytes, options.progress)
 		})
-	})
-	if err == nil {
-		progress("verifying etcd snapshot")
-		_, err = VerifySnapshot(tempPath)
+		if err != nil {
+			return err
+		}
+		options.progress("verifying etcd snapshot")
+		saved.SizeBytes = verifier.size
+		saved.Hash, err = verifier.finish()
+		return err
+	}
+	var err error
+	if options.isDurable {
+		err = durable.Create(tempPath, nil, download)
+	} else {
+		err = createUnflushed(tempPath, download)
 	}
 	if err == nil {
 		err = os.Rename(tempPath, path)
 	}
-	if err != nil {
-		return errors.Join(err, durable.Remove(tempPath))
+	if err == nil && options.isDurable {
+		err = durable.SyncDir(filepath.Dir(path))
 	}
-	return durable.SyncDir(filepath.Dir(path))
+	if err != nil {
+		return SnapshotFile{}, fmt.Errorf("take etcd snapshot: %w", errors.Join(err, durable.Remove(tempPath)))
+	}
+	return saved, nil
+}
+
+func createUnflushed(path string, write func(*os.File) error) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(file), file.Close())
 }
 
 // downloadSnapshot streams a snapshot to w. It fails if the stream stalls.

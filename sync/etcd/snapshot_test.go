@@ -59,7 +59,7 @@ func TestASnapshotIsKeptWholeOrNotAtAll(t *testing.T) {
 			e := New(Config{Dir: t.TempDir()})
 			path := filepath.Join(e.config.Dir, "a.db")
 			a := localMember{endpoint: "http://" + listener.Addr().String(), dialer: dialer{dial: e.config.Dial}}
-			err = e.saveSnapshot(t.Context(), a, path, int64(len(data)), func(string) {})
+			_, err = a.saveSnapshot(t.Context(), path, saveOptions{isDurable: true, expectedBytes: int64(len(data)), progress: func(string) {}})
 			left, _ := os.ReadDir(e.config.Dir)
 			if c.want != "" {
 				if err == nil || !strings.Contains(err.Error(), c.want) || len(left) > 0 {

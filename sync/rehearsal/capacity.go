@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/headroom"
 )
 
 const (
@@ -36,13 +39,36 @@ func (r *Rehearser) checkCapacity(ctx context.Context, trials []*trial) error {
 	}
 }
 
+// checkMemory returns an error if memory is short. neededBytes includes the default eviction threshold, to which this adds
+// the excess of a configured one.
 func (r *Rehearser) checkMemory(subject string, neededBytes uint64) error {
 	available, err := r.Host.AvailableMemory()
 	if err != nil {
 		return err
 	}
+	threshold, err := r.findMemoryThreshold()
+	if err != nil {
+		return err
+	}
+	neededBytes += threshold - evictionBytes
 	if available < neededBytes {
 		return fmt.Errorf("the node is full: %s %d MiB of memory, but only %d MiB are available", subject, neededBytes>>20, available>>20)
 	}
 	return nil
+}
+
+// findMemoryThreshold returns the highest eviction threshold in bytes, and at least the kubelet's default.
+func (r *Rehearser) findMemoryThreshold() (uint64, error) {
+	highest := int64(evictionBytes)
+	for _, threshold := range r.MemoryThresholds {
+		var total uint64
+		if strings.HasSuffix(threshold, "%") {
+			var err error
+			if total, _, err = readMemory(); err != nil {
+				return 0, err
+			}
+		}
+		highest = max(highest, headroom.ParseThreshold(threshold, int64(total))) //nolint:gosec // Memory is far below 2^63 bytes.
+	}
+	return uint64(highest), nil //nolint:gosec // It is positive.
 }

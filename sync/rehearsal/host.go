@@ -31,18 +31,24 @@ type LocalHost struct{}
 
 // AvailableMemory implements Host.
 func (LocalHost) AvailableMemory() (uint64, error) {
+	_, available, err := readMemory()
+	return available, err
+}
+
+// readMemory returns the memory of this machine in bytes.
+func readMemory() (total, available uint64, err error) {
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	info, err := proc.Meminfo()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	if info.MemAvailableBytes == nil {
-		return 0, errors.New("the kernel does not report the available memory")
+	if info.MemTotalBytes == nil || info.MemAvailableBytes == nil {
+		return 0, 0, errors.New("the kernel does not report the available memory")
 	}
-	return *info.MemAvailableBytes, nil
+	return *info.MemTotalBytes, *info.MemAvailableBytes, nil
 }
 
 // FreePort implements Host.

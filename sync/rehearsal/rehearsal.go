@@ -120,6 +120,8 @@ type Rehearser struct {
 	Cluster *Cluster
 	// MaxPods is the number of Pods that the kubelet admits.
 	MaxPods int
+	// MemoryThresholds lists the kubelet's eviction thresholds for memory, such as "1Gi" or "5%".
+	MemoryThresholds []string
 	// VolumesDir is the directory for the ConfigMap and Secret files of temporary Pods. It exists only during a rehearsal.
 	VolumesDir string
 	// FormerVolumesDir is where a killed agent of an earlier release may have left such files. It may be empty.

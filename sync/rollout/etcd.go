@@ -29,6 +29,8 @@ type EtcdHooks struct {
 	LastSnapshotTime func(old render.Manifest) time.Time
 	// Snapshot saves the member's data.
 	Snapshot func(ctx context.Context, old render.Manifest) error
+	// CheckSnapshotSpace, if not nil, returns an error if a snapshot could make the kubelet evict Pods.
+	CheckSnapshotSpace func(ctx context.Context, old render.Manifest) error
 	// RunningVersion, if not nil, returns the version that the member reports.
 	RunningVersion func(ctx context.Context, member render.Manifest) (string, error)
 	// WouldBootstrapCluster, if not nil, reports whether a new member would start a second cluster although this node
@@ -101,6 +103,28 @@ func (e etcdManager) checkEtcdBootstrap(ctx context.Context, p *plan) error {
 		return newRefusalError(lifecycle.CheckGuard, err)
 	}
 	return nil
+}
+
+// checkSnapshotSpace delays an ordinary update whose snapshot could make the kubelet evict Pods just before etcd restarts. Any
+// other change may be a repair, so it needs only the space that the snapshot itself insists on.
+func (r *Rollout) checkSnapshotSpace(ctx context.Context, p *plan) error {
+	isOrdinary := p.kind == state.KindUpdate && !p.shouldSkipPeers()
+	if !isOrdinary || r.Etcd == nil || r.Etcd.CheckSnapshotSpace == nil {
+		return nil
+	}
+	for _, member := range r.etcd().findEtcdStops(p) {
+		if err := r.Etcd.CheckSnapshotSpace(ctx, *member.Old); err != nil && r.isHealthyBefore(ctx, p) {
+			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because a snapshot of Pod %s could make the kubelet evict Pods: %v; "+
+				"to continue anyway, run `perch sync --alone`", p.next.Short(), member.Old, err))
+		}
+	}
+	return nil
+}
+
+// isHealthyBefore reports whether the Pods from which a change starts are known to be healthy.
+func (r *Rollout) isHealthyBefore(ctx context.Context, p *plan) bool {
+	unhealthy, err := r.Node.UnhealthyPods(ctx, selectFiles(p.inPlace, fileNames(p.from.Manifests)))
+	return err == nil && len(unhealthy) == 0
 }
 
 // takeSnapshots saves the data of the members that a change stops, as its policy requires.

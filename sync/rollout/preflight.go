@@ -83,6 +83,7 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 			{run: r.rehearse, hasSideEffects: true},
 			{run: r.findLeaders, hasSideEffects: true},
 			{run: r.awaitTimeSlice, hasSideEffects: true},
+			{run: r.checkSnapshotSpace, hasSideEffects: true},
 			{run: r.etcd().takeSnapshots, hasSideEffects: true},
 			{run: r.recheckFleet, hasSideEffects: true},
 			{run: r.checkNoRegression, hasSideEffects: true},

@@ -76,6 +76,7 @@ var floor = map[string]int{
 	"internal/controlplane":                  -1,
 	"examples/cluster":                       -1,
 	"packaging":                              -1,
+	"internal/headroom":                      -1,
 	"internal/keyring":                       0,
 	"internal/kubeapi":                       0,
 	"internal/kubeconfig":                    -2,

@@ -12,6 +12,7 @@ import (
 	"github.com/robfig/cron/v3"
 	kubeletv1beta1 "k8s.io/kubelet/config/v1beta1"
 
+	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/sync/backup"
@@ -80,18 +81,23 @@ func (c AgentConfiguration) ListAdminKubeconfigs() []string {
 	return []string{filepath.Join(dir, "super-admin.conf"), filepath.Join(dir, "admin.conf")}
 }
 
-// BackupSpace returns the limits on the disk space that backups may take.
-func (c AgentConfiguration) BackupSpace() backup.Space {
+// BackupSpace returns the limits on the disk space that backups and snapshots may take.
+func (c AgentConfiguration) BackupSpace() headroom.Disk {
 	// The container runtimes keep their images below /var/lib by default.
-	return backup.Space{Thresholds: c.Kubelet.Rules.DiskThresholds, KubeletDirs: []string{c.Kubelet.RootDir, "/var/lib"}}
+	return headroom.Disk{Thresholds: c.Kubelet.Rules.DiskThresholds, KubeletDirs: []string{c.Kubelet.RootDir, "/var/lib"}}
 }
 
-// defaultEvictionThresholds holds the kubelet's defaults for disk space (pkg/kubelet/eviction/defaults_linux.go).
-var defaultEvictionThresholds = map[string]string{"nodefs.available": "10%", "imagefs.available": "15%"}
+// defaultEvictionThresholds holds the kubelet's defaults for disk space and memory (pkg/kubelet/eviction/defaults_linux.go).
+var defaultEvictionThresholds = map[string]string{"memory.available": "100Mi", "nodefs.available": "10%", "imagefs.available": "15%"}
 
-// listDiskThresholds returns the amounts of free disk space below which the kubelet evicts Pods. Any hard threshold
+// listDiskThresholds returns the amounts of free disk space below which the kubelet evicts Pods.
+func listDiskThresholds(file kubeletv1beta1.KubeletConfiguration, flags map[string]string) []string {
+	return listThresholds(file, flags, "fs.available")
+}
+
+// listThresholds returns the hard and soft eviction thresholds of the signals that end with suffix. Any hard threshold
 // replaces all defaults, unless mergeDefaultEvictionSettings is set (cmd/kubelet/app/server.go, loadConfigFile).
-func listDiskThresholds(file kubeletv1beta1.KubeletConfiguration, flags map[string]string) (thresholds []string) {
+func listThresholds(file kubeletv1beta1.KubeletConfiguration, flags map[string]string, suffix string) (thresholds []string) {
 	hard := map[string]string{}
 	if file.EvictionHard == nil || *cmp.Or(file.MergeDefaultEvictionSettings, new(false)) {
 		maps.Copy(hard, defaultEvictionThresholds)
@@ -106,7 +112,7 @@ func listDiskThresholds(file kubeletv1beta1.KubeletConfiguration, flags map[stri
 			}
 		}
 		for signal, value := range signals {
-			if strings.HasSuffix(signal, "fs.available") {
+			if strings.HasSuffix(signal, suffix) {
 				thresholds = append(thresholds, value)
 			}
 		}

@@ -71,3 +71,11 @@ func TestListDiskThresholds(t *testing.T) {
 		}
 	}
 }
+
+func TestPodRules_ListsMemoryThresholds(t *testing.T) {
+	file := kubeletv1beta1.KubeletConfiguration{EvictionSoft: map[string]string{"memory.available": "10%"}}
+	got := newPodRules(file, map[string]string{"eviction-hard": "memory.available<1Gi,nodefs.available<5Gi"}).MemoryThresholds
+	if want := []string{"10%", "1Gi"}; !slices.Equal(got, want) {
+		t.Errorf("thresholds = %q, want %q", got, want)
+	}
+}

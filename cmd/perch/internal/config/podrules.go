@@ -23,8 +23,8 @@ type PodRules struct {
 	// StaticPodURL is the kubelet's staticPodURL, if it has one.
 	StaticPodURL string
 	Verification images.VerificationConfig
-	// DiskThresholds lists the amounts of free disk space below which the kubelet evicts Pods.
-	DiskThresholds []string
+	// DiskThresholds and MemoryThresholds list the amounts of free disk space and memory below which the kubelet evicts Pods.
+	DiskThresholds, MemoryThresholds []string
 	// maxPods and podsPerCore are the kubelet's limits on the number of Pods, or 0 if they are not set.
 	maxPods, podsPerCore int
 }
@@ -52,6 +52,7 @@ func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]stri
 		},
 	}
 	rules.DiskThresholds = listDiskThresholds(file, flags)
+	rules.MemoryThresholds = listThresholds(file, flags, "memory.available")
 	rules.maxPods = intSetting(flags["max-pods"], file.MaxPods)
 	rules.podsPerCore = intSetting(flags["pods-per-core"], file.PodsPerCore)
 	maps.Copy(rules.Features, file.FeatureGates)

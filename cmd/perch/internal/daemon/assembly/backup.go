@@ -10,6 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -82,6 +83,10 @@ func (n *Node) wireBackups(r *rollout.Rollout) error {
 	}
 	n.backups = &backup.Scheduler{Manager: manager, Schedule: schedule, SkipsDrills: !*c.Health.Rehearse}
 	r.Rehearser.OnLockBusy = n.backups.InterruptDrill
+	r.Etcd.CheckSnapshotSpace = func(ctx context.Context, old render.Manifest) error {
+		n.heartbeat()
+		return manager.Etcd.CheckSnapshotSpace(ctx, old.Pod, manager.Space)
+	}
 	n.etcdMonitor = &monitor.Monitor{Etcd: manager.Etcd, StateDir: c.State.Dir, ManifestDir: c.Kubelet.StaticPodPath, Defragments: c.Etcd.Defragment}
 	n.Agent.ReadDataStatus = func() agent.DataStatus {
 		record := manager.Record()

@@ -105,6 +105,8 @@ func (n *Node) newRehearser(r *rollout.Rollout, kubelet Kubelet) *rehearsal.Rehe
 		Host:    cmp.Or[rehearsal.Host](n.options.Dependencies.Host, rehearsal.LocalHost{}),
 		Log:     n.options.Log,
 		MaxPods: c.Kubelet.Rules.MaxPods(),
+
+		MemoryThresholds: c.Kubelet.Rules.MemoryThresholds,
 		// A directory inherits the SELinux label of its parent, and operators label only the volumes directory.
 		VolumesDir:       filepath.Join(c.State.Volumes, "rehearsal"),
 		FormerVolumesDir: filepath.Clean(c.State.Volumes) + "-rehearsal",

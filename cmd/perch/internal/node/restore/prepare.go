@@ -111,27 +111,29 @@ func (r *Runner) readSource(ctx context.Context, p *plan, work string) (err erro
 	if err := r.backups.Space.Check(work, 2*p.data.DatabaseSize()); err != nil {
 		return err
 	}
-	snapshot, err := os.OpenFile(filepath.Join(work, rehearsal.DrillSnapshot), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
+	path := filepath.Join(work, rehearsal.DrillSnapshot)
 	if _, statusErr := r.backups.Etcd.Usage(ctx, p.member.Pod); statusErr == nil {
 		p.source.Location = "a snapshot of member " + p.name
-		_, err = r.backups.Etcd.StreamSnapshot(ctx, p.member.Pod, snapshot)
+		_, err = r.backups.Etcd.SaveTemporarySnapshot(ctx, p.member.Pod, path)
 	} else {
 		p.source.Location = "the database file of member " + p.name + ", which may lack its last writes"
-		err = p.data.WriteSnapshot(snapshot)
+		err = copyDatabase(p.data, path)
 	}
-	if info, statErr := snapshot.Stat(); statErr == nil {
-		p.source.SizeBytes = info.Size()
-	}
-	if err = errors.Join(err, snapshot.Close()); err == nil {
-		err = p.source.VerifySnapshot(snapshot.Name())
+	if err == nil {
+		err = p.source.VerifySnapshot(path)
 	}
 	if err != nil {
 		return fmt.Errorf("read the data of member %s: %w; nothing was changed; if the data is lost, restore a backup", p.name, err)
 	}
 	return nil
+}
+
+func copyDatabase(data etcd.Data, path string) error {
+	snapshot, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(data.WriteSnapshot(snapshot), snapshot.Close())
 }
 
 // checkSource refuses data that this node's control plane could not use.

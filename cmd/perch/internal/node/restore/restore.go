@@ -24,6 +24,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/control"
@@ -133,7 +134,7 @@ func (r *Runner) loadConfig() error {
 	if r.backups, err = assembly.NewBackupManager(r.config, r.Version, r.Log); err != nil {
 		return err
 	}
-	r.backups.Space = backup.Space{HasNoReserve: true}
+	r.backups.Space = headroom.Disk{HasNoReserve: true}
 	return configErr
 }
 

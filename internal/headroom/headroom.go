@@ -1,4 +1,5 @@
-package backup
+// Package headroom keeps perch's own files from filling a disk, or from making the kubelet evict Pods.
+package headroom
 
 import (
 	"fmt"
@@ -12,8 +13,8 @@ import (
 // minFreePercent of every file system stays free, because it may also hold etcd's data.
 const minFreePercent = 5
 
-// Space decides whether a file system has room for a backup.
-type Space struct {
+// Disk decides whether a file system has room for a file. The zero value keeps 5% of each file system free.
+type Disk struct {
 	// Thresholds lists the kubelet's eviction thresholds for free space, such as "10%" or "1Gi".
 	Thresholds []string
 	// KubeletDirs lists directories on the file systems to which the thresholds apply.
@@ -23,7 +24,7 @@ type Space struct {
 }
 
 // Check returns an error if writing size bytes to dir would nearly fill its file system, or make the kubelet evict Pods.
-func (s Space) Check(dir string, size int64) error {
+func (d Disk) Check(dir string, size int64) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return fmt.Errorf("check free space in %s: %w", dir, err)
@@ -35,21 +36,21 @@ func (s Space) Check(dir string, size int64) error {
 	}
 	reserve := total / 100 * minFreePercent
 	reason := fmt.Sprintf("%d%% of the file system", minFreePercent)
-	if s.isWatchedByKubelet(fs) {
-		for _, threshold := range s.Thresholds {
+	if d.isWatchedByKubelet(fs) {
+		for _, threshold := range d.Thresholds {
 			// A hundredth of the file system is left for others to write in the meantime.
-			if bytes := parseThreshold(threshold, total) + total/100; bytes > reserve {
+			if bytes := ParseThreshold(threshold, total) + total/100; bytes > reserve {
 				reserve = bytes
 				reason = "the kubelet's eviction threshold of " + threshold
 			}
 		}
 	}
-	if s.HasNoReserve {
+	if d.HasNoReserve {
 		reserve = 0
 		reason = "what it holds now"
 	}
 	if free-size < reserve {
-		return &SpaceError{Dir: dir, Reserve: reason, MissingBytes: reserve + size - free}
+		return &SpaceError{Dir: dir, Reserve: reason}
 	}
 	return nil
 }
@@ -58,18 +59,17 @@ func (s Space) Check(dir string, size int64) error {
 type SpaceError struct {
 	Dir string
 	// Reserve describes the space that must stay free.
-	Reserve      string
-	MissingBytes int64
+	Reserve string
 }
 
-// Error omits MissingBytes, so that a lasting failure keeps its message.
+// Error has no amounts, so that a lasting failure keeps its message.
 func (e *SpaceError) Error() string {
 	return fmt.Sprintf("%s has too little free space beyond %s", e.Dir, e.Reserve)
 }
 
 // isWatchedByKubelet compares file systems by their type and size, because each btrfs subvolume has its own device.
-func (s Space) isWatchedByKubelet(fs unix.Statfs_t) bool {
-	for _, dir := range s.KubeletDirs {
+func (d Disk) isWatchedByKubelet(fs unix.Statfs_t) bool {
+	for _, dir := range d.KubeletDirs {
 		var other unix.Statfs_t
 		if unix.Statfs(dir, &other) == nil && other.Type == fs.Type && other.Blocks == fs.Blocks {
 			return true
@@ -78,8 +78,9 @@ func (s Space) isWatchedByKubelet(fs unix.Statfs_t) bool {
 	return false
 }
 
-// parseThreshold returns zero for a threshold that is disabled or invalid (pkg/kubelet/eviction, parseThresholdStatement).
-func parseThreshold(threshold string, total int64) int64 {
+// ParseThreshold returns the bytes that an eviction threshold stands for, given the capacity of its resource. It returns zero
+// for a threshold that is disabled or invalid (pkg/kubelet/eviction, parseThresholdStatement).
+func ParseThreshold(threshold string, total int64) int64 {
 	if number, isPercentage := strings.CutSuffix(threshold, "%"); isPercentage {
 		percent, err := strconv.ParseFloat(number, 64)
 		if err != nil || percent >= 100 {

@@ -1,0 +1,45 @@
+package rollout_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+func TestRollout_RespectsEvictionThresholdsOnlyInAnOrdinaryUpdate(t *testing.T) {
+	for name, test := range map[string]struct {
+		prepare func(m *machine, next *state.Revision)
+		want    lifecycle.Outcome
+	}{
+		"an update of a healthy node waits": {func(*machine, *state.Revision) {}, lifecycle.Held},
+		"a failing node continues": {func(m *machine, _ *state.Revision) {
+			m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) {
+				return map[string]string{"kube-scheduler.yaml": "it crashes"}, nil
+			}
+		}, lifecycle.Confirmed},
+		"a degraded node continues": {func(m *machine, _ *state.Revision) {
+			m.judge = unhealthyWith("s:1")
+			m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-scheduler=s:1", "other=s:1"), lifecycle.Degraded)
+		}, lifecycle.Confirmed},
+		"--alone continues":    {func(m *machine, _ *state.Revision) { m.IsAlone = func() bool { return true } }, lifecycle.Confirmed},
+		"a rollback continues": {func(_ *machine, next *state.Revision) { next.Source = state.SourceOperator }, lifecycle.Confirmed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, etcd := withEtcd(t)
+			m.Etcd.CheckSnapshotSpace = func(context.Context, render.Manifest) error { return errors.New("the disk is nearly full") }
+			next := revision("c3", "etcd=etcd:3.6.2", "kube-scheduler=s:3")
+			test.prepare(m, &next)
+			err := m.apply(next, test.want)
+			if hasSnapshot := !etcd.saved.IsZero(); hasSnapshot != (test.want == lifecycle.Confirmed) {
+				t.Errorf("a snapshot was taken = %t, error = %v", hasSnapshot, err)
+			}
+			if test.want == lifecycle.Held {
+				has(t, err, "could make the kubelet evict Pods", "the disk is nearly full", "perch sync --alone")
+			}
+		})
+	}
+}
