@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +31,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -44,10 +46,9 @@ type Manager struct {
 	Node, Version string
 	StateDir      string
 	ManifestDir   string
-	// NodeFiles lists the files, such as the kubelet's, that a new machine needs although no Pod uses them.
-	NodeFiles []string
-	Volumes   *volumes.Dir
-	Etcd      *etcd.Client
+	Host          Host
+	Volumes       *volumes.Dir
+	Etcd          *etcd.Client
 	// Etcdutl is the host path of the program that restores snapshots, or empty.
 	Etcdutl string
 	Space   headroom.Disk
@@ -87,6 +88,7 @@ func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
 	}
 	o.record.Local = state.BackupTarget{Last: &stored}
 	o.record.Omitted = description.Omitted
+	o.record.Excluded = description.Excluded
 	m.Log.WithFields(logrus.Fields{"file": stored.Name, "bytes": stored.SizeBytes, "took": time.Since(started).Round(time.Millisecond)}).Info("saved backup")
 	if err := prune(ctx, m.localStore(), m.Config.Retention, description.Name(), o.record.Proven); err != nil {
 		return stored, o.recordFailure(ctx, "", err)
@@ -145,8 +147,13 @@ func (m *Manager) capture(ctx context.Context, snapshotPath string) (archive.Des
 	if err != nil {
 		return archive.Description{}, nil, preferCause(ctx, err)
 	}
-	files := m.collectFiles(installed)
-	description := m.describe(installed, member, status, files)
+	standIns, standInErr := m.listInactiveStandIns(installed)
+	manifests := slices.Concat(installed, standIns)
+	files := m.collectFiles(manifests)
+	if standInErr != nil {
+		files.omit("any stand-ins", standInErr)
+	}
+	description := m.describe(manifests, member, status, files)
 	saved, err := m.Etcd.SaveTemporarySnapshot(ctx, member.Pod, snapshotPath)
 	if err != nil {
 		return description, nil, preferCause(ctx, err)
@@ -187,7 +194,10 @@ func (m *Manager) describe(installed render.Manifests, member render.Manifest, s
 		ManifestDir:      m.ManifestDir,
 		EncryptionConfig: findHostFile(installed, controlplane.APIServer, controlplane.EncryptionConfigFlag),
 		Etcd:             archive.Etcd{Version: status.Local().Version, Image: component.Container.Image, ClusterID: status.ID},
+		DropInDir:        m.Host.DropInDir,
+		Directories:      files.directories,
 		Omitted:          files.omitted,
+		Excluded:         files.excluded,
 	}
 	if stored, err := state.Read(m.StateDir); err == nil && stored.Confirmed != nil {
 		description.Commit = stored.Confirmed.Commit
@@ -211,4 +221,17 @@ func (m *Manager) FindMember() (installed render.Manifests, member render.Manife
 	installed = scan.Pods()
 	member, err = etcd.SelectMember(installed)
 	return installed, member, err
+}
+
+// listInactiveStandIns returns the stand-ins of the confirmed revision that are not in the manifest directory.
+func (m *Manager) listInactiveStandIns(installed render.Manifests) (render.Manifests, error) {
+	stored, err := state.OpenReadOnly(m.StateDir)
+	if err != nil || stored.State().Confirmed == nil {
+		return nil, err
+	}
+	revision, err := stored.Load(stored.State().Confirmed.Digest)
+	return slices.DeleteFunc(revision.Manifests, func(manifest render.Manifest) bool {
+		_, isStandIn := standin.RuleFor(manifest.Pod)
+		return !isStandIn || installed.Of(manifest.File) != nil
+	}), err
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup/archive"
@@ -42,24 +44,27 @@ type fileSet struct {
 	// locate maps a host path in a manifest to the place where this process finds it.
 	locate func(string) string
 
-	list      []archive.File
-	omitted   []string
-	seen      map[string]bool
-	sizeBytes int64
+	list        []archive.File
+	directories map[string]archive.Directory
+	// omitted lists what a new machine may miss, and excluded what it does not need. Each entry includes the reason.
+	omitted, excluded []string
+	seen              map[string]bool
+	// sizeBytes is the size of the files, and indexBytes that of their names and those of the directories.
+	sizeBytes, indexBytes int64
 }
 
 // collectFiles returns the manifests, their ConfigMap and Secret files, and the host files that their flags name, directly
-// or through a configuration file. It also returns the NodeFiles.
-func (m *Manager) collectFiles(installed render.Manifests) *fileSet {
-	files := &fileSet{locate: m.locateFile, seen: map[string]bool{}}
-	// The control plane comes first, so that the limits cannot cost it a key.
-	installed = slices.Clone(installed)
-	slices.SortStableFunc(installed, func(a, b render.Manifest) int {
+// or through a configuration file. It adds the kubelet's files, and then whatever else the Pods mount, so that the limits
+// cannot cost the control plane a key.
+func (m *Manager) collectFiles(manifests render.Manifests) *fileSet {
+	files := &fileSet{locate: m.locateFile, seen: map[string]bool{}, directories: map[string]archive.Directory{}}
+	manifests = slices.Clone(manifests)
+	slices.SortStableFunc(manifests, func(a, b render.Manifest) int {
 		return len(controlplane.Detect(b.Pod)) - len(controlplane.Detect(a.Pod))
 	})
-	for _, manifest := range installed {
-		files.add(filepath.Join(m.ManifestDir, manifest.File))
-		for _, container := range slices.Concat(manifest.Pod.Spec.InitContainers, manifest.Pod.Spec.Containers) {
+	for _, manifest := range manifests {
+		files.addManifest(filepath.Join(m.ManifestDir, manifest.File), manifest)
+		for _, container := range listContainers(manifest.Pod) {
 			files.addFlags(manifest.Pod, container)
 		}
 		for _, volume := range manifest.Pod.Spec.Volumes {
@@ -68,18 +73,53 @@ func (m *Manager) collectFiles(installed render.Manifests) *fileSet {
 			}
 		}
 	}
-	for _, file := range m.NodeFiles {
+	for _, file := range m.Host.Files {
 		files.add(file)
 	}
+	if m.Host.DropInDir != "" {
+		files.addDropIns(m.Host.DropInDir)
+	}
+	m.addMounts(files, manifests)
+	files.omitted = shorten(files.omitted)
+	files.excluded = shorten(files.excluded)
 	return files
+}
+
+func listContainers(pod *corev1.Pod) []corev1.Container {
+	return slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)
 }
 
 // locateFile returns the place of a host path, which differs only for volumes if state.volumes is set.
 func (m *Manager) locateFile(hostPath string) string {
-	if relative, isInVolume := strings.CutPrefix(hostPath, configmap.Root+"/"); isInVolume {
-		return m.Volumes.Path(relative)
+	if IsWithin(hostPath, configmap.Root) {
+		return m.Volumes.Path(strings.TrimPrefix(hostPath, configmap.Root))
 	}
 	return hostPath
+}
+
+// addManifest adds a manifest. An inactive stand-in has no file, but a new machine needs it until the cluster runs its Pod.
+func (s *fileSet) addManifest(hostPath string, manifest render.Manifest) {
+	if _, err := os.Lstat(hostPath); !errors.Is(err, fs.ErrNotExist) {
+		s.add(hostPath)
+	} else if err := s.insert(archive.File{Path: hostPath, Mode: 0o600, Data: manifest.Data}); err != nil {
+		s.omit(hostPath, err)
+	}
+}
+
+// addDropIns adds the files that the kubelet reads in its --config-dir (cmd/kubelet/app/server.go, mergeKubeletConfigurations).
+func (s *fileSet) addDropIns(dir string) {
+	err := s.insertDirectory(dir)
+	if err == nil {
+		err = fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
+			if err == nil && path.Ext(name) == ".conf" {
+				s.add(path.Join(dir, name))
+			}
+			return err
+		})
+	}
+	if err != nil {
+		s.omit(dir, err)
+	}
 }
 
 func (s *fileSet) addFlags(pod *corev1.Pod, container corev1.Container) {
@@ -165,59 +205,148 @@ func (s *fileSet) add(hostPath string) []byte {
 	}
 	s.seen[hostPath] = true
 	file, err := s.read(hostPath)
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
-			s.omit(hostPath, err)
-		}
-		return nil
+	if err == nil {
+		err = s.insert(file)
 	}
+	switch {
+	case err == nil:
+		return file.Data
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		delete(s.seen, hostPath) // It may be a directory or a socket in a mount.
+	default:
+		s.omit(hostPath, err)
+	}
+	return nil
+}
+
+// errFull means that a file or a directory would exceed the limits of the format.
+var errFull = fmt.Errorf("a backup holds at most %d files with %d MiB", archive.MaxFiles, archive.MaxFilesBytes>>20)
+
+// insert adds a file that has been read, and the directories above it.
+func (s *fileSet) insert(file archive.File) error {
+	if s.sizeBytes+int64(len(file.Data)) > archive.MaxFilesBytes || len(s.list) == archive.MaxFiles {
+		return errFull
+	}
+	if err := s.insertDirectory(path.Dir(file.Path)); err != nil {
+		return err
+	}
+	if err := s.reserveName(file.Path); err != nil {
+		return err
+	}
+	s.seen[file.Path] = true
 	s.list = append(s.list, file)
 	s.sizeBytes += int64(len(file.Data))
-	return file.Data
+	return nil
+}
+
+// insertDirectory records the mode and the owner of a directory and of those above it. Many a key relies on them.
+func (s *fileSet) insertDirectory(hostPath string) error {
+	if _, isKnown := s.directories[hostPath]; isKnown || hostPath == path.Dir(hostPath) {
+		return nil
+	}
+	if err := s.insertDirectory(path.Dir(hostPath)); err != nil {
+		return err
+	}
+	dir := archive.Directory{Mode: 0o755}
+	info, err := os.Stat(s.locate(hostPath))
+	if err == nil {
+		stat := info.Sys().(*syscall.Stat_t)
+		dir = archive.Directory{Mode: uint32(stat.Mode) & 0o7777, UID: int(stat.Uid), GID: int(stat.Gid)} // Mode is shorter on macOS.
+	} else if !IsWithin(configmap.Root, hostPath) { // The parents of the volumes need not exist if state.volumes is set.
+		return err
+	}
+	if hostPath == configmap.Root { // Pods read their Secrets with other users, so only this mode protects them.
+		dir.Mode = 0o700
+	}
+	if len(s.directories) == archive.MaxDirectories {
+		return errFull
+	}
+	if err := s.reserveName(hostPath); err != nil {
+		return err
+	}
+	s.directories[hostPath] = dir
+	return nil
+}
+
+// reserveName returns an error unless the description can list another path.
+func (s *fileSet) reserveName(hostPath string) error {
+	const entryBytes = 100 // This covers a hash, or a mode and an owner.
+	name, err := json.Marshal(hostPath)
+	if err != nil || !utf8.ValidString(hostPath) {
+		return errors.New("its name is not UTF-8")
+	}
+	size := int64(len(name) + entryBytes)
+	if s.indexBytes+size > archive.MaxIndexBytes {
+		return errFull
+	}
+	s.indexBytes += size
+	return nil
 }
 
 func (s *fileSet) omit(hostPath string, err error) {
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}
-	const maxOmitted = 20
-	if len(s.omitted) < maxOmitted {
-		s.omitted = append(s.omitted, fmt.Sprintf("%s (%v)", strings.ToValidUTF8(hostPath, "\uFFFD"), err))
-	}
+	s.omitted = appendPath(s.omitted, hostPath, err.Error())
 }
 
-// read treats a directory, a socket or a device like a missing file.
+func (s *fileSet) exclude(hostPath, reason string) {
+	s.excluded = appendPath(s.excluded, hostPath, reason)
+}
+
+func appendPath(list []string, hostPath, reason string) []string {
+	const maxPathBytes = 500
+	entry := fmt.Sprintf("%s (%s)", sanitize.Text(strings.ToValidUTF8(hostPath, "\uFFFD"), maxPathBytes), reason)
+	if slices.Contains(list, entry) {
+		return list
+	}
+	return append(list, entry)
+}
+
+// shorten limits a list of paths to what a warning can show.
+func shorten(list []string) []string {
+	const maxEntries = 20
+	if len(list) <= maxEntries {
+		return list
+	}
+	return append(list[:maxEntries], fmt.Sprintf("%d more paths", len(list)-maxEntries))
+}
+
+// read follows links, and treats a directory, a socket or a device like a missing file.
 func (s *fileSet) read(hostPath string) (archive.File, error) {
-	info, err := os.Stat(s.locate(hostPath))
+	location := s.locate(hostPath)
+	if location == "/" {
+		return archive.File{}, fs.ErrNotExist
+	}
+	return readFile(os.DirFS(path.Dir(location)), path.Base(location), hostPath)
+}
+
+// readFile is like fileSet.read for a name in dir.
+func readFile(dir fs.FS, name, hostPath string) (archive.File, error) {
+	if !utf8.ValidString(hostPath) {
+		return archive.File{}, errors.New("its name is not UTF-8")
+	}
+	info, err := fs.Stat(dir, name)
 	switch {
 	case err != nil:
 		return archive.File{}, err
 	case !info.Mode().IsRegular():
 		return archive.File{}, fs.ErrNotExist
-	case !utf8.ValidString(hostPath):
-		return archive.File{}, errors.New("its name is not UTF-8")
 	case info.Size() > maxFileBytes:
 		return archive.File{}, fmt.Errorf("it exceeds %d MiB", maxFileBytes>>20)
-	case s.sizeBytes+info.Size() > archive.MaxFilesBytes, len(s.list) == archive.MaxFiles:
-		return archive.File{}, fmt.Errorf("a backup holds at most %d files with %d MiB", archive.MaxFiles, archive.MaxFilesBytes>>20)
 	}
-	opened, err := os.Open(s.locate(hostPath))
+	opened, err := dir.Open(name)
 	if err != nil {
 		return archive.File{}, err
 	}
 	defer opened.Close() //nolint:errcheck // The file is only read.
-	// A file that is replaced meanwhile may be larger, and must neither be cut off nor exceed the limits.
-	limit := min(maxFileBytes, archive.MaxFilesBytes-s.sizeBytes)
-	file := archive.File{Path: hostPath, Mode: info.Mode().Perm()}
+	stat := info.Sys().(*syscall.Stat_t)
+	file := archive.File{Path: hostPath, Mode: info.Mode().Perm(), UID: int(stat.Uid), GID: int(stat.Gid)}
 	if info.Size() > 0 { // The files in /proc have no size, and reading one may block.
-		file.Data, err = io.ReadAll(io.LimitReader(opened, limit+1))
+		file.Data, err = io.ReadAll(io.LimitReader(opened, maxFileBytes+1))
 	}
-	if int64(len(file.Data)) > limit {
+	if len(file.Data) > maxFileBytes { // A file that is replaced meanwhile must not be cut off.
 		err = errors.New("it grew while it was read")
-	}
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		file.UID = int(stat.Uid)
-		file.GID = int(stat.Gid)
 	}
 	return file, err
 }

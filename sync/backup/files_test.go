@@ -48,10 +48,10 @@ func TestManager_CollectsTheFilesThatPodsUse(t *testing.T) {
 		"host/admission.yaml":           "plugins: [{configuration: {kubeConfigFile: /k8s/webhook/kubeconfig}}]\r\n",
 		"host/webhook/kubeconfig":       "users: [{user: {client-key: client.key}}]\nloop: /k8s/admission.yaml",
 	}
-	for _, name := range []string{"host/ca.crt", "host/ca.key", "host/sa.pub", "host/sa.key", "host/sni.pem", "host/sni.private", "host/webhook/client.key", "volumes/abc/sub/secret"} {
+	for _, name := range []string{"host/ca.crt", "host/ca.key", "host/sa.pub", "host/sa.key", "host/sni.pem", "host/sni.private", "host/unnamed.key", "host/webhook/client.key", "volumes/abc/sub/secret"} {
 		wanted[name] = "content of " + name
 	}
-	others := map[string]string{"host/audit.log": "x", "host/unrelated.key": "x", "volumes/def/old": "x", "host/huge.yaml": strings.Repeat("x", maxFileBytes+1)}
+	others := map[string]string{"host/audit.log": "x", "unmounted.key": "x", "volumes/def/old": "x", "host/huge.yaml": strings.Repeat("x", maxFileBytes+1)}
 	for _, files := range []map[string]string{wanted, others} {
 		for name, content := range files {
 			path := filepath.Join(dir, name)

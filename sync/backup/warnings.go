@@ -25,7 +25,7 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 	if len(record.Omitted) > 0 {
 		advice = append(advice, lifecycle.Advice{
 			Problem: "the last backup lacks " + strings.Join(record.Omitted, ", "),
-			Fix:     "let root own these files, or back them up in another way",
+			Fix:     "mount only the files that the Pods need, let root own them, or back them up in another way",
 		})
 	}
 	for _, destination := range c.Destinations {

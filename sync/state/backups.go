@@ -19,6 +19,8 @@ type Backups struct {
 	Destinations map[string]BackupTarget `json:"destinations,omitempty"`
 	// Omitted lists the files that the last backup should contain but does not, each with the reason.
 	Omitted []string `json:"omitted,omitempty"`
+	// Excluded lists the mounted paths that the last backup has left out by design, such as logs, each with the reason.
+	Excluded []string `json:"excluded,omitempty"`
 	// Drill is the result of the last restore drill of a local backup.
 	Drill *Drill `json:"drill,omitempty"`
 	// Proven lists the last drills that have passed, oldest first.

@@ -2,7 +2,7 @@
 // directory, encrypted with age. It has these entries:
 //
 //	backup.json   the Description
-//	files/PATH    the node's file /PATH
+//	files/PATH    the node's file or directory /PATH
 //	snapshot.db   the etcd snapshot, as `etcdctl snapshot save` writes it
 //
 // Backups are stored data. Every later release must read each version of this format.
@@ -17,6 +17,8 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -32,6 +34,10 @@ const (
 	// MaxFilesBytes limits the total size of the other files, which are held in memory, and MaxFiles their number.
 	MaxFilesBytes = 16 << 20
 	MaxFiles      = 2000
+	// MaxDirectories limits Description.Directories, and MaxIndexBytes the JSON of that and of Description.Files. Both keep a
+	// backup within what the first reader of this format accepts.
+	MaxDirectories = 2000
+	MaxIndexBytes  = maxDescriptionBytes * 3 / 4
 
 	descriptionEntry = "backup.json"
 	snapshotEntry    = "snapshot.db"
@@ -58,11 +64,32 @@ type Description struct {
 	ManifestDir string `json:"manifestDir"`
 	// EncryptionConfig is the API server's EncryptionConfiguration among the files. It is empty if there is none.
 	EncryptionConfig string `json:"encryptionConfig,omitempty"`
-	Etcd             Etcd   `json:"etcd"`
+	// DropInDir is the kubelet's --config-dir, without which it does not start. It is empty if there is none.
+	DropInDir string `json:"dropInDir,omitempty"`
+	Etcd      Etcd   `json:"etcd"`
 	// Files maps the path of each file to its hexadecimal SHA-256.
 	Files map[string]string `json:"files"`
+	// Directories describes the directories above the files, and the empty ones that a node needs, by their paths. The first
+	// backups of this format have none.
+	Directories map[string]Directory `json:"directories,omitempty"`
 	// Omitted lists the files that could not be included, each with the reason.
 	Omitted []string `json:"omitted,omitempty"`
+	// Excluded lists the mounted paths that no backup includes, such as logs, each with the reason.
+	Excluded []string `json:"excluded,omitempty"`
+}
+
+// Directory is a directory of the node.
+type Directory struct {
+	// Mode holds the bits of chmod(2).
+	Mode uint32 `json:"mode"`
+	UID  int    `json:"uid"`
+	GID  int    `json:"gid"`
+}
+
+// FileMode returns the permissions, and the bits that make a directory sticky or pass its group on.
+func (d Directory) FileMode() fs.FileMode {
+	header := tar.Header{Mode: int64(d.Mode)}
+	return header.FileInfo().Mode() & (fs.ModePerm | fs.ModeSticky | fs.ModeSetgid)
 }
 
 // Etcd describes the snapshot and the cluster from which it was taken.
@@ -122,10 +149,9 @@ func Write(w io.Writer, description Description, files []File, snapshot io.Reade
 		return err
 	}
 	err = add(tar.Header{Name: descriptionEntry, Mode: 0o600, Size: int64(len(text) + 1)}, bytes.NewReader(append(text, '\n')))
-	for _, file := range files {
+	for _, entry := range listEntries(description.Directories, files) {
 		if err == nil {
-			header := tar.Header{Name: filesDir + file.Path, Mode: int64(file.Mode.Perm()), Uid: file.UID, Gid: file.GID, Size: int64(len(file.Data))}
-			err = add(header, bytes.NewReader(file.Data))
+			err = add(entry.header, bytes.NewReader(entry.data))
 		}
 	}
 	if err == nil {
@@ -138,6 +164,26 @@ func Write(w io.Writer, description Description, files []File, snapshot io.Reade
 		err = errors.Join(err, closeErr)
 	}
 	return err
+}
+
+type fileEntry struct {
+	header tar.Header
+	data   []byte
+}
+
+// listEntries returns the entries below filesDir. The content of each directory follows it directly, because tar sets a
+// directory's mode as soon as it has left it.
+func listEntries(directories map[string]Directory, files []File) (entries []fileEntry) {
+	for path, dir := range directories {
+		header := tar.Header{Typeflag: tar.TypeDir, Name: filesDir + path + "/", Mode: int64(dir.Mode), Uid: dir.UID, Gid: dir.GID}
+		entries = append(entries, fileEntry{header: header})
+	}
+	for _, file := range files {
+		header := tar.Header{Name: filesDir + file.Path, Mode: int64(file.Mode.Perm()), Uid: file.UID, Gid: file.GID, Size: int64(len(file.Data))}
+		entries = append(entries, fileEntry{header, file.Data})
+	}
+	slices.SortFunc(entries, func(a, b fileEntry) int { return strings.Compare(a.header.Name, b.header.Name) })
+	return entries
 }
 
 func hashFile(file File) string {

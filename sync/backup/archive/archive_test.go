@@ -152,6 +152,7 @@ func TestRead_RefusesOtherFiles(t *testing.T) {
 		"a link":              {pack(t, describe(""), entry{Header: tar.Header{Name: "files/a", Typeflag: tar.TypeSymlink, Linkname: "/etc"}}), "not a regular file"},
 		"an undescribed file": {pack(t, describe(""), snapshot, named("files/a", "x")), "does not match its hash"},
 		"a missing file":      {pack(t, describe(`, "files": {"/a": "00"}`), snapshot), "0 of its 1 files"},
+		"a bad directory":     {pack(t, describe(`, "directories": {"/a/../etc": {}}`), snapshot), "invalid directory"},
 		"a huge snapshot":     {pack(t, entry{Header: tar.Header{Name: "snapshot.db", Size: MaxSnapshotBytes + 1}}), "exceeds the limit of 32 GiB"},
 		"a huge file":         {pack(t, entry{Header: tar.Header{Name: "files/a", Size: 1 << 40}}), "exceed the limit"},
 		"control characters":  {pack(t, named("\x1b[2J", "")), `"\x1b[2J"`},

@@ -244,6 +244,11 @@ func (c *contentReader) checkCompleteness() error {
 	case c.snapshotSize != description.Etcd.SizeBytes:
 		return newFormatError("it is damaged: %s is missing, or does not have the size in %s", snapshotEntry, descriptionEntry)
 	}
+	for path := range description.Directories {
+		if relative, isAbsolute := strings.CutPrefix(path, "/"); !isAbsolute || !fs.ValidPath(relative) || relative == "." {
+			return newFormatError("it is not a perch backup: it describes the invalid directory %.200q", path)
+		}
+	}
 	for _, file := range c.contents.Files {
 		if description.Files[file.Path] != hashFile(file) {
 			return newFormatError("it is damaged: the file %.200q does not match its hash", file.Path)

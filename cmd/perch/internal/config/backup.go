@@ -60,9 +60,29 @@ func LacksOnlyTheKubelet(err error) bool {
 	return ok && !slices.ContainsFunc(problems, func(p strictyaml.Problem) bool { return !strings.HasPrefix(p.Field, "kubelet.") })
 }
 
-// ListNodeFiles returns the files with which a new machine can run this node's kubelet, and kubeadm's credentials for an
+// BackupHost describes the files that backups must include or leave out, apart from those that the manifests name.
+func (c AgentConfiguration) BackupHost() backup.Host {
+	host := backup.Host{
+		Files:       c.listNodeFiles(),
+		DropInDir:   c.Kubelet.DropInDir,
+		KubeletDir:  c.Kubelet.RootDir,
+		OwnDirs:     []string{filepath.Dir(DefaultPath), c.Etcd.Snapshots},
+		Credentials: []string{c.Path}, // The URL of a notification may be a secret.
+	}
+	for _, file := range c.fileReferences() {
+		// The agent only borrows the credentials of the kubelet and of etcd.
+		isBorrowed := strings.HasPrefix(file.field, "kubelet.") || strings.HasPrefix(file.field, "etcd.")
+		isPublic := slices.ContainsFunc([]string{".caFile", ".certificateFile", ".knownHostsFile"}, func(suffix string) bool { return strings.HasSuffix(file.field, suffix) })
+		if file.path != "" && !isBorrowed && !isPublic {
+			host.Credentials = append(host.Credentials, file.path)
+		}
+	}
+	return host
+}
+
+// listNodeFiles returns the files with which a new machine can run this node's kubelet, and kubeadm's credentials for an
 // administrator. Some of them may not exist.
-func (c AgentConfiguration) ListNodeFiles() []string {
+func (c AgentConfiguration) listNodeFiles() []string {
 	k := c.Kubelet
 	files := slices.Concat([]string{k.KubeconfigPath, k.ClientCertificatePath()}, c.ListAdminKubeconfigs(), k.Flags)
 	if k.Config != "" {

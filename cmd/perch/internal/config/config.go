@@ -68,6 +68,8 @@ type AgentConfiguration struct {
 	// state.dir is not the default.
 	Socket string `json:"socket,omitempty"`
 
+	// Path is the absolute path of the file.
+	Path string `json:"-"`
 	// HoldFile is the path of the file named "hold" next to the configuration. The node is held while it exists.
 	HoldFile string `json:"-"`
 	// RunningKubelet is the kubelet process whose flags were read. It is zero if no kubelet was running.
@@ -111,6 +113,8 @@ type Kubelet struct {
 	FileCheckInterval time.Duration `json:"-"`
 	// CertDir is the kubelet's --cert-dir, in which it rotates its client certificate.
 	CertDir string `json:"-"`
+	// DropInDir is the kubelet's --config-dir, or empty.
+	DropInDir string `json:"-"`
 	// RotatesCertificates is true if the kubelet renews its client certificate.
 	RotatesCertificates bool `json:"-"`
 	// Rules holds the kubelet's settings for admitting Pods and pulling images.
@@ -264,9 +268,10 @@ func parse(path string, data []byte, checkHost func(*AgentConfiguration) stricty
 	isEmpty := reflect.ValueOf(c).IsZero()
 	c.Raw = data
 	c.setDefaults()
-	if c.HoldFile, err = filepath.Abs(filepath.Join(filepath.Dir(path), "hold")); err != nil {
+	if c.Path, err = filepath.Abs(path); err != nil {
 		return c, err
 	}
+	c.HoldFile = filepath.Join(filepath.Dir(c.Path), "hold")
 	if isEmpty && len(problems) > 0 {
 		return c, strictyaml.FileError{File: path, Problems: problems}
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -76,6 +77,9 @@ func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning 
 	setDefault(&c.Kubelet.RootDir, "/var/lib/kubelet")
 	// The default does not follow --root-dir (cmd/kubelet/app/options/options.go, NewKubeletFlags).
 	c.Kubelet.CertDir = cmp.Or(flags.resolvePath("cert-dir"), "/var/lib/kubelet/pki")
+	if dir := flags.resolvePath("config-dir"); filepath.IsAbs(dir) {
+		c.Kubelet.DropInDir = filepath.Clean(dir)
+	}
 	c.Kubelet.RotatesCertificates = isCertificateRotationEnabled(file, flags)
 	setDefault(&c.Kubelet.KubeconfigPath, cmp.Or(flags.resolvePath("kubeconfig"), defaultKubeletKubeconfig))
 	setDefault(&c.Kubelet.Healthz, resolveHealthzURL(file, flags))

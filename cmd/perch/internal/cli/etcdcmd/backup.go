@@ -25,6 +25,8 @@ type backupResult struct {
 	Copies []string `json:"copies"`
 	// Omitted lists the files that the backup should contain but does not, each with the reason.
 	Omitted []string `json:"omitted,omitempty"`
+	// Excluded lists the mounted paths that no backup includes, such as logs, each with the reason.
+	Excluded []string `json:"excluded,omitempty"`
 }
 
 func newBackupCommand(o *cli.Options) *cobra.Command {
@@ -32,9 +34,10 @@ func newBackupCommand(o *cli.Options) *cobra.Command {
 		Use:   "backup",
 		Short: "Back up the control plane",
 		Long: `Write one file with a verified snapshot of etcd, this node's manifests, and the
-certificates, keys and configuration files that they use. The file is stored
-unencrypted in the state directory, and encrypted in each of backup.destinations
-in the agent configuration. Older backups are pruned as backup.retention says.
+certificates, keys and configuration files that they use or mount. The file is
+stored unencrypted in the state directory, and encrypted in each of
+backup.destinations in the agent configuration. Older backups are pruned as
+backup.retention says.
 
 The command fails if any destination does. It is refused while the agent
 replaces Pods.`,
@@ -59,6 +62,7 @@ replaces Pods.`,
 			}
 			if record := manager.Record(); record != nil {
 				result.Omitted = record.Omitted
+				result.Excluded = record.Excluded
 			}
 			return cli.WrapFailure(errors.Join(o.Print(cmd.OutOrStdout(), result, result.printText), takeErr, copyErr))
 		},
@@ -70,6 +74,9 @@ func (r backupResult) printText(out io.Writer) error {
 	w.Printf("Saved %s (%s, not encrypted)\n", r.Path, terminal.FormatBytes(r.SizeBytes))
 	for _, location := range r.Copies {
 		w.Printf("Copied to %s\n", location)
+	}
+	for _, file := range r.Excluded {
+		w.Printf("Left out %s\n", file)
 	}
 	for _, file := range r.Omitted {
 		w.Printf("Warning: the backup lacks %s\n", file)

@@ -2,9 +2,12 @@ package etcdcmd
 
 import (
 	"errors"
+	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
@@ -28,7 +31,9 @@ and keeps the old data under a dated name. No API server starts while a member o
 the old cluster answers. Afterward, the node stays held until "perch release".
 
 After a failure or a reboot, run the same command again to continue. On a new
-machine, it first installs the certificates and manifests from the backup.`,
+machine, it first installs the certificates and manifests from the backup. It
+replaces no file, and writes outside the directories of the kubelet and of
+Kubernetes only below --allow-path, which --yes does not imply.`,
 		Example: `  perch etcd restore cp-1_3f9a0c1e_20261229T060000Z.tar.zst.age --identity key.txt
 
   # Continue with this member alone after two others were lost
@@ -42,6 +47,12 @@ machine, it first installs the certificates and manifests from the backup.`,
 			if (request.Backup != "") == (request.FromMember || request.Undo) {
 				return cli.WithExitCode(cli.ExitUsage, errors.New("specify one of BACKUP, --from-member and --undo; see `perch etcd backups`"))
 			}
+			for i, path := range request.AllowedPaths {
+				if request.AllowedPaths[i] = filepath.Clean(path); !filepath.IsAbs(path) || request.AllowedPaths[i] == "/" {
+					return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("--allow-path must be an absolute path below /, such as /etc/haproxy, got %q", path))
+				}
+			}
+			request.CommandLine = listCommandLine(cmd, args)
 			if request.Identities, err = identityFiles.read(); err != nil {
 				return err
 			}
@@ -64,9 +75,35 @@ machine, it first installs the certificates and manifests from the backup.`,
 	set.StringSliceVar(&request.Members, "members", nil, "members of the new cluster, each as `NAME` or NAME=PEER-URL (default: those in the backup)")
 	set.StringVar(&request.Join, "join", "", "take part in the restore with this `ID`, which the first node prints")
 	set.StringSliceVar(&request.ConfirmedOff, "confirm-off", nil, "confirm that the unreachable members with these `names` are off")
+	set.StringArrayVar(&request.AllowedPaths, "allow-path", nil, "let a new machine receive the backup's files at or below this `path` (repeatable)")
 	set.BoolVar(&request.IgnoresDrill, "ignore-drill", false, "restore the data even if it fails the drill")
 	for _, other := range []string{"members", "join"} {
 		cmd.MarkFlagsMutuallyExclusive("from-member", "undo", other)
 	}
 	return cmd
+}
+
+// listCommandLine returns the words of a command that has the same effect as the running one.
+func listCommandLine(cmd *cobra.Command, args []string) []string {
+	words := append(strings.Fields(cmd.CommandPath()), args...)
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		values := []string{flag.Value.String()}
+		if list, isList := flag.Value.(pflag.SliceValue); isList {
+			values = list.GetSlice()
+		}
+		if flag.Value.Type() == "stringSlice" {
+			values = []string{strings.Join(values, ",")}
+		}
+		for _, value := range values {
+			switch {
+			case flag.NoOptDefVal == "":
+				words = append(words, "--"+flag.Name, value)
+			case flag.NoOptDefVal == value:
+				words = append(words, "--"+flag.Name)
+			default:
+				words = append(words, "--"+flag.Name+"="+value)
+			}
+		}
+	})
+	return words
 }

@@ -53,4 +53,5 @@ func DescribeBackup(d archive.Description, show func(label, text string)) {
 	showf("etcd", "%s, revision %d, %s", d.Etcd.Version, d.Etcd.Revision, terminal.FormatBytes(d.Etcd.SizeBytes))
 	showf("Kubernetes", "%s", d.KubernetesVersion)
 	showf("Commit", "%s", sanitize.ShortHash(d.Commit))
+	showf("Lacks", "%s", strings.Join(d.Omitted, ", "))
 }

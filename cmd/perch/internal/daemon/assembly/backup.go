@@ -39,7 +39,7 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 		Version:      version,
 		StateDir:     c.State.Dir,
 		ManifestDir:  c.Kubelet.StaticPodPath,
-		NodeFiles:    c.ListNodeFiles(),
+		Host:         c.BackupHost(),
 		Volumes:      volumes.New(c.State.Volumes),
 		Etcd:         members,
 		Etcdutl:      c.Etcd.Etcdutl,

@@ -1,10 +1,12 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,9 +15,9 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/kubelet"
@@ -40,8 +42,12 @@ type installation struct {
 	// files are written to their paths, and manifests are parked.
 	files     []archive.File
 	manifests render.Manifests
-	// kept lists the files that exist with another content, and skipped those outside the node's directories.
+	// dirs lists the missing directories that no file leads to.
+	dirs []string
+	// kept lists the files that exist with another content, and skipped those outside the directories that may be written.
 	kept, skipped []string
+	// needed lists the paths that the operator must allow, because a Pod or the kubelet cannot start without them.
+	needed []string
 }
 
 // installFiles writes the files of the backup, and starts the kubelet. It replaces no file, and starts no control plane.
@@ -56,9 +62,10 @@ func (r *Runner) installFiles(ctx context.Context) error {
 			"give this machine that name and address, or choose its own backup", description.Node, r.config.Node.Name)
 	}
 	roots := r.listRoots()
-	if findRoot(roots, description.ManifestDir+"/") == "" {
+	if findRoot(roots, description.ManifestDir) == "" {
 		return refuse("the backup has its manifests in %q, which is not below %s; set kubelet.staticPodPath in the agent configuration", description.ManifestDir, strings.Join(roots, ", "))
 	}
+	roots = append(roots, r.request.AllowedPaths...)
 	plan, err := r.sortFiles(contents, roots)
 	if err != nil {
 		return err
@@ -67,6 +74,9 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	r.Operator.Show("Writes", fmt.Sprintf("%d files and %d manifests below %s", len(plan.files), len(plan.manifests), strings.Join(roots, ", ")))
 	r.Operator.Show("Keeps", strings.Join(plan.kept, ", "))
 	r.Operator.Show("Skips", strings.Join(plan.skipped, ", "))
+	if len(plan.needed) > 0 {
+		return r.askForPaths(plan.needed)
+	}
 	if r.request.IsDryRun {
 		r.Operator.Say("This was a dry run, and nothing was changed. The snapshot can be tested only once the files are in place.")
 		return nil
@@ -74,10 +84,8 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	if err := r.Operator.Confirm("This node has no control plane. Install the keys and manifests of this backup, which will run as root?"); err != nil {
 		return err
 	}
-	for _, file := range plan.files {
-		if err := r.writeFile(findRoot(roots, file.Path), file); err != nil {
-			return fmt.Errorf("write %s: %w", file.Path, err)
-		}
+	if err := r.writeFiles(plan, roots, description.Directories); err != nil {
+		return err
 	}
 	if err := r.loadConfig(); err != nil {
 		return &assembly.ConfigError{Err: err}
@@ -91,11 +99,22 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	return writeManifests(r.dir, plan.manifests)
 }
 
-// listRoots returns the only directories to which a backup may write. They come from this node's own configuration.
+// askForPaths prints the command that allows the given paths, and returns the refusal.
+func (r *Runner) askForPaths(paths []string) error {
+	words := slices.Clone(r.request.CommandLine)
+	for _, path := range paths {
+		words = append(words, "--allow-path", path)
+	}
+	r.Operator.Say("\nThe backup chose these paths, and root would write there. If they belong to this node's Pods or kubelet, run:\n\n  %s\n", quoteCommand(words))
+	return refuse("the backup's Pods or kubelet need files outside this node's own directories; nothing was written; " +
+		"run the command above, or put those files in place yourself")
+}
+
+// listRoots returns the directories to which a backup may write without --allow-path. They come from this node's own configuration.
 func (r *Runner) listRoots() (roots []string) {
 	k := r.config.Kubelet
 	for _, dir := range []string{filepath.Dir(k.KubeconfigPath), filepath.Dir(k.Config), k.RootDir, k.CertDir, k.StaticPodPath, r.config.State.Volumes} {
-		if filepath.IsAbs(dir) && dir != "/" && findRoot(roots, dir+"/") == "" {
+		if filepath.IsAbs(dir) && dir != "/" && findRoot(roots, dir) == "" {
 			roots = append(roots, dir)
 		}
 	}
@@ -103,18 +122,24 @@ func (r *Runner) listRoots() (roots []string) {
 }
 
 func findRoot(roots []string, path string) string {
-	if i := slices.IndexFunc(roots, func(root string) bool { return strings.HasPrefix(path, root+"/") }); i >= 0 {
+	if i := slices.IndexFunc(roots, func(root string) bool { return backup.IsWithin(path, root) }); i >= 0 {
 		return roots[i]
 	}
 	return ""
 }
 
+// locateFile returns the place of a backup's path on this node, which differs only for volumes if state.volumes is set.
+func (r *Runner) locateFile(path string) string {
+	if backup.IsWithin(path, configmap.Root) {
+		return filepath.Join(r.config.State.Volumes, strings.TrimPrefix(path, configmap.Root))
+	}
+	return path
+}
+
 func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan installation, err error) {
 	for _, file := range contents.Files {
-		if relative, isInVolume := strings.CutPrefix(file.Path, configmap.Root+"/"); isInVolume {
-			file.Path = filepath.Join(r.config.State.Volumes, relative)
-		}
-		existing, readErr := os.ReadFile(file.Path)
+		file.Path = r.locateFile(file.Path)
+		isAllowed := findRoot(roots, file.Path) != ""
 		switch {
 		case filepath.Dir(file.Path) == contents.Description.ManifestDir:
 			manifest, err := render.Parse(filepath.Base(file.Path), file.Data)
@@ -122,12 +147,12 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 				return plan, refuse("the backup has the invalid manifest %q: %v", file.Path, err)
 			}
 			plan.manifests = append(plan.manifests, manifest)
-		case readErr == nil && string(existing) == string(file.Data):
-		case findRoot(roots, file.Path) == "":
-			plan.skipped = append(plan.skipped, file.Path)
-		case errors.Is(readErr, fs.ErrNotExist):
+		case isMissing(file.Path) && isAllowed:
 			plan.files = append(plan.files, file)
-		case filepath.Ext(file.Path) == ".key":
+		case isMissing(file.Path):
+			plan.skipped = append(plan.skipped, file.Path)
+		case hasContent(file.Path, file.Data):
+		case isAllowed && filepath.Ext(file.Path) == ".key":
 			return plan, refuse("%s differs from the key in the backup, so this machine has been part of another cluster; run `kubeadm reset` first", file.Path)
 		default:
 			plan.kept = append(plan.kept, file.Path)
@@ -136,46 +161,68 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 	if _, err := etcd.SelectMember(plan.manifests); err != nil {
 		return plan, refuse("the backup has no manifest of etcd")
 	}
+	for _, dir := range listEmptyDirectories(contents) {
+		switch dir = r.locateFile(dir); {
+		case !isMissing(dir), backup.IsWithin(dir, contents.Description.ManifestDir):
+		case findRoot(roots, dir) != "":
+			plan.dirs = append(plan.dirs, dir)
+		default:
+			plan.skipped = append(plan.skipped, dir)
+		}
+	}
+	plan.needed = listNeededPaths(plan, contents.Description.DropInDir)
 	return plan, nil
 }
 
-// writeFile writes a file completely or not at all. No symbolic link can lead it out of its root.
-func (r *Runner) writeFile(rootDir string, file archive.File) error {
-	if err := os.MkdirAll(rootDir, 0o755); err != nil { //nolint:gosec // kubeadm creates these directories with this mode.
-		return err
+// isMissing is false for a link that leads nowhere, which must not be replaced either.
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// hasContent opens no pipe or device, because the backup has chosen the path.
+func hasContent(path string, want []byte) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(want)) {
+		return false
 	}
-	root, err := os.OpenRoot(rootDir)
-	if err != nil {
-		return err
+	if len(want) == 0 { // The files in /proc have no size, and reading one may block.
+		return true
 	}
-	defer root.Close() //nolint:errcheck // It is only a directory.
-	name := strings.TrimPrefix(file.Path, rootDir+"/")
-	if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return err
+	data, err := os.ReadFile(path)
+	return err == nil && bytes.Equal(data, want)
+}
+
+// listEmptyDirectories returns the directories of a backup that contain none of its other entries.
+func listEmptyDirectories(contents archive.Contents) []string {
+	dirs := maps.Clone(contents.Description.Directories)
+	for _, file := range contents.Files {
+		delete(dirs, filepath.Dir(file.Path))
 	}
-	// Pods read their Secrets with other users, so the files rely on the mode of the volumes directory.
-	if strings.HasPrefix(file.Path, r.config.State.Volumes+"/") {
-		if err := os.Chmod(r.config.State.Volumes, 0o700); err != nil { //nolint:gosec // This is a directory.
-			return err
+	for dir := range contents.Description.Directories {
+		delete(dirs, filepath.Dir(dir))
+	}
+	return slices.Sorted(maps.Keys(dirs))
+}
+
+// listNeededPaths returns the mounts that cover the skipped files of a plan. It names a file itself rather than a directory
+// such as /etc.
+func listNeededPaths(plan installation, dropInDir string) (paths []string) {
+	mounts := append(backup.ListMounts(plan.manifests), backup.Mount{Path: dropInDir})
+	for _, file := range plan.skipped {
+		var covering string
+		for _, mount := range mounts {
+			if backup.IsWithin(file, mount.Path) && len(mount.Path) > len(covering) {
+				covering = mount.Path
+			}
+		}
+		if backup.IsBroad(covering) || slices.ContainsFunc(mounts, func(mount backup.Mount) bool { return mount.Volume == file }) {
+			covering = file
+		}
+		if covering != "" && findRoot(paths, covering) == "" {
+			paths = append(paths, covering)
 		}
 	}
-	// The kubelet rotates its certificate only if this file is a link (k8s.io/client-go/util/certificate, updateSymlink).
-	target := name
-	if file.Path == r.config.Kubelet.ClientCertificatePath() {
-		target = strings.Replace(name, "-current.pem", "-restored.pem", 1)
-	}
-	partial, err := root.OpenFile(target+".partial", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = partial.Write(file.Data)
-	if err = errors.Join(err, partial.Chown(file.UID, file.GID), partial.Chmod(file.Mode), partial.Sync(), partial.Close()); err != nil {
-		return err
-	}
-	if err = root.Rename(target+".partial", target); err == nil && target != name {
-		err = root.Symlink(filepath.Base(target), name)
-	}
-	return errors.Join(err, durable.SyncDir(filepath.Dir(file.Path)))
+	return paths
 }
 
 // writeManifests parks the control plane, and starts the other Pods, such as a KMS plugin. The member comes last, because

@@ -64,12 +64,18 @@ func (r *Runner) sayCommandForOthers() {
 	if request.IgnoresDrill {
 		words = append(words, "--ignore-drill")
 	}
+	r.Operator.Say("\nRun this command on all other members now, at the same time. Copy any file that it needs there first.\n\n  %s\n", quoteCommand(words))
+}
+
+func quoteCommand(words []string) string {
+	quoted := make([]string, len(words))
 	for i, word := range words {
-		if quoted, err := syntax.Quote(word, syntax.LangBash); err == nil {
-			words[i] = quoted
+		var err error
+		if quoted[i], err = syntax.Quote(word, syntax.LangBash); err != nil { // The word has a null byte, which no shell can pass on.
+			quoted[i] = "''"
 		}
 	}
-	r.Operator.Say("\nRun this command on all other members now, at the same time. Copy any file that it needs there first.\n\n  %s\n", strings.Join(words, " "))
+	return strings.Join(quoted, " ")
 }
 
 func (r *Runner) sayNextSteps(todo []string) {

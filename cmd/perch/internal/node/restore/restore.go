@@ -49,6 +49,10 @@ type Request struct {
 	Join string
 	// ConfirmedOff lists the members that the operator knows to be off.
 	ConfirmedOff []string
+	// AllowedPaths lists the clean, absolute paths at or below which a new machine may also receive files.
+	AllowedPaths []string
+	// CommandLine holds the words of the command, for a message that repeats it.
+	CommandLine  []string
 	IgnoresDrill bool
 	IsDryRun     bool
 }

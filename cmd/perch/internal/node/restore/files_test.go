@@ -1,0 +1,144 @@
+package restore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/sync/backup/archive"
+)
+
+// agreeingOperator records what a restore prints, and confirms everything, as --yes does.
+type agreeingOperator struct{ strings.Builder }
+
+func (o *agreeingOperator) Show(label, text string) { o.Say("%s: %s", label, text) }
+func (o *agreeingOperator) Say(format string, args ...any) {
+	o.WriteString(fmt.Sprintf(format+"\n", args...))
+}
+func (o *agreeingOperator) Confirm(string) error { return nil }
+
+const balancerManifest = `apiVersion: v1
+kind: Pod
+metadata: {name: haproxy}
+spec:
+  containers:
+  - name: haproxy
+    image: haproxy
+    volumeMounts: [{name: config, mountPath: /haproxy.cfg}, {name: tls, mountPath: /tls}, {name: logs, mountPath: /logs}]
+  volumes:
+  - {name: config, hostPath: {path: HOST/haproxy/haproxy.cfg}}
+  - {name: tls, hostPath: {path: HOST/tls}}
+  - {name: logs, hostPath: {path: HOST/logs, type: Directory}}
+`
+
+// newMachine returns the runner of an empty machine below host, with a backup whose Pod and kubelet use files elsewhere there.
+func newMachine(t *testing.T, host string) (*Runner, *agreeingOperator) {
+	t.Helper()
+	uid, gid := os.Getuid(), os.Getgid()
+	description := archive.Description{Node: "cp-1", ManifestDir: host + "/kubernetes/manifests", DropInDir: host + "/drop-ins", Directories: map[string]archive.Directory{}}
+	for name, mode := range map[string]uint32{"haproxy": 0o710, "tls": 0o700, "tls/sub": 0o750, "logs": 0o1770, "drop-ins": 0o755} {
+		description.Directories[filepath.Join(host, name)] = archive.Directory{Mode: mode, UID: uid, GID: gid}
+	}
+	if uid == 0 {
+		description.Directories[host+"/tls"] = archive.Directory{Mode: 0o700, UID: 99, GID: 98}
+	}
+	var files []archive.File
+	for name, content := range map[string]string{
+		"kubernetes/manifests/etcd.yaml":    "apiVersion: v1\nkind: Pod\nmetadata: {name: etcd}\nspec: {containers: [{name: etcd, image: etcd}]}",
+		"kubernetes/manifests/haproxy.yaml": strings.ReplaceAll(balancerManifest, "HOST", host),
+		"kubernetes/ca.crt":                 "certificate",
+		"haproxy/haproxy.cfg":               "frontend",
+		"haproxy/unmounted":                 "x",
+		"tls/sub/site.pem":                  "key",
+	} {
+		files = append(files, archive.File{Path: filepath.Join(host, name), Mode: 0o644, UID: uid, GID: gid, Data: []byte(content)})
+	}
+	var file bytes.Buffer
+	path := filepath.Join(t.TempDir(), "backup.tar.zst")
+	check(t, archive.Write(&file, description, files, strings.NewReader("")))
+	check(t, os.WriteFile(path, file.Bytes(), 0o600))
+
+	var c config.AgentConfiguration
+	c.Node.Name = "cp-1"
+	c.Kubelet.KubeconfigPath = host + "/kubernetes/kubelet.conf"
+	c.Kubelet.StaticPodPath = description.ManifestDir
+	c.Kubelet.Restart = []string{"true"}
+	operator := &agreeingOperator{}
+	r := &Runner{Operator: operator, LoadConfig: func() (config.AgentConfiguration, error) { return c, nil }}
+	r.request = Request{Backup: path, CommandLine: []string{"perch", "etcd", "restore", "my backup", "--yes"}}
+	check(t, r.loadConfig())
+	return r, operator
+}
+
+func allowMounts(r *Runner, host string) {
+	r.request.AllowedPaths = []string{host + "/haproxy/haproxy.cfg", host + "/tls", host + "/drop-ins", host + "/logs"}
+}
+
+func TestRunner_WritesMountedFilesOnlyWhereTheOperatorAllows(t *testing.T) {
+	host := t.TempDir()
+	r, operator := newMachine(t, host)
+	wantError(t, r.installFiles(t.Context()), "nothing was written")
+	if entries, err := os.ReadDir(host); err != nil || len(entries) > 0 {
+		t.Fatalf("the machine has %v, %v; want nothing", entries, err)
+	}
+	allowMounts(r, host)
+	if want := "perch etcd restore 'my backup' --yes --allow-path " + strings.Join(r.request.AllowedPaths, " --allow-path ") + "\n"; !strings.Contains(operator.String(), want) {
+		t.Errorf("the output lacks %q:\n%s", want, operator)
+	}
+
+	check(t, os.Mkdir(host+"/tls", 0o755)) // A package may have created it.
+	check(t, r.installFiles(t.Context()))
+	for name, want := range map[string]fs.FileMode{
+		"haproxy": fs.ModeDir | 0o710, "haproxy/haproxy.cfg": 0o644, "tls": fs.ModeDir | 0o700, "tls/sub": fs.ModeDir | 0o750,
+		"tls/sub/site.pem": 0o644, "logs": fs.ModeDir | fs.ModeSticky | 0o770, "drop-ins": fs.ModeDir | 0o755,
+	} {
+		info, err := os.Stat(filepath.Join(host, name))
+		check(t, err)
+		if info.Mode() != want {
+			t.Errorf("%s has the mode %v, want %v", name, info.Mode(), want)
+		}
+		if stat := info.Sys().(*syscall.Stat_t); name == "tls" && os.Getuid() == 0 && (stat.Uid != 99 || stat.Gid != 98) {
+			t.Errorf("%s belongs to %d:%d, want 99:98", name, stat.Uid, stat.Gid)
+		}
+	}
+	if entries, err := os.ReadDir(host + "/haproxy"); err != nil || len(entries) != 1 {
+		t.Errorf("the directory of the allowed file has %v, %v; want only that file", entries, err)
+	}
+}
+
+func TestRunner_ReplacesNothingBelowAnAllowedPath(t *testing.T) {
+	host := t.TempDir()
+	r, _ := newMachine(t, host)
+	allowMounts(r, host)
+	check(t, errors.Join(os.Mkdir(host+"/haproxy", 0o700), os.WriteFile(host+"/haproxy/haproxy.cfg", []byte("mine"), 0o600),
+		os.MkdirAll(host+"/tls/sub", 0o700), os.Symlink("nowhere", host+"/tls/sub/site.pem")))
+	check(t, r.installFiles(t.Context()))
+	if err := r.writeFile(host+"/haproxy", archive.File{Path: host + "/haproxy/haproxy.cfg", UID: os.Getuid(), GID: os.Getgid()}, nil); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("writing a file that has appeared since the plan: %v", err)
+	}
+	data, readErr := os.ReadFile(host + "/haproxy/haproxy.cfg")
+	target, linkErr := os.Readlink(host + "/tls/sub/site.pem")
+	info, statErr := os.Stat(host + "/tls/sub")
+	check(t, errors.Join(readErr, linkErr, statErr))
+	if string(data) != "mine" || target != "nowhere" || info.Mode().Perm() != 0o700 {
+		t.Errorf("file = %q, link = %q, directory = %v; want them unchanged", data, target, info.Mode())
+	}
+}
+
+func TestRunner_FollowsNoLinkOutOfAnAllowedPath(t *testing.T) {
+	host, outside := t.TempDir(), t.TempDir()
+	r, _ := newMachine(t, host)
+	allowMounts(r, host)
+	check(t, errors.Join(os.Mkdir(host+"/tls", 0o700), os.Symlink(outside, host+"/tls/sub")))
+	err := r.installFiles(t.Context())
+	if written, _ := filepath.Glob(outside + "/*"); err == nil || len(written) > 0 {
+		t.Errorf("a link has led to %q, error = %v", written, err)
+	}
+}
