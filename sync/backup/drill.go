@@ -30,11 +30,13 @@ type DrillResult struct {
 	Message string `json:"message"`
 	// Output is a program's error message if it may contain secrets. Only root on this node may see it.
 	Output string `json:"output,omitempty"`
+	// Caveat is set if the file is less reliable than a snapshot.
+	Caveat string `json:"caveat,omitempty"`
 	// Description is nil for a plain snapshot, and for a file that cannot be read.
 	Description *archive.Description `json:"description,omitempty"`
 }
 
-// Verify runs a restore drill on a backup or a plain snapshot. The reference is a path, a name, or empty for the newest
+// Verify runs a restore drill on a backup or a plain snapshot. The reference is a path, a URL, a name, or empty for the newest
 // local backup. It returns an error if the file cannot be opened or decrypted, or if the drill was called off.
 func (m *Manager) Verify(ctx context.Context, reference string, identities []age.Identity) (DrillResult, error) {
 	o, err := m.lock(ctx)
@@ -78,7 +80,7 @@ func (m *Manager) Verify(ctx context.Context, reference string, identities []age
 
 // drill tests the snapshot in dir with the manifests in the manifest directory.
 func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) DrillResult {
-	result := DrillResult{Backup: unpacked.Location, Verdict: rehearsal.Skipped}
+	result := DrillResult{Backup: unpacked.Location, Verdict: rehearsal.Skipped, Caveat: unpacked.Caveat()}
 	if unpacked.Contents != nil {
 		result.Description = &unpacked.Contents.Description
 	}

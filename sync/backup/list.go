@@ -79,8 +79,16 @@ func sortNewestFirst(entries []Entry) {
 	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Node, b.Node)) })
 }
 
-// open opens a backup by its path, or by its name in the state directory or a destination. It returns where it is.
+// open opens a backup by its path, by its URL in a destination, or by its name in the state directory or a destination. It
+// returns where it is.
 func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCloser, location string, err error) {
+	if strings.Contains(reference, "://") {
+		content, err := m.openURL(ctx, reference)
+		return content, reference, err
+	}
+	if info, err := os.Stat(reference); err == nil && info.IsDir() {
+		return nil, reference, errors.New("it is a directory; pass a backup in it, or the file member/snap/db of etcd's data")
+	}
 	_, isName := archive.ParseName(reference)
 	if file, err := os.Open(reference); !isName || !errors.Is(err, fs.ErrNotExist) {
 		return file, reference, err
@@ -101,4 +109,14 @@ func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCl
 		problems = append(problems, fmt.Sprintf("%s: %v", s, err))
 	}
 	return nil, "", fmt.Errorf("cannot open %s (%s); see `perch etcd backups`", reference, strings.Join(problems, "; "))
+}
+
+// openURL uses only the configured buckets, so that their credentials go nowhere else.
+func (m *Manager) openURL(ctx context.Context, url string) (io.ReadCloser, error) {
+	for _, destination := range m.Config.Destinations {
+		if name, isInStore := strings.CutPrefix(url, destination.String()+"/"); isInStore && destination.S3 != nil {
+			return destination.S3.Open(ctx, name)
+		}
+	}
+	return nil, errors.New("it is in none of backup.destinations; add its bucket there, or download the file")
 }

@@ -1,10 +1,8 @@
 package backup
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -13,6 +11,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/store"
@@ -29,7 +28,17 @@ type Unpacked struct {
 	// Hash is the hash with which the snapshot ends.
 	Hash      string
 	SizeBytes int64
+	// IsCopiedDatabase is true for a copy of member/snap/db, which has no hash of its own.
+	IsCopiedDatabase bool
 	etcd.SnapshotInfo
+}
+
+// Caveat returns what an operator should know about the file, or an empty string.
+func (u Unpacked) Caveat() string {
+	if !u.IsCopiedDatabase {
+		return ""
+	}
+	return "it is a copy of etcd's database file, which has no checksum and may lack the member's last writes"
 }
 
 // Unpack writes the snapshot of a backup to rehearsal.DrillSnapshot in dir, if there is room for restoring it there too. The
@@ -42,13 +51,17 @@ func (m *Manager) Unpack(ctx context.Context, reference string, identities []age
 	defer content.Close() //nolint:errcheck // The file is only read.
 	u := Unpacked{Location: location}
 	path := filepath.Join(dir, rehearsal.DrillSnapshot)
-	snapshot, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	snapshot, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return u, err
 	}
-	err = u.read(store.NewContextReader(ctx, content), sizeOf(content), identities, func(size int64) (io.Writer, error) {
-		return snapshot, m.Space.Check(dir, 2*size+walBytes)
+	u.Contents, err = archive.ReadAny(store.NewContextReader(ctx, content), identities, etcd.IsDatabase, func(size int64) (io.Writer, error) {
+		w := &snapshotWriter{file: snapshot, space: m.Space}
+		return w, w.reserve(max(size, sizeOf(content)))
 	})
+	if err == nil && u.Contents == nil {
+		u.IsCopiedDatabase, err = etcd.CompleteSnapshot(snapshot)
+	}
 	if err = errors.Join(err, snapshot.Close()); err != nil {
 		return u, preferCause(ctx, err)
 	}
@@ -63,11 +76,46 @@ func (m *Manager) ReadContents(ctx context.Context, reference string, identities
 		return archive.Contents{}, err
 	}
 	defer content.Close() //nolint:errcheck // The file is only read.
-	return archive.Read(store.NewContextReader(ctx, content), identities, func(int64) (io.Writer, error) { return io.Discard, nil })
+	contents, err := archive.ReadAny(store.NewContextReader(ctx, content), identities, etcd.IsDatabase, func(int64) (io.Writer, error) { return io.Discard, nil })
+	if err != nil {
+		return archive.Contents{}, err
+	}
+	if contents == nil {
+		return archive.Contents{}, errors.New("it is only a snapshot; put the cluster's certificates and manifests in place yourself, and run the command again")
+	}
+	return *contents, nil
 }
 
-// walBytes is the size of the two segments of its write-ahead log that etcd allocates at its start.
-const walBytes = 128 << 20
+const (
+	// walBytes is the size of the two segments of its write-ahead log that etcd allocates at its start.
+	walBytes = 128 << 20
+	// spaceStepBytes is how much of a snapshot of unknown size is written between two checks of the free space.
+	spaceStepBytes = 16 << 20
+)
+
+// snapshotWriter writes a snapshot as long as there is room for restoring it beside the file.
+type snapshotWriter struct {
+	file  *os.File
+	space headroom.Disk
+	// reservedBytes is the size of the largest snapshot for which there is known to be room.
+	writtenBytes, reservedBytes int64
+}
+
+func (w *snapshotWriter) reserve(size int64) error {
+	w.reservedBytes = size
+	return w.space.Check(filepath.Dir(w.file.Name()), 2*size+walBytes-w.writtenBytes)
+}
+
+func (w *snapshotWriter) Write(p []byte) (int, error) {
+	if end := w.writtenBytes + int64(len(p)); end > w.reservedBytes {
+		if err := w.reserve(end + spaceStepBytes); err != nil {
+			return 0, err
+		}
+	}
+	n, err := w.file.Write(p)
+	w.writtenBytes += int64(n)
+	return n, err
+}
 
 // sizeOf returns the size of a regular file, or zero.
 func sizeOf(content io.Reader) int64 {
@@ -77,29 +125,6 @@ func sizeOf(content io.Reader) int64 {
 		}
 	}
 	return 0
-}
-
-func (u *Unpacked) read(content io.Reader, size int64, identities []age.Identity, createSnapshot func(int64) (io.Writer, error)) error {
-	buffered := bufio.NewReader(content)
-	head, err := buffered.Peek(etcd.DatabaseHeaderBytes)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if !etcd.IsDatabase(head) {
-		contents, err := archive.Read(buffered, identities, createSnapshot)
-		if err == nil {
-			u.Contents = &contents
-		}
-		return err
-	}
-	if size == 0 || size > archive.MaxSnapshotBytes {
-		return &archive.FormatError{Reason: fmt.Sprintf("a plain snapshot must be a regular file of at most %d GiB", archive.MaxSnapshotBytes>>30)}
-	}
-	snapshot, err := createSnapshot(size)
-	if err == nil {
-		_, err = io.CopyN(snapshot, buffered, size)
-	}
-	return err
 }
 
 // VerifySnapshot checks the snapshot at path, and sets its size, its hash and its SnapshotInfo.
@@ -118,6 +143,9 @@ func (u *Unpacked) VerifySnapshot(path string) error {
 	}
 	if err == nil {
 		u.SnapshotInfo, err = etcd.InspectSnapshot(path)
+	}
+	if errors.Is(err, etcd.ErrForeignDatabase) {
+		return &archive.FormatError{Reason: "it is the database of another program; pass a snapshot of etcd, or a copy of its member/snap/db"}
 	}
 	if err != nil {
 		return &archive.FormatError{Reason: "it is damaged: " + err.Error()}

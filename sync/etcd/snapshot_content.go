@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -50,6 +51,20 @@ func VerifySnapshot(path string) (string, error) {
 	return verifier.finish()
 }
 
+// CompleteSnapshot appends the hash of a snapshot to a copy of member/snap/db, and reports whether the file was such a copy.
+// etcdutl tells the two apart by their size as well (etcdutl/snapshot/v3_snapshot.go, hasChecksum).
+func CompleteSnapshot(file *os.File) (isCopy bool, err error) {
+	size, err := file.Seek(0, io.SeekEnd)
+	if err != nil || size%pageAlignmentBytes != 0 {
+		return false, err
+	}
+	sum := sha256.New()
+	if _, err = io.Copy(sum, io.NewSectionReader(file, 0, size)); err == nil {
+		_, err = file.Write(sum.Sum(nil))
+	}
+	return true, err
+}
+
 // snapshotVerifier checks a snapshot that is written to it.
 type snapshotVerifier struct {
 	hash hash.Hash
@@ -93,15 +108,29 @@ func IsDatabase(head []byte) bool {
 	return len(head) >= DatabaseHeaderBytes && binary.NativeEndian.Uint32(head[16:]) == 0xED0CDAED
 }
 
+// ErrForeignDatabase means that a file has the format of etcd's database, but none of its buckets.
+var ErrForeignDatabase = errors.New("it holds no data of etcd")
+
 // InspectSnapshot reads a few pages of a snapshot, or of the database of a stopped member. The buckets and keys are
 // defined in server/storage/schema/bucket.go, and a revision is encoded in server/storage/mvcc/revision.go.
 func InspectSnapshot(path string) (info SnapshotInfo, err error) {
+	file, err := os.Stat(path)
+	if err != nil {
+		return info, err
+	}
+	var contentErr error
 	err = viewDatabase(path, func(tx *bbolt.Tx) {
-		var revisions [][]byte
-		if keys := tx.Bucket([]byte("key")); keys != nil {
-			last, _ := keys.Cursor().Last()
-			revisions = append(revisions, last)
+		if tx.Size() > file.Size() {
+			contentErr = fmt.Errorf("the database is incomplete: it has %d of %d bytes", file.Size(), tx.Size())
+			return
 		}
+		keys := tx.Bucket([]byte("key"))
+		if keys == nil {
+			contentErr = ErrForeignDatabase
+			return
+		}
+		last, _ := keys.Cursor().Last()
+		revisions := [][]byte{last}
 		// A compaction removes the last revision if that is a deletion.
 		if meta := tx.Bucket([]byte("meta")); meta != nil {
 			revisions = append(revisions, meta.Get([]byte("scheduledCompactRev")))
@@ -118,7 +147,7 @@ func InspectSnapshot(path string) (info SnapshotInfo, err error) {
 			info.ClusterVersion = string(cluster.Get([]byte("clusterVersion")))
 		}
 	})
-	return info, err
+	return info, cmp.Or(err, contentErr)
 }
 
 // decodeMembers skips what it cannot decode (server/etcdserver/api/membership/member.go).

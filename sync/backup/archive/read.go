@@ -13,14 +13,11 @@ import (
 	"strings"
 
 	"filippo.io/age"
-	"filippo.io/age/armor"
 	"github.com/klauspost/compress/zstd"
 )
 
 const (
 	maxDescriptionBytes = 1 << 20
-	// maxWindowBytes admits what the zstd program writes at any level, unless it is given --long or --ultra.
-	maxWindowBytes = 8 << 20
 	// maxEntries also counts directories, which tar adds if a person packs a backup again.
 	maxEntries = 4 * MaxFiles
 	// maxPaddingBytes limits what may follow the last entry. tar pads its output to a multiple of its record size.
@@ -59,22 +56,40 @@ func (c Contents) FindFile(path string) (File, bool) {
 //
 // Errors of r and of the snapshot's writer are returned unchanged.
 func Read(r io.Reader, identities []age.Identity, createSnapshot func(size int64) (io.Writer, error)) (Contents, error) {
-	reader := &contentReader{createSnapshot: createSnapshot, snapshotSize: -1}
-	source := &errorRecorder{reader: r}
-	err := reader.read(source, identities)
-	switch {
-	case source.err != nil:
-		return Contents{}, source.err
-	case reader.writeErr != nil:
-		return Contents{}, reader.writeErr
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		return Contents{}, newFormatError("it is truncated")
-	case err != nil && !errors.Is(err, ErrEncrypted) && !errors.As(err, new(*FormatError)):
-		return Contents{}, newFormatError("it is damaged or truncated: %v", err)
-	case err != nil:
+	contents, err := ReadAny(r, identities, func([]byte) bool { return false }, createSnapshot)
+	if err != nil {
 		return Contents{}, err
 	}
-	return reader.contents, reader.checkCompleteness()
+	return *contents, nil
+}
+
+// UnknownSize is the size of a plain snapshot, which is known only at its end.
+const UnknownSize = -1
+
+// ReadAny is like Read, but also accepts a plain snapshot, for which it returns no Contents. That may be compressed or
+// encrypted, as other backup jobs leave it. isSnapshot recognizes one by its first bytes.
+func ReadAny(r io.Reader, identities []age.Identity, isSnapshot func(head []byte) bool, createSnapshot func(size int64) (io.Writer, error)) (*Contents, error) {
+	reader := &contentReader{identities: identities, isSnapshot: isSnapshot, createSnapshot: createSnapshot, snapshotSize: -1}
+	source := &errorRecorder{reader: r}
+	err := reader.read(source, maxLayers)
+	switch {
+	case source.err != nil:
+		return nil, source.err
+	case reader.writeErr != nil:
+		return nil, reader.writeErr
+	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
+		return nil, newFormatError("it is truncated")
+	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		return nil, newFormatError("it needs too much memory to decompress; run `zstd -d --long=31`, and pass the result")
+	case err != nil && !errors.Is(err, ErrEncrypted) && !errors.As(err, new(*FormatError)):
+		return nil, newFormatError("it is damaged or truncated: %v", err)
+	case err != nil, reader.isPlain:
+		return nil, err
+	}
+	if err := reader.checkCompleteness(); err != nil {
+		return nil, err
+	}
+	return &reader.contents, nil
 }
 
 // errorRecorder tells a failure to read a file from a fault in its content.
@@ -93,37 +108,66 @@ func (r *errorRecorder) Read(p []byte) (int, error) {
 
 // contentReader collects the entries of a backup.
 type contentReader struct {
+	identities     []age.Identity
+	isSnapshot     func(head []byte) bool
 	createSnapshot func(size int64) (io.Writer, error)
-	contents       Contents
-	filesBytes     int64
+
+	// isPlain is true for a snapshot that is in no archive.
+	isPlain    bool
+	contents   Contents
+	filesBytes int64
 	// snapshotSize is negative until the snapshot has been found.
 	snapshotSize int64
 	snapshot     io.Writer
 	writeErr     error
 }
 
-func (c *contentReader) read(r io.Reader, identities []age.Identity) error {
-	plaintext, err := decrypt(bufio.NewReader(r), identities)
+// read removes at most the given number of layers of encryption and compression, and reads what they contain.
+func (c *contentReader) read(r io.Reader, layers int) error {
+	content := bufio.NewReader(r)
+	head, err := content.Peek(headBytes)
+	if len(head) == 0 || (err != nil && err != io.EOF) { //nolint:errorlint // A reader returns io.EOF itself.
+		return err
+	}
+	// The layers come first, because a compressed stream may quote the magic number of its content at the same offset.
+	inner, err := openLayer(content, head, c.identities)
 	if err != nil {
 		return err
 	}
-	if !hasPrefix(plaintext, "\x28\xb5\x2f\xfd") { // RFC 8878, section 3.1.1
-		if _, err := plaintext.Peek(4); err != nil {
-			return err
-		}
-		return newFormatError("it is not a perch backup: it is not compressed with zstd")
+	if inner != nil {
+		defer inner.Close() //nolint:errcheck // It only frees memory.
 	}
-	decompressor, err := zstd.NewReader(plaintext, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindowBytes))
-	if err != nil {
-		return err
+	switch {
+	case inner != nil && layers > 0:
+		return c.read(inner, layers-1)
+	case inner == nil && c.isSnapshot(head):
+		return c.readPlainSnapshot(content)
+	case inner == nil && isTar(head):
+		return c.readEntries(content)
+	default:
+		return explainFormat(head)
 	}
-	defer decompressor.Close()
-	entries := tar.NewReader(decompressor)
+}
+
+func (c *contentReader) readPlainSnapshot(content io.Reader) error {
+	c.isPlain = true
+	if c.snapshot, c.writeErr = c.createSnapshot(UnknownSize); c.writeErr != nil {
+		return c.writeErr
+	}
+	size, err := io.Copy(c, io.LimitReader(content, MaxSnapshotBytes+1))
+	if size > MaxSnapshotBytes {
+		return newFormatError("it exceeds the limit of %d GiB", MaxSnapshotBytes>>30)
+	}
+	return err
+}
+
+func (c *contentReader) readEntries(content io.Reader) error {
+	entries := tar.NewReader(content)
 	for range maxEntries {
 		header, err := entries.Next()
 		if err == io.EOF { //nolint:errorlint // The reader returns io.EOF itself.
 			// The checksums of zstd and age are verified only at the end of their streams.
-			padding, err := io.Copy(io.Discard, io.LimitReader(decompressor, maxPaddingBytes))
+			padding, err := io.Copy(io.Discard, io.LimitReader(content, maxPaddingBytes))
 			if padding == maxPaddingBytes {
 				return newFormatError("it is not a perch backup: it has data after its last entry")
 			}
@@ -139,29 +183,6 @@ func (c *contentReader) read(r io.Reader, identities []age.Identity) error {
 	return newFormatError("it has more than %d entries", maxEntries)
 }
 
-func hasPrefix(r *bufio.Reader, prefix string) bool {
-	head, _ := r.Peek(len(prefix)) // The next read returns the error again.
-	return string(head) == prefix
-}
-
-func decrypt(r *bufio.Reader, identities []age.Identity) (*bufio.Reader, error) {
-	var ciphertext io.Reader = r
-	switch {
-	case hasPrefix(r, armor.Header):
-		ciphertext = armor.NewReader(r)
-	case !hasPrefix(r, "age-encryption.org/"):
-		return r, nil
-	}
-	if len(identities) == 0 {
-		return nil, ErrEncrypted
-	}
-	plaintext, err := age.Decrypt(ciphertext, identities...)
-	if errors.As(err, new(*age.NoIdentityMatchError)) {
-		return nil, fmt.Errorf("%w to other recipients", ErrEncrypted)
-	}
-	return bufio.NewReader(plaintext), err
-}
-
 func (c *contentReader) readEntry(header *tar.Header, content io.Reader) error {
 	name := strings.TrimPrefix(header.Name, "./")
 	path, isFile := strings.CutPrefix(name, filesDir+"/")
@@ -169,7 +190,7 @@ func (c *contentReader) readEntry(header *tar.Header, content io.Reader) error {
 	case header.Typeflag == tar.TypeDir:
 		return nil
 	case header.Typeflag != tar.TypeReg:
-		return newFormatError("it is not a perch backup: its entry %.200q is not a regular file", header.Name)
+		return newFormatError("it is not a perch backup: its entry %.200q is not a regular file; %s", header.Name, extractAdvice)
 	case name == descriptionEntry && c.contents.Description.Kind == "":
 		return c.readDescription(content)
 	case name == snapshotEntry && c.snapshotSize < 0:
@@ -177,7 +198,7 @@ func (c *contentReader) readEntry(header *tar.Header, content io.Reader) error {
 	case isFile && fs.ValidPath(path) && path != ".":
 		return c.readFile("/"+path, header, content)
 	default:
-		return newFormatError("it is not a perch backup: it has the unexpected entry %.200q", header.Name)
+		return newFormatError("it is not a perch backup: it has the unexpected entry %.200q; %s", header.Name, extractAdvice)
 	}
 }
 
@@ -240,8 +261,8 @@ func (c *contentReader) checkCompleteness() error {
 	description := c.contents.Description
 	switch {
 	case description.Kind == "":
-		return newFormatError("it is not a perch backup: it has no %s", descriptionEntry)
-	case c.snapshotSize != description.Etcd.SizeBytes:
+		return newFormatError("it is not a perch backup: it has no %s; %s", descriptionEntry, extractAdvice)
+	case c.snapshotSize < 0, c.snapshotSize != description.Etcd.SizeBytes:
 		return newFormatError("it is damaged: %s is missing, or does not have the size in %s", snapshotEntry, descriptionEntry)
 	}
 	for path := range description.Directories {

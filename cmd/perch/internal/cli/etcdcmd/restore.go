@@ -21,9 +21,9 @@ func newRestoreCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP | --from-member | --undo",
 		Short: "Restore etcd from a backup, or after a lost quorum",
-		Long: `Replace the data of this node's etcd member. BACKUP is a backup or a plain snapshot,
-by its path or by a name that "perch etcd backups" lists. Run the command on one
-node; it prints the command for the others.
+		Long: `Replace the data of this node's etcd member. BACKUP is a backup or a snapshot, as
+for "perch etcd verify". Run the command on one node; it prints the command for the
+others.
 
 Before it stops anything, perch restores the snapshot beside the old data, tests it
 in a drill, and shows its plan. It then suspends the agent, stops the control plane

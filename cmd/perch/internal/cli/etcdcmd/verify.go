@@ -23,8 +23,9 @@ image, start etcd on it and read it. A temporary API server must then read a Nod
 and one object for each encryption key in use. The running control plane is not
 affected.
 
-BACKUP is a path, or a name that "perch etcd backups" lists. It may also be a plain
-snapshot. The default is the newest backup in the state directory.
+BACKUP is a path, a location that "perch etcd backup" prints, or a name that
+"perch etcd backups" lists. It may also be a plain or compressed snapshot, or a copy
+of etcd's member/snap/db. The default is the newest backup in the state directory.
 
 The exit code is 0 if the drill has passed, 1 if it has failed, and 4 if it was
 skipped or inconclusive.`,
@@ -70,6 +71,7 @@ func printDrill(w *terminal.FieldWriter, result backup.DrillResult) {
 	if result.Description != nil {
 		explain.DescribeBackup(*result.Description, w.PrintField)
 	}
+	w.PrintField("Note", result.Caveat)
 	w.PrintField("Drill", string(result.Verdict)+": "+result.Message)
 	w.PrintField("Output", result.Output)
 }

@@ -106,7 +106,10 @@ func (r *Runner) readSource(ctx context.Context, p *plan, work string) (err erro
 		if errors.As(err, new(*archive.FormatError)) {
 			return refuse("%s: %v; choose another backup from `perch etcd backups`", p.source.Location, err)
 		}
-		return err
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.source.Location, err)
+		}
+		return nil
 	}
 	if err := r.backups.Space.Check(work, 2*p.data.DatabaseSize()); err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 func (r *Runner) showPlan(p *plan) {
 	show := r.Operator.Show
 	show("Source", p.source.Location)
+	show("Note", p.source.Caveat())
 	if contents := p.source.Contents; contents != nil {
 		explain.DescribeBackup(contents.Description, show)
 	} else {
