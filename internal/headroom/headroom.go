@@ -3,6 +3,7 @@ package headroom
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,7 +37,7 @@ func (d Disk) Check(dir string, size int64) error {
 	}
 	reserve := total / 100 * minFreePercent
 	reason := fmt.Sprintf("%d%% of the file system", minFreePercent)
-	if d.isWatchedByKubelet(fs) {
+	if slices.ContainsFunc(d.KubeletDirs, func(other string) bool { return IsSameFileSystem(dir, other) }) {
 		for _, threshold := range d.Thresholds {
 			// A hundredth of the file system is left for others to write in the meantime.
 			if bytes := ParseThreshold(threshold, total) + total/100; bytes > reserve {
@@ -67,15 +68,22 @@ func (e *SpaceError) Error() string {
 	return fmt.Sprintf("%s has too little free space beyond %s", e.Dir, e.Reserve)
 }
 
-// isWatchedByKubelet compares file systems by their type and size, because each btrfs subvolume has its own device.
-func (d Disk) isWatchedByKubelet(fs unix.Statfs_t) bool {
-	for _, dir := range d.KubeletDirs {
-		var other unix.Statfs_t
-		if unix.Statfs(dir, &other) == nil && other.Type == fs.Type && other.Blocks == fs.Blocks {
-			return true
-		}
+// IsSameFileSystem reports whether two paths are known to be on one file system.
+func IsSameFileSystem(a, b string) bool {
+	var statA, statB unix.Stat_t
+	if unix.Stat(a, &statA) != nil || unix.Stat(b, &statB) != nil {
+		return false
 	}
-	return false
+	if statA.Dev == statB.Dev {
+		return true
+	}
+	// Each btrfs subvolume has its own device, so the type and the size must do.
+	const btrfsMagic = 0x9123683e
+	var fsA, fsB unix.Statfs_t
+	if unix.Statfs(a, &fsA) != nil || unix.Statfs(b, &fsB) != nil {
+		return false
+	}
+	return uint32(fsA.Type) == btrfsMagic && fsA.Type == fsB.Type && fsA.Blocks == fsB.Blocks //nolint:gosec // The type has 32 bits.
 }
 
 // ParseThreshold returns the bytes that an eviction threshold stands for, given the capacity of its resource. It returns zero

@@ -44,11 +44,13 @@ type Manager struct {
 	Config Config
 	// Node is the name of this node, and Version that of perch.
 	Node, Version string
-	StateDir      string
-	ManifestDir   string
-	Host          Host
-	Volumes       *volumes.Dir
-	Etcd          *etcd.Client
+	// MachineID tells this machine from one that has a copy of its state directory. It may be empty.
+	MachineID   string
+	StateDir    string
+	ManifestDir string
+	Host        Host
+	Volumes     *volumes.Dir
+	Etcd        *etcd.Client
 	// Etcdutl is the host path of the program that restores snapshots, or empty.
 	Etcdutl string
 	Space   headroom.Disk
@@ -59,6 +61,9 @@ type Manager struct {
 	// OnLockBusy, if not nil, is called before a wait for the backup or the drill of another process.
 	OnLockBusy func()
 	Log        logrus.FieldLogger
+
+	// clock replaces the time of new backups in tests, whose names would otherwise need a second each.
+	clock func() time.Time
 
 	mutex sync.Mutex
 	// unsaved is the record if it could not be written.
@@ -81,6 +86,7 @@ func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
 	if last := o.record.Local.Last; last != nil && last.Time.Equal(now()) { // A name has the precision of a second.
 		wait.Sleep(ctx, time.Second)
 	}
+	o.loadLedger(ctx)
 	started := time.Now()
 	description, stored, err := m.write(ctx, o.workDir)
 	if err != nil {
@@ -90,7 +96,10 @@ func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
 	o.record.Omitted = description.Omitted
 	o.record.Excluded = description.Excluded
 	m.Log.WithFields(logrus.Fields{"file": stored.Name, "bytes": stored.SizeBytes, "took": time.Since(started).Round(time.Millisecond)}).Info("saved backup")
-	if err := prune(ctx, m.localStore(), m.Config.Retention, description.Name(), o.record.Proven); err != nil {
+	if err = o.recordBackup(ctx, description, stored); err == nil {
+		_, err = o.prune(ctx, m.localStore(), m.Config.Retention, description.Name())
+	}
+	if err != nil {
 		return stored, o.recordFailure(ctx, "", err)
 	}
 	return stored, nil
@@ -108,7 +117,7 @@ func (m *Manager) write(ctx context.Context, workDir string) (description archiv
 		return description, stored, err
 	}
 	defer snapshot.Close() //nolint:errcheck // The file is only read.
-	stored = state.StoredBackup{Name: description.Name().String(), Time: description.Time}
+	stored = state.StoredBackup{Name: description.Name().String(), Time: description.Time, Revision: description.Etcd.Revision}
 	partial := filepath.Join(workDir, stored.Name)
 	err = durable.Create(partial, nil, func(file *os.File) (err error) {
 		if err = archive.Write(file, description, files, store.NewContextReader(ctx, snapshot)); err == nil {
@@ -198,6 +207,9 @@ func (m *Manager) describe(installed render.Manifests, member render.Manifest, s
 		Directories:      files.directories,
 		Omitted:          files.omitted,
 		Excluded:         files.excluded,
+	}
+	if m.clock != nil {
+		description.Time = m.clock()
 	}
 	if stored, err := state.Read(m.StateDir); err == nil && stored.Confirmed != nil {
 		description.Commit = stored.Confirmed.Commit

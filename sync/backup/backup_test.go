@@ -5,16 +5,19 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/pem"
 	"errors"
 	"io"
 	"io/fs"
 	"net"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
@@ -27,6 +30,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -101,7 +105,16 @@ type node struct {
 	dir      string
 	member   *member
 	identity *age.X25519Identity
+	// time is that of the last backup. Each one is an hour later.
+	time time.Time
 }
+
+// readCA returns a certificate that is the same for all nodes.
+var readCA = sync.OnceValue(func() string {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+})
 
 func newNode(t *testing.T) *node {
 	t.Helper()
@@ -122,14 +135,24 @@ func newNode(t *testing.T) *node {
 		Node:   "cp-1", StateDir: n.dir + "/state", ManifestDir: n.dir + "/manifests", Volumes: volumes.New(n.dir + "/volumes"),
 		Etcd: etcd.New(etcd.Config{Endpoint: "http://" + listener.Addr().String()}), Log: log,
 	}
-	writeFile(t, n.ManifestDir+"/etcd.yaml", formatPod("etcd", "etcd"))
+	ca := n.dir + "/ca.crt"
+	writeFile(t, ca, readCA())
+	n.time = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	n.clock = func() time.Time {
+		n.time = n.time.Add(time.Hour)
+		return n.time
+	}
+	n.NewRehearser = func() (*rehearsal.Rehearser, func() error, error) { return nil, nil, errors.New("there is no kubelet") }
+	writeFile(t, n.ManifestDir+"/etcd.yaml", formatPod("etcd", "etcd, --trusted-ca-file="+ca, ca))
 	return n
 }
 
-// take takes a backup, and returns its path.
+// take takes and copies a backup, and returns its path.
 func (n *node) take() string {
 	n.t.Helper()
 	stored, err := n.Take(n.t.Context())
+	check(n.t, err)
+	_, err = n.Copy(n.t.Context(), n.Config.Destinations)
 	check(n.t, err)
 	return filepath.Join(n.Dir(), stored.Name)
 }
@@ -141,8 +164,8 @@ func TestManager_TakesABackupThatUnpacks(t *testing.T) {
 	check(t, err)
 	snapshot, err := os.ReadFile(dir + "/snapshot.db")
 	check(t, err)
-	if !bytes.Equal(snapshot, n.member.snapshot) || unpacked.Contents.Description.Etcd.Revision != 100 || len(unpacked.Contents.Files) != 1 {
-		t.Errorf("unpacked = %+v, want the member's snapshot and its manifest", unpacked)
+	if !bytes.Equal(snapshot, n.member.snapshot) || unpacked.Contents.Description.Etcd.Revision != 100 || len(unpacked.Contents.Files) != 2 {
+		t.Errorf("unpacked = %+v, want the member's snapshot, its manifest and its CA", unpacked)
 	}
 }
 

@@ -1,18 +1,20 @@
 package backup
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"github.com/robfig/cron/v3"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -39,11 +41,49 @@ type Config struct {
 
 // Retention limits the backups of this node in one place. A backup is removed if it exceeds either limit.
 type Retention struct {
-	// Count is the number of backups to keep. It defaults to 8, unless Age is set.
-	Count int `json:"count,omitempty"`
+	// Count is the number of backups to keep. Zero means no limit. It defaults to 8, unless Age is set.
+	Count *int `json:"count,omitempty"`
 	// Age is how long a backup is kept. Zero means no limit.
-	Age metav1.Duration `json:"age,omitzero"`
+	Age Duration `json:"age,omitzero"`
 }
+
+// maxCount returns the number of backups to keep, or zero if there is no limit.
+func (r Retention) maxCount() int {
+	switch {
+	case r.Count != nil:
+		return *r.Count
+	case r.Age.Duration == 0:
+		return defaultKeep
+	default:
+		return 0
+	}
+}
+
+// Duration is a duration that may start with a number of days, as in "30d" or "1d12h".
+type Duration struct{ time.Duration }
+
+var daysPattern = regexp.MustCompile(`^([0-9]{1,5})d([0-9].*)?$`)
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (d *Duration) UnmarshalJSON(data []byte) error {
+	var text string
+	if err := json.Unmarshal(data, &text); err != nil {
+		return err
+	}
+	hours := text
+	if match := daysPattern.FindStringSubmatch(text); match != nil {
+		days, _ := strconv.Atoi(match[1]) // The pattern admits only small numbers.
+		hours = strconv.Itoa(24*days) + "h" + match[2]
+	}
+	var err error
+	if d.Duration, err = time.ParseDuration(hours); err != nil {
+		return fmt.Errorf("must be a duration such as 30d or 12h, got %q", text)
+	}
+	return nil
+}
+
+// MarshalJSON implements json.Marshaler.
+func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(d.String()) }
 
 // Destination is a place for encrypted copies. Either Directory or S3 is set.
 type Destination struct {
@@ -93,8 +133,8 @@ func (c Config) Validate() (problems strictyaml.Problems) {
 }
 
 func (r Retention) validate(prefix string, problems *strictyaml.Problems) {
-	if r.Count < 0 {
-		problems.Add(prefix+"count", "must be at least 1, got %d", r.Count)
+	if count := r.maxCount(); count < 0 {
+		problems.Add(prefix+"count", "must be at least 1, or 0 for no limit, got %d", count)
 	}
 	if r.Age.Duration < 0 {
 		problems.Add(prefix+"age", "must not be negative, got %s", r.Age.Duration)

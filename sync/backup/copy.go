@@ -17,6 +17,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/store"
 	"github.com/perch-gitops/perch/sync/state"
@@ -39,6 +40,7 @@ func (m *Manager) Copy(ctx context.Context, destinations []Destination) (copied 
 	if o.record.Local.Last == nil {
 		return nil, errors.New("this node has no backup yet")
 	}
+	o.loadLedger(ctx)
 	stored := *o.record.Local.Last
 	source, encryptErr := m.encryptToFile(ctx, stored, o.workDir, slices.ContainsFunc(destinations, func(d Destination) bool { return d.S3 != nil }))
 	if encryptErr == nil {
@@ -108,16 +110,54 @@ func (o *operation) copyTo(ctx context.Context, destination Destination, stored 
 	o.save()
 	ctx, cancel := context.WithTimeoutCause(ctx, copyTimeout, fmt.Errorf("not finished after %s", copyTimeout))
 	defer cancel()
+	name := target.String()
+	result := o.record.Destinations[name]
 	// A retry after a failure to prune must not add another version to a bucket.
-	if last := o.record.Destinations[target.String()].Last; last != nil && last.Name == stored.Name {
-		stored = *last
-	} else if err := target.Put(ctx, stored.Name+archive.EncryptedExtension, source); err != nil {
-		return preferCause(ctx, err)
+	if result.Last == nil || result.Last.Name != stored.Name || result.IsOnNode {
+		if err := o.put(ctx, target, stored, source); err != nil {
+			return preferCause(ctx, err)
+		}
+		lastOffNode := result.LastOffNode()
+		result = state.BackupTarget{Last: &stored, KeepsVersions: result.KeepsVersions}
+		if result.IsOnNode = destination.S3 == nil && m.isOnNode(name); result.IsOnNode {
+			result.OffNodeTime = lastOffNode
+		}
+		m.Log.WithFields(logrus.Fields{"file": stored.Name + archive.EncryptedExtension, "destination": name, "sha256": stored.SHA256}).Info("copied backup")
 	}
-	o.setDestination(target.String(), state.BackupTarget{Last: &stored})
-	m.Log.WithFields(logrus.Fields{"file": stored.Name + archive.EncryptedExtension, "destination": target.String(), "sha256": stored.SHA256}).Info("copied backup")
 	current, _ := archive.ParseName(stored.Name) // This process has chosen the name.
-	return prune(ctx, target, cmp.Or(destination.Retention, m.Config.Retention), current, o.record.Proven)
+	retention := cmp.Or(destination.Retention, m.Config.Retention)
+	pruned, err := o.prune(ctx, target, retention, current)
+	if hasNoLimit := retention.maxCount() == 0 && retention.Age.Duration == 0; pruned.count > 0 || hasNoLimit {
+		result.KeepsVersions = pruned.keepsVersions
+	}
+	result.Failure = nil
+	o.setDestination(name, result)
+	return err
+}
+
+// put stores a copy. The ledger lists it first, so that a copy is known as this machine's even after a crash.
+func (o *operation) put(ctx context.Context, target store.Store, stored state.StoredBackup, source store.Source) error {
+	place := o.ledger.Place(target.String())
+	name := stored.Name + archive.EncryptedExtension
+	_, isRetry := place.Files[stored.Name]
+	if dir, isDirectory := target.(store.Directory); isDirectory && !isRetry && o.ledgerErr == nil {
+		if _, err := os.Lstat(filepath.Join(dir.Path, name)); err == nil {
+			return errors.New("another machine has written a backup of the same name; give each machine its own node name or directory")
+		}
+	}
+	place.Add(stored.Name, stored.SizeBytes)
+	_ = o.saveLedger() // A copy matters more than its pruning, which reports the error.
+	if err := target.Put(ctx, name, source); err != nil {
+		return err // The entry stays, because an upload may arrive although its response does not.
+	}
+	place.SetFailed(stored.Name, false)
+	return nil
+}
+
+// isOnNode reports whether a directory shares a file system with the node's system or state, as the mount point of a share
+// does while that is not mounted.
+func (m *Manager) isOnNode(dir string) bool {
+	return slices.ContainsFunc([]string{m.StateDir, "/", "/var"}, func(own string) bool { return headroom.IsSameFileSystem(dir, own) })
 }
 
 // forgetRemovedDestinations drops the results of the destinations that are no longer configured.

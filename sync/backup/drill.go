@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -75,6 +76,7 @@ func (m *Manager) Verify(ctx context.Context, reference string, identities []age
 		return result, context.Cause(ctx)
 	}
 	o.recordDrill(result, isNewest)
+	o.recordFileVerdict(ctx, result, errors.As(err, new(*archive.FormatError)))
 	return result, nil
 }
 
@@ -125,4 +127,37 @@ func (o *operation) recordDrill(result DrillResult, isNewest bool) {
 		proven = append(proven, state.Drill{Backup: drill.Backup, Time: drill.Time, Verdict: drill.Verdict})
 	}
 	o.record.Proven = proven[max(0, len(proven)-maxProven):]
+}
+
+// recordFileVerdict remembers whether a file in one of this node's places has failed, which the drill of another copy cannot
+// undo. If the newest copy is damaged, the schedule replaces it.
+func (o *operation) recordFileVerdict(ctx context.Context, result DrillResult, isDamaged bool) {
+	name, isBackup := archive.ParseName(filepath.Base(result.Backup))
+	place := o.manager.findPlace(result.Backup)
+	hasFailed := result.Verdict == rehearsal.Failed
+	if !isBackup || place == "" || (!hasFailed && result.Verdict != rehearsal.Passed) {
+		return
+	}
+	o.loadLedger(ctx)
+	o.ledger.Place(place).SetFailed(name.String(), hasFailed)
+	if err := o.saveLedger(); err != nil {
+		o.manager.Log.WithError(err).Warn("failed to record the result of a drill")
+	}
+	if target := o.record.Destinations[place]; isDamaged && target.Last != nil && target.Last.Name == name.String() {
+		target.Last = nil
+		o.setDestination(place, target)
+		o.setFailure(place, "the copy cannot be read: "+result.Message)
+	}
+}
+
+// findPlace returns the name of the store that holds the file at a path or a URL, or an empty string.
+func (m *Manager) findPlace(location string) string {
+	dir, dirErr := os.Stat(filepath.Dir(location))
+	for _, s := range m.listStores() {
+		info, err := os.Stat(s.String())
+		if location == s.String()+"/"+filepath.Base(location) || (dirErr == nil && err == nil && os.SameFile(dir, info)) {
+			return s.String()
+		}
+	}
+	return ""
 }

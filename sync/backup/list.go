@@ -14,6 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/store"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Entry is a backup in the state directory or in a destination. It is a part of `perch etcd backups -o json`.
@@ -25,28 +26,33 @@ type Entry struct {
 	Cluster   string    `json:"cluster"`
 	Time      time.Time `json:"time"`
 	SizeBytes int64     `json:"sizeBytes"`
-	// IsProven is true if this backup, or another copy of it, has passed a drill on this node.
+	// IsProven is true if this backup, or another copy of it, has passed a drill on this node, and this file has not failed.
 	IsProven bool `json:"proven"`
+	// HasFailed is true if this file has failed its last drill, or differs in size from what this node has written.
+	HasFailed bool `json:"failed,omitempty"`
+	// IsKept is true if retention spares this backup, because etcd has lost its data since.
+	IsKept bool `json:"kept,omitempty"`
 
 	id archive.Name
+	// isForeign is true unless this machine has written the file.
+	isForeign bool
 }
 
 // List returns the backups of all nodes in the state directory and in the destinations, newest first. If a place cannot be
 // listed, it returns the other backups together with the error.
 func (m *Manager) List(ctx context.Context) ([]Entry, error) {
 	all := []Entry{}
-	var errs []error
+	proven := m.readRecord().Proven
+	ledger, err := state.ReadBackupLedger(m.StateDir)
+	errs := []error{err}
 	for _, s := range m.listStores() {
 		entries, err := listStore(ctx, s)
 		hasNoLocalBackups := s.String() == m.Dir() && errors.Is(err, fs.ErrNotExist)
 		if err != nil && !hasNoLocalBackups {
 			errs = append(errs, fmt.Errorf("list %s: %w", s, err))
 		}
+		m.annotate(entries, ledger, proven)
 		all = append(all, entries...)
-	}
-	proven := m.readRecord().Proven
-	for i := range all {
-		all[i].IsProven = isProven(all[i].id, proven)
 	}
 	sortNewestFirst(all)
 	return all, errors.Join(errs...)

@@ -33,6 +33,9 @@ type operation struct {
 	manager *Manager
 	lock    *flock.Flock
 	record  state.Backups
+	// ledger is valid after loadLedger. If ledgerErr is set, it could not be read, and nothing is pruned.
+	ledger    state.BackupLedger
+	ledgerErr error
 	// workDir is an empty directory for temporary files.
 	workDir string
 }
@@ -146,7 +149,9 @@ func (o *operation) setFailure(destination, message string) {
 		o.record.Local.Failure = failure
 		return
 	}
-	o.setDestination(destination, state.BackupTarget{Last: o.record.Destinations[destination].Last, Failure: failure})
+	target := o.record.Destinations[destination]
+	target.Failure = failure
+	o.setDestination(destination, target)
 }
 
 func (o *operation) setDestination(name string, target state.BackupTarget) {

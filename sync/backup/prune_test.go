@@ -5,10 +5,7 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/perch-gitops/perch/sync/backup/archive"
-	"github.com/perch-gitops/perch/sync/state"
 )
 
 func TestSelectExpired(t *testing.T) {
@@ -18,7 +15,7 @@ func TestSelectExpired(t *testing.T) {
 		name.Time = current.Time.Add(-time.Duration(hours) * time.Hour)
 		return name
 	}
-	age := func(d time.Duration) metav1.Duration { return metav1.Duration{Duration: d} }
+	age := func(d time.Duration) Duration { return Duration{d} }
 	// The numbers are the ages of backups in hours.
 	for name, test := range map[string]struct {
 		retention            Retention
@@ -26,11 +23,14 @@ func TestSelectExpired(t *testing.T) {
 	}{
 		"the default keeps eight":               {stored: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, want: []int{8, 9}},
 		"an age alone has no count":             {retention: Retention{Age: age(8 * time.Hour)}, stored: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, want: []int{9}},
-		"either limit removes a backup":         {retention: Retention{Count: 3, Age: age(time.Hour)}, stored: []int{0, 1, 2, 3}, want: []int{2, 3}},
-		"the newest one stays":                  {retention: Retention{Age: age(time.Nanosecond)}, stored: []int{0, 1}, want: []int{1}},
-		"the newest proven one stays":           {retention: Retention{Count: 1, Age: age(time.Hour)}, stored: []int{0, 1, 2, 3}, proven: []int{3, 2}, want: []int{1, 3}},
-		"a proven one that is absent is no use": {retention: Retention{Count: 1}, stored: []int{0, 2, 3}, proven: []int{3, 1}, want: []int{2}},
-		"a wrong clock displaces nothing":       {retention: Retention{Count: 2}, stored: []int{-900, -800, 0, 1, 2}, want: []int{2}},
+		"either limit removes a backup":         {retention: Retention{Count: new(5), Age: age(3 * time.Hour)}, stored: []int{0, 1, 2, 3, 4, 5}, want: []int{4, 5}},
+		"a count of zero is no limit":           {retention: Retention{Count: new(0)}, stored: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}},
+		"a count of zero leaves the age":        {retention: Retention{Count: new(0), Age: age(3 * time.Hour)}, stored: []int{0, 1, 2, 3, 4}, want: []int{4}},
+		"a clock that jumps leaves three":       {retention: Retention{Age: age(720 * time.Hour)}, stored: []int{0, 9000, 9006, 9012}, want: []int{9012}},
+		"the newest one stays":                  {retention: Retention{Count: new(1), Age: age(time.Nanosecond)}, stored: []int{0, 1}, want: []int{1}},
+		"the newest proven one stays":           {retention: Retention{Count: new(1), Age: age(time.Hour)}, stored: []int{0, 1, 2, 3}, proven: []int{3, 2}, want: []int{1, 3}},
+		"a proven one that is absent is no use": {retention: Retention{Count: new(1)}, stored: []int{0, 2, 3}, proven: []int{3, 1}, want: []int{2}},
+		"a wrong clock displaces nothing":       {retention: Retention{Count: new(2)}, stored: []int{-900, -800, 0, 1, 2}, want: []int{2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var entries []Entry
@@ -40,14 +40,10 @@ func TestSelectExpired(t *testing.T) {
 				otherNode.Node = "cp-10"
 				otherCluster.Cluster = "00000000"
 				for _, id := range []archive.Name{otherNode, otherCluster, id} {
-					entries = append(entries, Entry{Time: id.Time, id: id})
+					entries = append(entries, Entry{Time: id.Time, id: id, IsProven: slices.Contains(test.proven, hours)})
 				}
 			}
-			var proven []state.Drill
-			for _, hours := range test.proven {
-				proven = append(proven, state.Drill{Backup: hoursAgo(hours).String()})
-			}
-			expired := selectExpired(entries, test.retention, current, proven)
+			expired := selectExpired(entries, test.retention, current)
 			if !slices.EqualFunc(expired, test.want, func(entry Entry, hours int) bool { return entry.id == hoursAgo(hours) }) {
 				t.Errorf("expired = %v, want the ages %v", expired, test.want)
 			}

@@ -33,6 +33,7 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 			advice = append(advice, lifecycle.Advice{Problem: fmt.Sprintf("the last copy to %s failed: %s", destination, failure.Message), Fix: retryFix})
 		}
 	}
+	advice = append(advice, c.AdviseOnSafety(record)...)
 	if drill := record.Drill; drill != nil && drill.Verdict != string(rehearsal.Passed) {
 		outcome := "was " + strings.ToLower(drill.Verdict)
 		if drill.Verdict == string(rehearsal.Failed) {
@@ -42,6 +43,32 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 			Problem: fmt.Sprintf("the last restore drill %s: %s", outcome, drill.Message),
 			Fix:     "fix the cause, and run `perch etcd backup` and `perch etcd verify`",
 		})
+	}
+	return advice
+}
+
+// AdviseOnSafety returns the problems that remain although a backup and its copies have succeeded.
+func (c Config) AdviseOnSafety(record *state.Backups) (advice []lifecycle.Advice) {
+	if reset := record.Reset; reset != nil {
+		advice = append(advice, lifecycle.Advice{
+			Problem: fmt.Sprintf("etcd may have lost its data after the backup %s: %s without a restore", reset.Backup, reset.Reason),
+			Fix:     "restore one of the backups that `perch etcd backups` lists as kept; if the change was intended, delete that backup and the older local ones, and run `perch etcd backup`",
+		})
+	}
+	for _, destination := range c.Destinations {
+		target := record.Destinations[destination.String()]
+		if target.IsOnNode {
+			advice = append(advice, lifecycle.Advice{
+				Problem: fmt.Sprintf("the destination %s is on this node's own disk, so its copies would be lost with the node", destination),
+				Fix:     "mount a share there, and run `perch etcd backup`",
+			})
+		}
+		if target.KeepsVersions {
+			advice = append(advice, lifecycle.Advice{
+				Problem: fmt.Sprintf("retention frees no space in %s, because the bucket has versioning", destination),
+				Fix:     "add a lifecycle rule that expires noncurrent versions, and let the credentials read it; or set retention: {count: 0} for this destination",
+			})
+		}
 	}
 	return advice
 }

@@ -25,6 +25,8 @@ type Backups struct {
 	Drill *Drill `json:"drill,omitempty"`
 	// Proven lists the last drills that have passed, oldest first.
 	Proven []Drill `json:"proven,omitempty"`
+	// Reset describes the last unexplained loss of etcd's data, until it is restored or the backups from before are deleted.
+	Reset *DataReset `json:"reset,omitempty"`
 	// Running is the step that is in progress, or that a crash has interrupted.
 	Running *BackupStep `json:"running,omitempty"`
 }
@@ -35,6 +37,20 @@ type BackupTarget struct {
 	Last *StoredBackup `json:"last,omitempty"`
 	// Failure is set if the last attempt has failed.
 	Failure *BackupFailure `json:"failure,omitempty"`
+	// IsOnNode is true if Last is on one of the node's own file systems. OffNodeTime is then the time of the last backup
+	// that was stored elsewhere, if any.
+	IsOnNode    bool      `json:"onNode,omitempty"`
+	OffNodeTime time.Time `json:"offNodeTime,omitzero"`
+	// KeepsVersions is true if the last pruning has freed no space, because the bucket has versioning.
+	KeepsVersions bool `json:"keepsVersions,omitempty"`
+}
+
+// LastOffNode returns the time of the newest backup that a destination has received away from the node, or zero.
+func (t BackupTarget) LastOffNode() time.Time {
+	if t.IsOnNode || t.Last == nil {
+		return t.OffNodeTime
+	}
+	return t.Last.Time
 }
 
 // StoredBackup identifies a backup.
@@ -44,6 +60,8 @@ type StoredBackup struct {
 	// Time is when the snapshot was taken.
 	Time      time.Time `json:"time"`
 	SizeBytes int64     `json:"sizeBytes"`
+	// Revision is etcd's revision in the backup. It is zero if a release without a BackupLedger has taken the backup.
+	Revision int64 `json:"revision,omitempty"`
 	// SHA256 is the hash of an encrypted copy. Anyone who knows a recipient can write such a file.
 	SHA256 string `json:"sha256,omitempty"`
 }
@@ -74,7 +92,7 @@ type BackupStep struct {
 
 // BackupTimes summarizes Backups for other nodes. A zero time means never.
 type BackupTimes struct {
-	// Backup is the time of the newest local backup, and Copy that of the newest backup in any destination.
+	// Backup is the time of the newest local backup, and Copy that of the newest backup that has left the node.
 	Backup time.Time `json:"backup,omitzero"`
 	Copy   time.Time `json:"copy,omitzero"`
 	// Drill is the time of the last drill that has passed.
@@ -90,8 +108,8 @@ func (b *Backups) Times() (times BackupTimes) {
 		times.Backup = b.Local.Last.Time
 	}
 	for _, destination := range b.Destinations {
-		if destination.Last != nil && destination.Last.Time.After(times.Copy) {
-			times.Copy = destination.Last.Time
+		if last := destination.LastOffNode(); last.After(times.Copy) {
+			times.Copy = last
 		}
 	}
 	if len(b.Proven) > 0 {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,10 +12,13 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -32,7 +36,7 @@ const (
 
 // S3 is a Store in an S3-compatible bucket. It is a part of the agent configuration. Its files are read on each use.
 type S3 struct {
-	// URL has the form https://HOST/BUCKET, and may continue with a prefix.
+	// URL has the form https://HOST/BUCKET, and may continue with a prefix. For known providers, the host may include the bucket.
 	URL string `json:"url"`
 	// Region is requested from the store if it is empty.
 	Region              string `json:"region,omitempty"`
@@ -66,10 +70,18 @@ type bucket struct {
 	endpoint *url.URL
 	name     string
 	// prefix is empty, or ends in a slash.
-	prefix    string
+	prefix string
+	// isInHost is true if the configured host name starts with the bucket.
+	isInHost  bool
 	client    *minio.Core
 	transport *transport
 }
+
+// virtualHostPattern matches a bucket and the endpoint of a provider that shows its buckets as host names. In any other host
+// name, the first label may as well belong to the endpoint.
+var virtualHostPattern = regexp.MustCompile(`^(.+)\.(` +
+	`s3(?:-fips)?(?:\.dualstack)?(?:[.-][a-z]+(?:-[a-z]+)+-[0-9]+)?\.amazonaws\.com(?:\.cn)?|` +
+	`s3(?:\.[a-z0-9-]+)?\.(?:backblazeb2|wasabisys)\.com|[a-z0-9]+\.digitaloceanspaces\.com|storage\.googleapis\.com)$`)
 
 // parseURL does not quote the URL in its error, because it may contain a credential.
 func (s S3) parseURL() (*bucket, error) {
@@ -81,13 +93,19 @@ func (s S3) parseURL() (*bucket, error) {
 		return nil, errors.New("must have no credentials, query or fragment; set accessKeyIDFile and secretAccessKeyFile")
 	}
 	name, prefix, _ := strings.Cut(strings.Trim(u.Path, "/"), "/")
+	match := virtualHostPattern.FindStringSubmatch(u.Host)
+	if match != nil {
+		name = match[1]
+		prefix = strings.Trim(u.Path, "/")
+		u.Host = match[2]
+	}
 	if s3utils.CheckValidBucketName(name) != nil {
 		return nil, errors.New("must have the name of a bucket after the host, as in https://HOST/BUCKET")
 	}
 	if prefix != "" {
 		prefix += "/"
 	}
-	return &bucket{endpoint: u, name: name, prefix: prefix}, nil
+	return &bucket{endpoint: u, name: name, prefix: prefix, isInHost: match != nil}, nil
 }
 
 func (s S3) connect() (*bucket, error) {
@@ -102,14 +120,24 @@ func (s S3) connect() (*bucket, error) {
 		return nil, err
 	}
 	b.transport = newTransport(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots})
+	lookup := minio.BucketLookupAuto
+	if b.isInHost && !strings.Contains(b.name, ".") { // A wildcard certificate covers only one label.
+		lookup = minio.BucketLookupDNS
+	}
 	b.client, err = minio.NewCore(b.endpoint.Host, &minio.Options{
-		Creds:      credentials.NewStaticV4(string(id), string(secret), ""),
-		Secure:     b.endpoint.Scheme == "https",
-		Region:     s.Region,
-		Transport:  b.transport,
-		MaxRetries: maxAttempts,
+		Creds:        credentials.NewStaticV4(string(id), string(secret), ""),
+		Secure:       b.endpoint.Scheme == "https",
+		Region:       s.Region,
+		Transport:    b.transport,
+		MaxRetries:   maxAttempts,
+		BucketLookup: lookup,
 	})
-	return b, err
+	if err != nil {
+		return nil, err
+	}
+	// minio-go would switch any endpoint of AWS to dual-stack, which a firewall or a proxy may not admit.
+	b.client.SetS3EnableDualstack(strings.Contains(b.endpoint.Host, ".dualstack."))
+	return b, nil
 }
 
 // readRoots returns nil if the system's certificates suffice.
@@ -147,7 +175,7 @@ func (s S3) Put(ctx context.Context, name string, source Source) error {
 	info, err := b.client.PutObject(ctx, b.name, b.prefix+name, content, source.SizeBytes,
 		base64.StdEncoding.EncodeToString(source.MD5), hex.EncodeToString(source.SHA256), options)
 	if err != nil {
-		return simplifyError(err)
+		return simplifyBucketError(err)
 	}
 	// The ETag of an object that the store encrypts need not be its MD5.
 	if !strings.EqualFold(info.ETag, hex.EncodeToString(source.MD5)) && !b.transport.isEncryptedAtRest.Load() {
@@ -164,7 +192,7 @@ func (s S3) List(ctx context.Context) (entries []Entry, err error) {
 	}
 	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
 		if object.Err != nil {
-			return nil, simplifyError(object.Err)
+			return nil, simplifyBucketError(object.Err)
 		}
 		if len(entries) == maxEntries {
 			return nil, fmt.Errorf("it has more than %d objects; give the backups a prefix of their own", maxEntries)
@@ -184,13 +212,41 @@ func (s S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	return content, simplifyError(err)
 }
 
-// Remove implements Store.
+// Remove implements Store. It never removes a version, because versioning is the operator's protection against a deletion.
 func (s S3) Remove(ctx context.Context, name string) error {
 	b, err := s.connect()
 	if err != nil {
 		return err
 	}
-	return simplifyError(b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	if err := b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}); err != nil {
+		return simplifyError(err)
+	}
+	if b.transport.hasKeptVersion.Load() && !b.expiresVersions(ctx, b.prefix+name) {
+		return ErrVersionKept
+	}
+	return nil
+}
+
+// expiresVersions reports whether a lifecycle rule is known to remove the noncurrent versions of an object.
+func (b *bucket) expiresVersions(ctx context.Context, key string) bool {
+	config, err := b.client.GetBucketLifecycle(ctx, b.name)
+	return err == nil && slices.ContainsFunc(config.Rules, func(rule lifecycle.Rule) bool {
+		filter := rule.RuleFilter
+		hasTags := !filter.Tag.IsEmpty() || len(filter.And.Tags) > 0
+		coversKey := !hasTags && strings.HasPrefix(key, cmp.Or(rule.Prefix, filter.Prefix, filter.And.Prefix))
+		// Each backup has a name of its own, so a rule that spares an object's newest versions removes none.
+		expiration := rule.NoncurrentVersionExpiration
+		return rule.Status == "Enabled" && coversKey && expiration.NoncurrentDays > 0 && expiration.NewerNoncurrentVersions == 0
+	})
+}
+
+// simplifyBucketError is like simplifyError for a request that needs no existing object. If the store misses one nonetheless,
+// it has taken the bucket from the host name, and the name of the bucket for that of an object.
+func simplifyBucketError(err error) error {
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok && response.Code == minio.NoSuchKey {
+		return errors.New("the host name seems to include the bucket; write s3.url as https://HOST/BUCKET/PREFIX, with only the S3 endpoint as the host")
+	}
+	return simplifyError(err)
 }
 
 // simplifyError removes the name of the object from an error, so that a lasting failure keeps its message. It also makes

@@ -12,6 +12,9 @@ import (
 // ErrDenied means that the credentials do not permit an operation.
 var ErrDenied = errors.New("access denied")
 
+// ErrVersionKept means that a removed file is hidden, but that its bucket keeps it as a version for an unknown time.
+var ErrVersionKept = errors.New("the bucket keeps a version of the file")
+
 // Store is a flat collection of files.
 type Store interface {
 	// String returns the path or the URL of the store. It contains no credentials.

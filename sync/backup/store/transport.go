@@ -23,6 +23,8 @@ type transport struct {
 	base *http.Transport
 	// isEncryptedAtRest is true once a response has stated that the store encrypts an object.
 	isEncryptedAtRest atomic.Bool
+	// hasKeptVersion is true once a deletion has only hidden an object.
+	hasKeptVersion atomic.Bool
 }
 
 func newTransport(tlsConfig *tls.Config) *transport {
@@ -46,6 +48,11 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := t.base.RoundTrip(request)
 	if err == nil && response.Header.Get("X-Amz-Server-Side-Encryption") != "" {
 		t.isEncryptedAtRest.Store(true)
+	}
+	// While versioning is suspended, a marker with the version "null" replaces the object
+	// (https://docs.aws.amazon.com/AmazonS3/latest/userguide/DeletingObjectsfromVersioningSuspendedBuckets.html).
+	if err == nil && response.Header.Get("X-Amz-Delete-Marker") == "true" && response.Header.Get("X-Amz-Version-Id") != "null" {
+		t.hasKeptVersion.Store(true)
 	}
 	return response, err
 }

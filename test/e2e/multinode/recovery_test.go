@@ -18,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -73,7 +74,13 @@ type recovery struct {
 }
 
 func TestRecovery_OnThreeNodes(t *testing.T) {
-	r := &recovery{disaster: &disaster{world: newEncryptedWorld(t, true)}, share: t.TempDir(), identity: filepath.Join(t.TempDir(), "key.txt")}
+	// A copy counts as off-node only on another file system, and the nodes must find the mount when they start.
+	share := t.TempDir()
+	if err := syscall.Mount("tmpfs", share, "tmpfs", 0, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(share, syscall.MNT_DETACH) }) // The removal of the directory reports a failure.
+	r := &recovery{disaster: &disaster{world: newEncryptedWorld(t, true)}, share: share, identity: filepath.Join(t.TempDir(), "key.txt")}
 	identity, err := age.GenerateX25519Identity()
 	if err = errors.Join(err, os.WriteFile(r.identity, []byte(identity.String()), 0o600)); err != nil {
 		t.Fatal(err)

@@ -103,6 +103,7 @@ func (s *backupStory) configure(r *rig) {
 	r.write("/etc/perch/secret-access-key", minio.SecretKey, 0o600)
 	r.write("/etc/perch/perch.yaml", fmt.Sprintf(backupConfiguration, r.git.url, receiver.URL, identity.Recipient(), storeListener.Addr()), 0o644)
 	r.do("mkdir", "-p", "/srv/backups", "/var/lib/perch")
+	r.do("mount", "-t", "tmpfs", "tmpfs", "/srv/backups") // A directory on the node's own disk would cause a warning.
 	r.do("mount", "-t", "tmpfs", "-o", "size=512m,mode=0700", "tmpfs", "/var/lib/perch")
 
 	// The proxy recognizes an upload by its size, so the backup needs text that cannot be compressed.

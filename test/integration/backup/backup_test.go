@@ -120,6 +120,30 @@ func TestBackup_ToS3(t *testing.T) {
 	})
 }
 
+func TestBackup_ToAVersionedBucket(t *testing.T) {
+	r, server, _ := newS3Rig(t)
+	const warning = "retention frees no space"
+	server.Client(t, "version", "enable", "s3/"+minio.Bucket)
+	r.backUp()
+	r.run("etcd backup", 0, warning, "lifecycle rule")
+	r.run("status -o json", 0, `"keepsVersions": true`)
+
+	server.Client(t, "ilm", "rule", "add", "--prefix", "other/", "--noncurrent-expire-days", "7", "s3/"+minio.Bucket)
+	r.run("etcd backup", 0, warning)
+	server.Client(t, "ilm", "rule", "add", "--prefix", "prod/", "--noncurrent-expire-days", "7", "s3/"+minio.Bucket)
+	out := r.run("etcd backup", 0, "Copied to http://")
+	if strings.Contains(out, warning) {
+		t.Errorf("the warning remains although a rule expires the versions:\n%s", out)
+	}
+
+	t.Run("the printed location can be verified", func(*testing.T) {
+		_, location, _ := strings.Cut(out, "Copied to ")
+		location, _, _ = strings.Cut(location, "\n")
+		r.run("etcd verify "+location+" --identity "+r.path("key.txt"), 4, "Taken:") // No kubelet runs the drill.
+		r.run("etcd verify "+strings.Replace(location, "/prod/", "/other/", 1), 1, "none of backup.destinations")
+	})
+}
+
 func TestBackup_RefusesAWrongChecksum(t *testing.T) {
 	// No real store confirms a wrong checksum on demand.
 	var mutex sync.Mutex

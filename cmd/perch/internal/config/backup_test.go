@@ -22,19 +22,22 @@ func TestCheck_ValidatesBackups(t *testing.T) {
 	}
 	for section, want := range map[string]string{
 		`schedule: "0 */6 * * *", retention: {age: 720h}, ` + s3("https://s3.example.com/bucket/prod/"): "",
-		"schedule: 6h":                                "backup.schedule: invalid schedule",
-		"retention: {count: -1}":                      "backup.retention.count: must be at least 1",
-		"keep: 3":                                     "use retention: {count: 8}",
-		"destinations: [{directory: /a}]":             "backup.recipients: is required",
-		"recipients: [age1short]":                     "backup.recipients[0]: must be one public key",
-		"recipients: [" + identity.String() + "]":     "backup.recipients[0]: is a private key",
-		recipients + "destinations: [{}]":             "must have either directory or s3",
-		recipients + "destinations: [{directory: a}]": "must be an absolute path",
+		"schedule: 6h":                                                      "backup.schedule: invalid schedule",
+		"retention: {count: -1}":                                            "backup.retention.count: must be at least 1",
+		"retention: {count: 0, age: 1d12h}":                                 "",
+		"retention: {age: 1 month}":                                         "backup.retention.age: must be a duration such as 30d",
+		"retention: {age: 30}":                                              "a duration requires a unit",
+		"keep: 3":                                                           "use retention: {count: 8}",
+		"destinations: [{directory: /a}]":                                   "backup.recipients: is required",
+		"recipients: [age1short]":                                           "backup.recipients[0]: must be one public key",
+		"recipients: [" + identity.String() + "]":                           "backup.recipients[0]: is a private key",
+		recipients + "destinations: [{}]":                                   "must have either directory or s3",
+		recipients + "destinations: [{directory: a}]":                       "must be an absolute path",
 		recipients + "destinations: [{directory: /a}, {directory: /a/}]":    "backup.destinations[1]: repeats an earlier destination",
 		recipients + "destinations: [{directory: /var/lib/perch/backups/}]": "must be outside state.dir",
-		s3("s3://bucket"):                              "backup.destinations[0].s3.url: must have the form https://HOST/BUCKET",
-		s3("https://s3.example.com"):                   "must have the name of a bucket",
-		s3("https://id:hunter2@s3.example.com/bucket"): "must have no credentials",
+		s3("s3://bucket"):                                                   "backup.destinations[0].s3.url: must have the form https://HOST/BUCKET",
+		s3("https://s3.example.com"):                                        "must have the name of a bucket",
+		s3("https://id:hunter2@s3.example.com/bucket"):                      "must have no credentials",
 	} {
 		path := filepath.Join(t.TempDir(), "perch.yaml")
 		content := "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: https://git.example.com/fleet.git}\nbackup: {" + section + "}\n"

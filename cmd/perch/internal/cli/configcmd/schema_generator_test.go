@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/signature"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/backup"
 )
 
 // This file generates the JSON Schemas. Field names and types come from the Go types. Descriptions and defaults come from
@@ -130,7 +131,7 @@ func generateSchema(t *testing.T, source schemaSource) []byte {
 // content is commented out.
 func (g schemaGenerator) generate(typ reflect.Type, path string) *jsonSchema {
 	switch typ {
-	case reflect.TypeFor[metav1.Duration]():
+	case reflect.TypeFor[metav1.Duration](), reflect.TypeFor[backup.Duration]():
 		return &jsonSchema{Type: "string"}
 	case reflect.TypeFor[intstr.IntOrString]():
 		return &jsonSchema{Type: []string{"integer", "string"}}

@@ -27,6 +27,8 @@ type backupResult struct {
 	Omitted []string `json:"omitted,omitempty"`
 	// Excluded lists the mounted paths that no backup includes, such as logs, each with the reason.
 	Excluded []string `json:"excluded,omitempty"`
+	// Warnings lists the problems that remain although the backup was stored.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func newBackupCommand(o *cli.Options) *cobra.Command {
@@ -63,6 +65,9 @@ replaces Pods.`,
 			if record := manager.Record(); record != nil {
 				result.Omitted = record.Omitted
 				result.Excluded = record.Excluded
+				for _, advice := range c.Backup.AdviseOnSafety(record) {
+					result.Warnings = append(result.Warnings, advice.String())
+				}
 			}
 			return cli.WrapFailure(errors.Join(o.Print(cmd.OutOrStdout(), result, result.printText), takeErr, copyErr))
 		},
@@ -81,6 +86,9 @@ func (r backupResult) printText(out io.Writer) error {
 	for _, file := range r.Omitted {
 		w.Printf("Warning: the backup lacks %s\n", file)
 	}
+	for _, warning := range r.Warnings {
+		w.Printf("Warning: %s\n", warning)
+	}
 	return w.Err
 }
 
@@ -94,8 +102,10 @@ func newBackupsCommand(o *cli.Options) *cobra.Command {
 		Use:   "backups",
 		Short: "List the backups on this node and in its destinations",
 		Long: `List the backups in the state directory and in backup.destinations, newest first,
-including those of other nodes. PROVEN marks the ones that have passed a restore
-drill on this node. If a destination cannot be listed, the command prints the
+including those of other nodes. PROVEN is "yes" for a backup of which any copy has
+passed a restore drill on this node, and "failed" for a file that has failed one or
+has changed its size. A backup is marked as kept if retention spares it because etcd
+has lost its data since. If a destination cannot be listed, the command prints the
 other backups and fails.`,
 		Example: `  perch etcd backups
 
@@ -126,10 +136,17 @@ func (l backupList) printText(out io.Writer) error {
 	rows := [][]string{{"NAME", "AGE", "SIZE", "PROVEN", "LOCATION"}}
 	for _, entry := range l.Backups {
 		proven := "-"
-		if entry.IsProven {
+		switch {
+		case entry.IsProven:
 			proven = "yes"
+		case entry.HasFailed:
+			proven = "failed"
 		}
-		rows = append(rows, []string{entry.Name, duration.HumanDuration(time.Since(entry.Time)), terminal.FormatBytes(entry.SizeBytes), proven, entry.Location})
+		location := entry.Location
+		if entry.IsKept {
+			location += " (kept)"
+		}
+		rows = append(rows, []string{entry.Name, duration.HumanDuration(time.Since(entry.Time)), terminal.FormatBytes(entry.SizeBytes), proven, location})
 	}
 	w.PrintTable(rows, 0, nil, func([]string) {})
 	return w.Err

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -33,7 +35,9 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 	if members == nil {
 		return nil, &ConfigError{errors.New("the agent configuration disables access to etcd; remove etcd.mode and health.mode from it")}
 	}
+	machineID, _ := os.ReadFile("/etc/machine-id") // Without one, the state directory identifies the machine.
 	return &backup.Manager{
+		MachineID:    strings.TrimSpace(string(machineID)),
 		Config:       c.Backup,
 		Node:         c.Node.Name,
 		Version:      version,
