@@ -52,6 +52,15 @@ type EncryptionKey struct {
 	Endpoint string
 }
 
+// Socket returns the Endpoint in the form of EncryptionConfig.KMSSockets.
+func (k EncryptionKey) Socket() string {
+	socket := strings.TrimPrefix(k.Endpoint, "unix://")
+	if strings.HasPrefix(socket, "/@") {
+		return socket[1:]
+	}
+	return socket
+}
+
 // ParseEncryptionConfig parses an EncryptionConfiguration. Its error never quotes the text, which holds keys.
 func ParseEncryptionConfig(data []byte) (EncryptionConfig, error) {
 	var config EncryptionConfig
@@ -105,11 +114,7 @@ func (c EncryptionConfig) KMSSockets() []string {
 			if provider.KMS == nil {
 				continue
 			}
-			socket := strings.TrimPrefix(provider.KMS.Endpoint, "unix://")
-			if strings.HasPrefix(socket, "/@") {
-				socket = socket[1:]
-			}
-			sockets = append(sockets, socket)
+			sockets = append(sockets, EncryptionKey{Endpoint: provider.KMS.Endpoint}.Socket())
 		}
 	}
 	return sockets

@@ -78,6 +78,64 @@ func (i *Inventory) Check(k Keyring) error {
 // ReadableSamples returns the encrypted samples that any API server can be asked for at their APIPath.
 func (i *Inventory) ReadableSamples() []Sample { return filterReadable(i.samples) }
 
+// FindUntested returns an encrypted sample whose key is that of none of the tested samples, or false. Two resources may have
+// different keys of the same name.
+func (i *Inventory) FindUntested(k Keyring, tested []Sample) (Sample, bool) {
+	var testedKeys []controlplane.EncryptionKey
+	for _, sample := range tested {
+		testedKeys = append(testedKeys, k.findKeys(sample)...)
+	}
+	isUntested := func(key controlplane.EncryptionKey) bool { return !slices.Contains(testedKeys, key) }
+	for _, sample := range i.samples {
+		if sample.prefix != "" && slices.ContainsFunc(k.findKeys(sample), isUntested) {
+			return sample, true
+		}
+	}
+	return Sample{}, false
+}
+
+// FindMismatch returns a sample for which two keyrings have different secrets under the same name, or false.
+func (i *Inventory) FindMismatch(a, b Keyring) (Sample, bool) {
+	if !a.HasEncryptionKeys() || !b.HasEncryptionKeys() {
+		return Sample{}, false
+	}
+	for _, sample := range i.samples {
+		isInB := func(key controlplane.EncryptionKey) bool {
+			return slices.ContainsFunc(b.findKeys(sample), func(other controlplane.EncryptionKey) bool { return other.Secret == key.Secret })
+		}
+		if sample.prefix != "" && !slices.ContainsFunc(a.findKeys(sample), isInB) {
+			return sample, true
+		}
+	}
+	return Sample{}, false
+}
+
+// FindKMSSocket returns the socket of the plugin that decrypts a sample, as EncryptionConfig.KMSSockets does. It is empty for
+// any other provider.
+func (k Keyring) FindKMSSocket(sample Sample) string { return k.findKeys(sample)[0].Socket() }
+
+// findKeys returns the keys that may have encrypted a sample. If the keyring has none, the result has only the key's name.
+func (k Keyring) findKeys(sample Sample) (keys []controlplane.EncryptionKey) {
+	add := func(candidates []controlplane.EncryptionKey) {
+		for _, key := range candidates {
+			if strings.HasPrefix(key.Prefix, sample.prefix) {
+				keys = append(keys, key)
+			}
+		}
+	}
+	resources := listResources(k.encryption, nil)
+	add(selectKeys(k.encryption, findResource(sample.Path, resources)))
+	if len(keys) == 0 { // As in Check, a wildcard for any group may cover the sample.
+		for _, resource := range resources {
+			add(k.encryption[resource])
+		}
+	}
+	if len(keys) == 0 {
+		return []controlplane.EncryptionKey{{Prefix: sample.prefix}}
+	}
+	return keys
+}
+
 // CountKeys returns the number of distinct encryption keys among the samples.
 func CountKeys(samples []Sample) int {
 	prefixes := map[string]bool{}

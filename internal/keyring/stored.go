@@ -141,5 +141,8 @@ func (s Sample) APIPath() string {
 	return "/api/v1/namespaces/" + namespace + "/" + s.resource + "/" + name
 }
 
+// DescribeKey returns the provider and the name of the sample's key.
+func (s Sample) DescribeKey() string { return describeKey(s.prefix) }
+
 // String names the resource and the key, but not the object.
 func (s Sample) String() string { return s.resource + " that need " + describeKey(s.prefix) }

@@ -98,6 +98,7 @@ func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) Dril
 	}
 	defer release() //nolint:errcheck // It closes only connections.
 	drill := rehearsal.Drill{Dir: dir, SizeBytes: unpacked.SizeBytes, Member: member, Installed: installed, Etcdutl: m.Etcdutl, BackupKeys: unpacked.readKeys()}
+	drill.StandIns, _ = m.listInactiveStandIns(installed) // Without them, the drill names the keys that it cannot test.
 	outcome := rehearser.RunDrill(ctx, drill)
 	result.Verdict = outcome.Verdict
 	result.Message = sanitize.Text(sanitize.OneLine(outcome.Message), maxMessageBytes)

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 )
 
@@ -22,10 +24,16 @@ const (
 // Socket is the path of the Unix socket of a temporary etcd.
 type Socket string
 
-// Ping returns nil if the etcd serves linearizable reads.
+// ErrAuthEnabled means that an etcd serves, but only its own users.
+var ErrAuthEnabled = errors.New("etcd has authentication enabled")
+
+// Ping returns nil if the etcd serves linearizable reads. The error wraps ErrAuthEnabled if it denies them.
 func (s Socket) Ping(ctx context.Context) error {
 	return s.call(ctx, func(ctx context.Context, kv etcdserverpb.KVClient) error {
 		_, err := kv.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("/")})
+		if errors.Is(err, rpctypes.ErrGRPCUserEmpty) {
+			return ErrAuthEnabled
+		}
 		return err
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,6 +41,8 @@ type Drill struct {
 	Member render.Manifest
 	// Installed holds the content of the manifest directory, including the API server that must read the data.
 	Installed render.Manifests
+	// StandIns holds the inactive stand-ins. That of an API server reads the data if Installed has none.
+	StandIns render.Manifests
 	// Etcdutl is the host path of the program that restores the snapshot. If it is empty, the image must have one.
 	Etcdutl string
 	// BackupKeys holds the keys in the backup itself. The zero value means that they are unknown.
@@ -78,7 +81,7 @@ func (r *Rehearser) runDrill(ctx context.Context, d Drill) (string, error) {
 	if err := r.Node.CheckReachable(ctx, d.Installed); err != nil && !d.IsInOutage {
 		return "", err
 	}
-	server, hasServer := findComponent(d.Installed, controlplane.APIServer)
+	server, hasServer := findComponent(slices.Concat(d.Installed, d.StandIns), controlplane.APIServer)
 	prefix := "/"
 	if hasServer {
 		prefix = etcdPrefix(server.Component)
@@ -89,15 +92,29 @@ func (r *Rehearser) runDrill(ctx context.Context, d Drill) (string, error) {
 	}
 	summary := fmt.Sprintf("etcd restored and read %d objects", data.count)
 	if !hasServer {
+		if sample, isEncrypted := data.keys.FindUntested(keyring.Keyring{}, nil); isEncrypted {
+			return "", newVerdictError(Inconclusive, "%s, but this node has no API server to test %s; run `perch etcd verify` on a node with one", summary, sample.DescribeKey())
+		}
 		return summary + "; this node has no API server to read them", nil
 	}
-	if err := r.checkKeys(d, server, data); err != nil {
+	keys := keyring.Read(server.Settings, func(file string) ([]byte, error) {
+		return r.Cluster.Volumes.ReadMountedFile(server.manifest, server.Container, file)
+	})
+	if err := checkKeys(d, server, keys, data); err != nil {
 		return "", err
 	}
-	if err := r.readSample(ctx, lock, d, server, data); err != nil {
+	samples := slices.DeleteFunc(data.keys.ReadableSamples(), func(sample keyring.Sample) bool { return needsSidecar(server, keys.FindKMSSocket(sample)) })
+	if err := r.readSamples(ctx, lock, d, server, samples, data.node); err != nil {
 		return "", cmp.Or(context.Cause(ctx), err)
 	}
-	return summary + ", and an API server read " + data.describeSample(), nil
+	if err := checkCoverage(d, server, keys, data, samples); err != nil {
+		return "", err
+	}
+	summary += ", and an API server read a Node"
+	if count := keyring.CountKeys(samples); count > 0 {
+		summary += fmt.Sprintf(" and an object for each encryption key (%d)", count)
+	}
+	return summary, nil
 }
 
 // restoredData is what a drill has found in the restored etcd.
@@ -116,18 +133,6 @@ func (d *restoredData) add(path string, value []byte) {
 	}
 }
 
-func (d *restoredData) describeSample() string {
-	read := keyring.CountKeys(d.keys.ReadableSamples())
-	text := "a Node"
-	if read > 0 {
-		text += fmt.Sprintf(" and an object for each encryption key (%d)", read)
-	}
-	if others := keyring.CountKeys(d.keys.Samples()) - read; others > 0 {
-		text += fmt.Sprintf("; keys that encrypt neither Secrets nor ConfigMaps (%d) were checked only by name", others)
-	}
-	return text
-}
-
 // readRestoredData restores the snapshot, and reads every object below the prefix.
 func (r *Rehearser) readRestoredData(ctx context.Context, lock *manifestdir.RehearsalLock, d Drill, prefix string) (*restoredData, error) {
 	t, err := r.newRestoreTrial(d)
@@ -140,7 +145,10 @@ func (r *Rehearser) readRestoredData(ctx context.Context, lock *manifestdir.Rehe
 	}
 	defer stop()
 	socket := etcd.Socket(filepath.Join(d.Dir, clientSocket))
-	for socket.Ping(ctx) != nil {
+	for pingErr := socket.Ping(ctx); pingErr != nil; pingErr = socket.Ping(ctx) {
+		if errors.Is(pingErr, etcd.ErrAuthEnabled) {
+			return nil, newVerdictError(Inconclusive, "etcd restored the snapshot, but its authentication is enabled, and denies the drill's reads")
+		}
 		if err := r.checkExits(ctx, t); err != nil {
 			return nil, err
 		}
@@ -199,26 +207,8 @@ func (t *trial) describeExit(s step, exit kubelet.Exit) Result {
 	return result
 }
 
-// checkKeys fails if the data needs a key whose name is not in the backup, or not in the node's configuration.
-func (r *Rehearser) checkKeys(d Drill, server component, data *restoredData) error {
-	if err := data.keys.Check(d.BackupKeys); err != nil {
-		return newVerdictError(Failed, "it has %v, but the encryption configuration in the backup lacks that", err)
-	}
-	current := keyring.Read(server.Settings, func(file string) ([]byte, error) {
-		return r.Cluster.Volumes.ReadMountedFile(server.manifest, server.Container, file)
-	})
-	if err := data.keys.Check(current); err != nil {
-		return newVerdictError(Failed, "it has %v, but this node's API server lacks that; to restore it, first add the key "+
-			"from the encryption configuration of that time, which a backup contains", err)
-	}
-	if data.node.Path == "" {
-		return newVerdictError(Failed, "it contains no Node below %s", etcdPrefix(server.Component))
-	}
-	return nil
-}
-
-// readSample starts an API server on an empty etcd, copies the sample there, and reads it back.
-func (r *Rehearser) readSample(ctx context.Context, lock *manifestdir.RehearsalLock, d Drill, server component, data *restoredData) error {
+// readSamples starts an API server on an empty etcd, copies the samples and a Node there, and reads them back.
+func (r *Rehearser) readSamples(ctx context.Context, lock *manifestdir.RehearsalLock, d Drill, server component, samples []keyring.Sample, node keyring.Sample) error {
 	dir := filepath.Join(d.Dir, "sample")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
@@ -254,10 +244,10 @@ func (r *Rehearser) readSample(ctx context.Context, lock *manifestdir.RehearsalL
 		}
 		return err
 	}
-	for _, sample := range data.keys.ReadableSamples() {
+	for _, sample := range samples {
 		if err := read(sample, sample.APIPath(), sample.String()); err != nil {
 			return err
 		}
 	}
-	return read(data.node, kubeapi.NodePath(strings.TrimPrefix(data.node.Path, nodesDir)), "Nodes")
+	return read(node, kubeapi.NodePath(strings.TrimPrefix(node.Path, nodesDir)), "Nodes")
 }
