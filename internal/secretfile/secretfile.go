@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"unicode"
@@ -116,6 +117,8 @@ type policy struct {
 	fixCommand string
 	maxBytes   int64
 	allowEmpty bool
+	// allowSudoUser admits a file of the user who has run sudo.
+	allowSudoUser bool
 }
 
 var (
@@ -196,7 +199,7 @@ func checkFile(f *os.File, p policy) error {
 	if !info.Mode().IsRegular() {
 		return errors.New("is not a regular file")
 	}
-	if owner := info.Sys().(*syscall.Stat_t).Uid; owner != 0 && int(owner) != os.Geteuid() {
+	if owner := info.Sys().(*syscall.Stat_t).Uid; owner != 0 && int(owner) != os.Geteuid() && !p.isSudoUser(owner) {
 		return fmt.Errorf("is owned by user %d, who can modify it: run chown root %s", owner, f.Name())
 	}
 	if mode := info.Mode().Perm(); mode&p.forbiddenPerm != 0 {
@@ -206,6 +209,10 @@ func checkFile(f *os.File, p policy) error {
 		return p.newTooLargeError()
 	}
 	return nil
+}
+
+func (p policy) isSudoUser(uid uint32) bool {
+	return p.allowSudoUser && os.Geteuid() == 0 && os.Getenv("SUDO_UID") == strconv.FormatUint(uint64(uid), 10)
 }
 
 func (p policy) newTooLargeError() error {

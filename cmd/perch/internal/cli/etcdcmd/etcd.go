@@ -5,16 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 
-	"filippo.io/age"
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/internal/sops"
+	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/control"
@@ -56,6 +54,9 @@ func openManager(o *cli.Options, cmd *cobra.Command) (config.AgentConfiguration,
 
 // newManager is like openManager, but can accept a new machine, whose kubelet is not set up yet.
 func newManager(o *cli.Options, cmd *cobra.Command, acceptsNewMachine bool) (config.AgentConfiguration, *backup.Manager, error) {
+	if err := secretfile.UseServiceCredentials(); err != nil {
+		return config.AgentConfiguration{}, nil, cli.WrapFailure(err)
+	}
 	c, err := o.LoadConfig()
 	if isAccepted := acceptsNewMachine && config.LacksOnlyTheKubelet(err); err != nil && !isAccepted {
 		return c, nil, err
@@ -94,28 +95,4 @@ func toExitError(err error) error {
 	default:
 		return cli.WrapFailure(err)
 	}
-}
-
-// identityFlag holds the files of the flag --identity.
-type identityFlag []string
-
-func (f *identityFlag) addTo(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP((*[]string)(f), "identity", "i", nil, "age or SSH private key `file` that decrypts the backup (repeatable)")
-}
-
-func (f identityFlag) read() (identities []age.Identity, err error) {
-	for _, name := range f {
-		path, err := filepath.Abs(name)
-		if err != nil {
-			return nil, cli.WrapFailure(err)
-		}
-		found, err := sops.ReadIdentities([]string{path})
-		if err != nil {
-			return nil, cli.WithExitCode(cli.ExitUsage, fmt.Errorf("--identity: %w", err))
-		}
-		for _, identity := range found {
-			identities = append(identities, identity.Identity)
-		}
-	}
-	return identities, nil
 }

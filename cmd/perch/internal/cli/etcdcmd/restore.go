@@ -3,6 +3,7 @@ package etcdcmd
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/restore"
+	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
 func newRestoreCommand(o *cli.Options) *cobra.Command {
@@ -53,15 +55,26 @@ Kubernetes only below --allow-path, which --yes does not imply.`,
 				}
 			}
 			request.CommandLine = listCommandLine(cmd, args)
-			if request.Identities, err = identityFiles.read(); err != nil {
+			if request.Identities, err = identityFiles.read(cmd); err != nil {
 				return err
 			}
-			request.IdentityFiles = identityFiles
+			if err := secretfile.UseServiceCredentials(); err != nil {
+				return cli.WrapFailure(err)
+			}
+			operator := flags.newOperator(cmd)
+			if identityFiles.hasConsumedStdin(cmd) {
+				answers, err := os.Open(terminalPath)
+				if err == nil { // Without a terminal, only --yes can confirm.
+					defer answers.Close() //nolint:errcheck // The terminal is only read.
+					operator.answers.Reset(answers)
+				}
+			}
+			request.IdentityFiles = identityFiles.listReusable()
 			request.IsDryRun = flags.isDryRun
 			runner := &restore.Runner{
 				LoadConfig: func() (config.AgentConfiguration, error) { return config.Load(o.ConfigPath) },
 				Version:    cli.Version,
-				Operator:   flags.newOperator(cmd),
+				Operator:   operator,
 				Log:        newLogger(o, cmd),
 			}
 			return toExitError(runner.Run(cmd.Context(), request))
@@ -90,6 +103,9 @@ func listCommandLine(cmd *cobra.Command, args []string) []string {
 		values := []string{flag.Value.String()}
 		if list, isList := flag.Value.(pflag.SliceValue); isList {
 			values = list.GetSlice()
+		}
+		if flag.Name == "identity" {
+			values = identityFlag(values).listReusable()
 		}
 		if flag.Value.Type() == "stringSlice" {
 			values = []string{strings.Join(values, ",")}

@@ -32,10 +32,13 @@ skipped or inconclusive.`,
 		Example: `  perch etcd verify
 
   # Verify a copy in a destination
-  perch etcd verify cp-1_3f9a0c1e_20261229T060000Z.tar.zst.age --identity key.txt`,
+  perch etcd verify cp-1_3f9a0c1e_20261229T060000Z.tar.zst.age --identity key.txt
+
+  # Keep the key off the node
+  pass show backup-key | ssh root@cp-1 perch etcd verify NAME --identity -`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			identities, err := identityFiles.read()
+			identities, err := identityFiles.read(cmd)
 			if err != nil {
 				return err
 			}

@@ -4,7 +4,6 @@ package setupcmd
 import (
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/checks"
+	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
 // CheckReport is the output of perch check.
@@ -44,7 +44,7 @@ Exit codes:
   perch check -o json | jq -r '.checks[] | select(.status == "fail") | .fix'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := useServiceCredentials(); err != nil {
+			if err := secretfile.UseServiceCredentials(); err != nil {
 				return cli.WrapFailure(err)
 			}
 			meter := newFetchMeter(cmd)
@@ -105,14 +105,4 @@ func wrapLines(prefix, text string, width int) (lines []string) {
 
 func newFetchMeter(cmd *cobra.Command) *terminal.Meter {
 	return terminal.NewMeter(cmd.ErrOrStderr(), "fetched %d of %d Git objects", 0)
-}
-
-// useServiceCredentials lets this process read the systemd credentials of the running service, if it has any. See
-// "Credentials" in systemd.exec(5).
-func useServiceCredentials() error {
-	const variable, dir = "CREDENTIALS_DIRECTORY", "/run/credentials/perch.service"
-	if _, err := os.Stat(dir); err == nil && os.Getenv(variable) == "" {
-		return os.Setenv(variable, dir)
-	}
-	return nil
 }

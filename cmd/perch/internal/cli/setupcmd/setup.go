@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/setup"
+	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
 // exitCodes maps the outcomes of a setup to exit codes.
@@ -59,7 +60,7 @@ Exit codes:
   perch setup --url https://git.example.com/fleet.git --bootstrap-etcd --start`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := useServiceCredentials(); err != nil {
+			if err := secretfile.UseServiceCredentials(); err != nil {
 				return cli.WrapFailure(err)
 			}
 			meter := newFetchMeter(cmd)
