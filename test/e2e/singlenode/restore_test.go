@@ -13,10 +13,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/minio"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -244,32 +246,93 @@ func (s *backupStage) testNewMachine(r *rig) {
 	r.reconfigure("destinations: [{directory: ", fmt.Sprintf(`destinations: [{s3: {url: "http://%s/%s", accessKeyIDFile: %s/id, secretAccessKeyFile: %[3]s/key}}]}`+"\n# ",
 		store.Address, minio.Bucket, secrets))
 	r.reconfigure("node: {", "node: {name: "+r.n.Name+", ") // A real machine has it as its host name.
+	config, balancerURL := r.startHostBalancer()
 	asClient := r.newTokenClient()
-	s.takeBackup(r)
+	var result struct{ Copies, Omitted []string }
+	// The balancer's program is mounted from this machine, which a real image would not need.
+	isProgram := func(entry string) bool {
+		return strings.HasPrefix(entry, "/usr/lib") || strings.Contains(entry, "/haproxy/usr/")
+	}
+	if code := r.perchJSON(&result, "etcd", "backup"); code != 0 || len(result.Copies) != 1 || len(slices.DeleteFunc(result.Omitted, isProgram)) > 0 {
+		r.Fatalf("perch etcd backup exited with %d: %+v", code, result)
+	}
 
 	if err := r.n.CutPower(r.Context()); err != nil {
 		r.Fatal(err)
 	}
-	for _, path := range []string{r.n.KubeconfigDir, r.n.EtcdDataDir, r.n.KubeletConfig, r.n.KubeadmFlags, r.state} {
+	for _, path := range []string{r.n.KubeconfigDir, r.n.EtcdDataDir, r.n.KubeletConfig, r.n.KubeadmFlags, r.state, filepath.Dir(config)} {
 		if err := os.RemoveAll(path); err != nil {
 			r.Fatal(err)
 		}
 	}
 	r.runTool("", "find", r.n.ManifestDir+"/", s.volumes+"/", "-mindepth", "1", "-delete")
-	name := filepath.Base(s.encryptedCopy)
-	r.wantPerch(0, []string{"etcd", "backups"}, name)
-	r.wantPerch(0, restoreArgs(name, "--identity", s.identity, "--yes"), "Writes:", "Drill:       Passed", "etcd is restored on this node")
+	r.wantPerch(0, []string{"etcd", "backups"}, filepath.Base(result.Copies[0]))
+	args := restoreArgs(result.Copies[0], "--identity", s.identity, "--members", r.n.Name, "--yes")
+	r.wantPerch(4, args, "--yes --allow-path "+config+"\n", "nothing was written")
+	if _, err := os.Stat(r.n.KubeconfigDir); err == nil {
+		r.Fatal("the refused restore has written files")
+	}
+	r.wantPerch(0, append(args, "--allow-path", config), "Writes:", "Drill:       Passed", "etcd is restored on this node")
 	r.wantMarker("newest", true)
-	if err := asClient(); err != nil {
+	if err := asClient(r.n.APIServerURL); err != nil {
 		r.Errorf("a client with the old CA and token: %v", err)
+	}
+	r.until(time.Minute, "the API answers through haproxy", func() bool { return asClient(balancerURL) == nil })
+	if info, err := os.Stat(filepath.Dir(config)); err != nil || info.Mode().Perm() != 0o750 {
+		r.Errorf("the balancer's directory is %v, %v; want its old mode", info, err)
 	}
 	r.wantPerch(0, []string{"release"})
 	r.start()
 	r.until(4*time.Minute, "the agent has adopted the node", func() bool { return r.confirmed(s.goodCommit) })
 }
 
+const hostBalancerPod = `apiVersion: v1
+kind: Pod
+metadata: {name: haproxy, namespace: kube-system}
+spec:
+  hostNetwork: true
+  terminationGracePeriodSeconds: 1
+  containers:
+  - name: haproxy
+    image: perch.test/app:1
+    command: [haproxy, -db, -f, /usr/local/etc/haproxy]
+    env:
+    - {name: PATH, value: /haproxy/usr/sbin}
+    - {name: LD_LIBRARY_PATH, value: /haproxy/usr/lib/x86_64-linux-gnu:/haproxy/usr/lib/aarch64-linux-gnu}
+    volumeMounts:
+    - {name: config, mountPath: /usr/local/etc/haproxy/haproxy.cfg, readOnly: true}
+    - {name: haproxy, mountPath: /haproxy, readOnly: true}
+    - {name: lib, mountPath: /lib, readOnly: true}
+    - {name: lib64, mountPath: /lib64, readOnly: true}
+  volumes:
+  - {name: config, hostPath: {path: %s, type: File}}
+  - {name: haproxy, hostPath: {path: %s}}
+  - {name: lib, hostPath: {path: /usr/lib}}
+  - {name: lib64, hostPath: {path: /usr/lib64}}
+`
+
+// startHostBalancer runs haproxy as a static Pod. No flag names its configuration, which is outside the node's directories.
+func (r *rig) startHostBalancer() (config, url string) {
+	r.Helper()
+	haproxy, err := built.Haproxy()
+	if err != nil {
+		r.Fatal(err)
+	}
+	config = filepath.Join(r.TempDir(), "haproxy", "haproxy.cfg")
+	b := balancer{address: fmt.Sprintf("%s:%d", r.n.IP, r.freePort())}
+	err = errors.Join(
+		os.Mkdir(filepath.Dir(config), 0o750),
+		os.WriteFile(config, fmt.Appendf(nil, balancerConfig, b.address, r.n.IP, r.n.APIServer), 0o644),
+		os.WriteFile(filepath.Join(r.n.ManifestDir, "haproxy.yaml"), fmt.Appendf(nil, hostBalancerPod, config, haproxy), 0o600))
+	if err != nil {
+		r.Fatal(err)
+	}
+	r.until(2*time.Minute, "haproxy serves", func() bool { return b.answers(r.Context()) == nil })
+	return config, "https://" + b.address
+}
+
 // newTokenClient returns a request that trusts the present CA, and has a token of a service account.
-func (r *rig) newTokenClient() func() error {
+func (r *rig) newTokenClient() func(url string) error {
 	r.Helper()
 	err := r.n.APICreate(r.Context(), "/api/v1/namespaces/default/secrets", map[string]any{
 		"type":     "kubernetes.io/service-account-token",
@@ -285,8 +348,8 @@ func (r *rig) newTokenClient() func() error {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(secret.Data["ca.crt"])
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
-	return func() error {
-		request, err := http.NewRequestWithContext(r.Context(), http.MethodGet, r.n.APIServerURL+"/apis", nil)
+	return func(url string) error {
+		request, err := http.NewRequestWithContext(r.Context(), http.MethodGet, url+"/apis", nil)
 		if err != nil {
 			return err
 		}
