@@ -85,11 +85,11 @@ source:
 #   allowBootstrap: true                   # Set to false, as `perch setup` does, to refuse an etcd that has no data and could create a new cluster.
 # backup:                                  # Backups of etcd, the CAs and the manifests, in /var/lib/perch/backups. See `perch etcd --help`.
 #   schedule: "0 */6 * * *"                # There is no default. The first `perch setup` on a node with etcd sets this value.
-#   retention: {count: 8, age: 720h}       # A backup is removed when it exceeds either limit. The default is a count of 8.
+#   retention: {count: 8, age: 30d}        # A backup is removed when it exceeds either limit. The default is a count of 8; 0 is no limit.
 #   recipients: [age1...]                  # Your age or SSH public keys, to which all copies are encrypted.
 #   destinations:
 #   - directory: /mnt/backups              # The unit needs ReadWritePaths= for it.
-#     retention: {count: 28, age: 720h}    # This replaces the retention above.
+#     retention: {count: 28, age: 30d}     # This replaces the retention above.
 #   - s3:
 #       url: https://s3.example.com/bucket/prefix
 #       region: us-east-1
