@@ -55,7 +55,7 @@ func (m *Manager) Unpack(ctx context.Context, reference string, identities []age
 	if err != nil {
 		return u, err
 	}
-	u.Contents, err = archive.ReadAny(store.NewContextReader(ctx, content), identities, etcd.IsDatabase, func(size int64) (io.Writer, error) {
+	u.Contents, err = archive.Read(store.NewContextReader(ctx, content), identities, etcd.IsDatabase, func(size int64) (io.Writer, error) {
 		w := &snapshotWriter{file: snapshot, space: m.Space}
 		return w, w.reserve(max(size, sizeOf(content)))
 	})
@@ -76,7 +76,7 @@ func (m *Manager) ReadContents(ctx context.Context, reference string, identities
 		return archive.Contents{}, err
 	}
 	defer content.Close() //nolint:errcheck // The file is only read.
-	contents, err := archive.ReadAny(store.NewContextReader(ctx, content), identities, etcd.IsDatabase, func(int64) (io.Writer, error) { return io.Discard, nil })
+	contents, err := archive.Read(store.NewContextReader(ctx, content), identities, etcd.IsDatabase, func(int64) (io.Writer, error) { return io.Discard, nil })
 	if err != nil {
 		return archive.Contents{}, err
 	}

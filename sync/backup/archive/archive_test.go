@@ -61,9 +61,14 @@ func encrypt(t *testing.T, data []byte) ([]byte, age.Identity) {
 
 func read(file []byte, identities ...age.Identity) (Contents, []byte, error) {
 	var snapshot bytes.Buffer
-	contents, err := Read(bytes.NewReader(file), identities, func(int64) (io.Writer, error) { return &snapshot, nil })
-	return contents, snapshot.Bytes(), err
+	contents, err := Read(bytes.NewReader(file), identities, isSnapshot, func(int64) (io.Writer, error) { return &snapshot, nil })
+	if contents == nil {
+		return Contents{}, snapshot.Bytes(), err
+	}
+	return *contents, snapshot.Bytes(), err
 }
+
+func isSnapshot(head []byte) bool { return bytes.HasPrefix(head, []byte("the snapshot")) }
 
 func isExample(contents Contents, snapshot []byte) bool {
 	want := exampleDescription
@@ -168,7 +173,7 @@ func TestRead_RefusesOtherFiles(t *testing.T) {
 func TestRead_DoesNotBlameTheFileForAFailedRead(t *testing.T) {
 	reset := errors.New("connection reset")
 	file := io.MultiReader(bytes.NewReader(writeExample(t)[:200]), iotest.ErrReader(reset))
-	if _, err := Read(file, nil, func(int64) (io.Writer, error) { return io.Discard, nil }); !errors.Is(err, reset) {
+	if _, err := Read(file, nil, isSnapshot, func(int64) (io.Writer, error) { return io.Discard, nil }); !errors.Is(err, reset) {
 		t.Errorf("error = %v, want %v", err, reset)
 	}
 }

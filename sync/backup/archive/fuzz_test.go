@@ -23,7 +23,7 @@ func (w *limitedWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func FuzzReadAny(f *testing.F) {
+func FuzzRead(f *testing.F) {
 	description := exampleDescription
 	description.Directories = map[string]Directory{"/etc": {Mode: 0o755}}
 	var compressed bytes.Buffer
@@ -40,9 +40,8 @@ func FuzzReadAny(f *testing.F) {
 	for _, seed := range [][]byte{stored, compressed.Bytes(), plain, exampleSnapshot, []byte("\x1f\x8b\x08"), []byte("BZh9"), []byte("-----BEGIN AGE ENCRYPTED FILE-----\n")} {
 		f.Add(seed)
 	}
-	isSnapshot := func(head []byte) bool { return bytes.HasPrefix(head, []byte("the snapshot")) }
 	f.Fuzz(func(t *testing.T, file []byte) {
-		contents, err := ReadAny(bytes.NewReader(file), nil, isSnapshot, func(int64) (io.Writer, error) { return &limitedWriter{1 << 20}, nil })
+		contents, err := Read(bytes.NewReader(file), nil, isSnapshot, func(int64) (io.Writer, error) { return &limitedWriter{1 << 20}, nil })
 		if err != nil && !errors.As(err, new(*FormatError)) && !errors.Is(err, ErrEncrypted) && !errors.Is(err, errTooLarge) {
 			t.Fatalf("error = %v, want a FormatError", err)
 		}

@@ -54,21 +54,11 @@ func (c Contents) FindFile(path string) (File, bool) {
 // createSnapshot, and nothing else anywhere, so the names in a backup cannot select a place on the node. The caller must
 // check the snapshot against Description.Etcd.Hash.
 //
+// Read also accepts a plain snapshot, which isSnapshot recognizes by its first bytes, and returns no Contents for it. It may be
+// compressed or encrypted, as other backup jobs leave it. Its size is passed as -1.
+//
 // Errors of r and of the snapshot's writer are returned unchanged.
-func Read(r io.Reader, identities []age.Identity, createSnapshot func(size int64) (io.Writer, error)) (Contents, error) {
-	contents, err := ReadAny(r, identities, func([]byte) bool { return false }, createSnapshot)
-	if err != nil {
-		return Contents{}, err
-	}
-	return *contents, nil
-}
-
-// UnknownSize is the size of a plain snapshot, which is known only at its end.
-const UnknownSize = -1
-
-// ReadAny is like Read, but also accepts a plain snapshot, for which it returns no Contents. That may be compressed or
-// encrypted, as other backup jobs leave it. isSnapshot recognizes one by its first bytes.
-func ReadAny(r io.Reader, identities []age.Identity, isSnapshot func(head []byte) bool, createSnapshot func(size int64) (io.Writer, error)) (*Contents, error) {
+func Read(r io.Reader, identities []age.Identity, isSnapshot func(head []byte) bool, createSnapshot func(size int64) (io.Writer, error)) (*Contents, error) {
 	reader := &contentReader{identities: identities, isSnapshot: isSnapshot, createSnapshot: createSnapshot, snapshotSize: -1}
 	source := &errorRecorder{reader: r}
 	err := reader.read(source, maxLayers)
@@ -151,7 +141,7 @@ func (c *contentReader) read(r io.Reader, layers int) error {
 
 func (c *contentReader) readPlainSnapshot(content io.Reader) error {
 	c.isPlain = true
-	if c.snapshot, c.writeErr = c.createSnapshot(UnknownSize); c.writeErr != nil {
+	if c.snapshot, c.writeErr = c.createSnapshot(-1); c.writeErr != nil {
 		return c.writeErr
 	}
 	size, err := io.Copy(c, io.LimitReader(content, MaxSnapshotBytes+1))

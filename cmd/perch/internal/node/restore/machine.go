@@ -153,7 +153,7 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 			plan.skipped = append(plan.skipped, file.Path)
 		case hasContent(file.Path, file.Data):
 		case isAllowed && filepath.Ext(file.Path) == ".key":
-			return plan, refuse("%s differs from the key in the backup, so this machine has been part of another cluster; run `kubeadm reset` first", file.Path)
+			return plan, refuse("%s differs from the key in the backup, so this machine has been part of another cluster; run `kubeadm reset` first, and move the file away if it remains", file.Path)
 		default:
 			plan.kept = append(plan.kept, file.Path)
 		}
