@@ -21,7 +21,8 @@ while read -r package target; do
   [[ $target =~ $only ]] || continue
   ran=$((ran + 1))
   verdict=ok
-  go test -run '^$' -fuzz "^$target\$" -fuzztime "$time" -parallel "$parallel" "$package" >"$log" 2>&1 </dev/null || {
+  # By default, minimizing one large input may take a minute of the time.
+  go test -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 100x -parallel "$parallel" "$package" >"$log" 2>&1 </dev/null || {
     verdict=FOUND
     found=$((found + 1))
   }

@@ -107,6 +107,7 @@ var taken = map[string]any{
 	// Files on the node.
 	"accepted.json":        unexported("sync/state.acceptedCommits"),
 	"backup.json":          archive.Description{},
+	"backup-ledger.json":   state.BackupLedger{},
 	"backups.json":         state.Backups{},
 	"certificates.json":    certificates.Usage{},
 	"commit status":        unexported("cmd/perch/internal/daemon/commitstatus.trackedState"),

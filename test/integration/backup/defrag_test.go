@@ -47,9 +47,16 @@ func TestDefrag_RecoversAFullDatabase(t *testing.T) {
 	})
 	t.Run("the alarm stays if the data is in use", func(*testing.T) {
 		// Small values leave few free pages behind, so a defragmentation gains almost nothing.
-		var err error
-		for i := 0; err == nil; i++ {
-			err = r.put("/registry/"+strconv.Itoa(i), randomBytes(64<<10))
+		var count int
+		fill := func() {
+			for r.put("/registry/"+strconv.Itoa(count), randomBytes(64<<10)) == nil {
+				count++
+			}
+		}
+		// A slow reader keeps etcd from reusing pages, so the first rounds may leave enough of them to clear the alarm.
+		fill()
+		for round := 0; round < 5 && r.command("etcd", "defrag", "--yes").Run() == nil; round++ {
+			fill()
 		}
 		r.run("etcd defrag --yes", 1, "so the alarm stays; delete objects")
 		r.run("etcd status", 0, "NOSPACE")
