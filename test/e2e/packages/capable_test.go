@@ -70,6 +70,7 @@ func (r *rig) restartsTheKubelet() {
 func (r *rig) asksThePodsThemselves() {
 	const socket = "/var/lib/kubelet/pods-api/pods-api.sock"
 	r.do("mv", socket, socket+".away")
+	r.do("systemctl", "restart", "perch") // The agent is connected already, because it watches its Pods.
 	r.git.Edit("node/web.yaml", "--note=1", "--note=probed")
 	r.commit = r.git.CommitAll("web: a note that the kubelet does not tell of")
 	r.until(time.Minute, "a push is confirmed by what the Pods themselves say", func() bool { return r.confirmed(r.commit) })

@@ -17,7 +17,9 @@ func cpuShards() []Shard {
 			Name: "race", kind: script,
 			full:  variant{args: race + "$(test/concurrent.sh)"},
 			smoke: variant{args: race + "./internal/httpserver"},
-			quick: &variant{args: race + "$(test/concurrent.sh)"},
+			// The detector makes a test ten times slower, so this size keeps to the running agent.
+			quick: &variant{args: race + "./cmd/perch/internal/daemon/... ./internal/httpserver ./sync/fleet ./sync/health ./sync/rollout ./sync/state\n" +
+				race + "./cmd/perch/internal/simulator -run='TestEveryOrderOfEvents|TestFleet_HoldsBack' -simulate.runs=8 -simulate.incidents=4"},
 		}},
 		withDefaults(Shard{module: "test", packages: []string{"integration/crash"}, tag: "crash"},
 			Shard{
