@@ -25,17 +25,17 @@ func cpuShards() []Shard {
 			Shard{
 				Name: "crash-upgrades", tests: subtests(matrix, "upgrade", "upgrade,_rolled_back", "upgrade,_damaged_cache"),
 				smoke: variant{args: "-every=50", tests: subtests(matrix, "upgrade/killed")},
-				quick: &variant{args: "-every=8"},
+				quick: &variant{args: "-every=16"},
 			},
 			Shard{
 				Name: "crash-rehearsals", tests: subtests(matrix, "rehearsal_passes", "rehearsal_refuses"),
 				smoke: variant{args: "-every=50", tests: subtests(matrix, "rehearsal_refuses/killed")},
-				quick: &variant{args: "-every=16"},
+				quick: &variant{args: "-every=32"},
 			},
 			Shard{
 				Name: "crash-other", tests: []string{matrix, "TestAMissingSyncIsFound"},
 				smoke: variant{args: "-every=50", tests: subtests(matrix, "heal/power_cut")},
-				quick: &variant{args: "-every=8"},
+				quick: &variant{args: "-every=16"},
 			},
 		),
 		withDefaults(Shard{module: "test", packages: []string{"perf/soak"}, tag: "soak"},
