@@ -59,6 +59,23 @@ func (w *idleWatch) stop() {
 // server unless a Pod runs one, or is one of its clients and has a problem. It must not be called concurrently with itself
 // or with Close.
 func (n *Node) ObservePods(ctx context.Context, manifests render.Manifests) ([]PodObservation, error) {
+	isWatchReused := n.idle.watch != nil
+	observations, err := n.observeWithIdleWatch(ctx, manifests)
+	// An open watch can keep the spec that a Pod had before an update in place, so only a new one may report a problem.
+	if isWatchReused && slices.ContainsFunc(observations, func(o PodObservation) bool { return o.Problem != "" }) {
+		n.idle.stop()
+		observations, err = n.observeWithIdleWatch(ctx, manifests)
+	}
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, idleObservationTimeout)
+	defer cancel()
+	n.markMissingServers(ctx, manifests, observations)
+	return observations, nil
+}
+
+func (n *Node) observeWithIdleWatch(ctx context.Context, manifests render.Manifests) ([]PodObservation, error) {
 	n.config.Heartbeat()
 	if n.idle.watch == nil {
 		n.idle.watch = n.client.WatchPods(context.WithoutCancel(ctx))
@@ -85,7 +102,6 @@ func (n *Node) ObservePods(ctx context.Context, manifests render.Manifests) ([]P
 	if err := cmp.Or(err, o.watch.ShutdownError(), ctx.Err()); err != nil {
 		return nil, err
 	}
-	n.markMissingServers(ctx, manifests, observations)
 	return observations, nil
 }
 
