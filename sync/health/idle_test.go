@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
+	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
 )
 
 func TestNode_ObservesAWorkerWithoutAnAPIRequest(t *testing.T) {
@@ -36,4 +37,29 @@ func TestNode_ObservesAWorkerWithoutAnAPIRequest(t *testing.T) {
 			t.Errorf("the problem, which is published, quotes the Pod's output: %s", got.Problem)
 		}
 	}
+}
+
+func TestNode_ReportsNoProblemFromAnOutdatedWatch(t *testing.T) {
+	t.Parallel()
+	k := &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}, events: make(chan *podsv1alpha1.WatchPodsEvent)}
+	n := newTestNode(t, k, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{})
+	checkHealthy := func() {
+		t.Helper()
+		if got, err := n.ObservePods(t.Context(), wanted(t, "")); err != nil || len(got) != 1 || got[0].Problem != "" {
+			t.Fatalf("got %+v, %v; want a healthy Pod", got, err)
+		}
+	}
+	checkHealthy()
+
+	outdated, err := podOf("u2", "d1", "1", true).Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	k.events <- &podsv1alpha1.WatchPodsEvent{Type: podsv1alpha1.EventType_MODIFIED, Pod: outdated}
+	for n.idle.watch.WaitForChange(t.Context()) {
+		if pods, _ := n.idle.watch.PodsByName("kube-system", "etcd-n"); len(pods) == 1 && pods[0].Annotations["perch/digest"] == "d1" {
+			break
+		}
+	}
+	checkHealthy()
 }
