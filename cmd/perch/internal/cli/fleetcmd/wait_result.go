@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -97,11 +98,11 @@ func (r *WaitResult) describeCommit() string {
 }
 
 func (r *WaitResult) describeCount() string {
-	return fmt.Sprintf("%d of %s", r.Running, terminal.FormatCount(r.Nodes, "node"))
+	return fmt.Sprintf("%d of %s", r.Running, humanize.Count(r.Nodes, "node"))
 }
 
 func (r *WaitResult) describeSteps() string {
-	return "barriers require " + terminal.FormatCount(len(r.Steps), "step") + " first: " + strings.Join(r.Steps, ", ")
+	return "barriers require " + humanize.Count(len(r.Steps), "step") + " first: " + strings.Join(r.Steps, ", ")
 }
 
 // describeProgress returns one line with the count and the first node that remains.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -116,7 +117,7 @@ func (v statusView) describeHealth() string {
 		text += fmt.Sprintf(", %d of %d Pods not ready", notReady, len(v.Live.Pods))
 	}
 	if failing := len(v.FailingPods); failing > 0 {
-		text += ", " + terminal.FormatCount(failing, "Pod") + " failing"
+		text += ", " + humanize.Count(failing, "Pod") + " failing"
 	}
 	if evidence != "" {
 		text += " (source: " + evidence + ")"

@@ -1,8 +1,6 @@
 package nodecmd
 
-import (
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
-)
+import "github.com/perch-gitops/perch/cmd/perch/internal/explain"
 
 // printData prints the size of etcd's database and the age of its backups. Their problems are among the warnings.
 func (v statusView) printData() {

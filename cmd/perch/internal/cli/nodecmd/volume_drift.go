@@ -1,7 +1,7 @@
 package nodecmd
 
 import (
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -81,19 +82,19 @@ func (c Comparison) summary() string {
 	text := "No changes."
 	if len(c.Pods) > 0 {
 		text = fmt.Sprintf("%d of %s would change. Pods to restart: %d, to start: %d, to stop: %d.",
-			c.ChangedNodes, terminal.FormatCount(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
+			c.ChangedNodes, humanize.Count(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
 	} else if len(c.NotCompared)+len(c.Errors) > 0 {
 		text = "No changes on the nodes that could be compared."
 	}
 	if n := len(c.NotCompared); n > 0 {
 		text += fmt.Sprintf(" %s (%s) cannot be compared because %s is invalid for them.",
-			terminal.FormatCount(n, "node"), abbreviateList(c.NotCompared), c.From.Name)
+			humanize.Count(n, "node"), abbreviateList(c.NotCompared), c.From.Name)
 	}
 	if n := len(c.Refusals); n > 0 {
-		text += fmt.Sprintf(" %s would be refused.", terminal.FormatCount(n, "change"))
+		text += fmt.Sprintf(" %s would be refused.", humanize.Count(n, "change"))
 	}
 	if n := len(c.Steps); n > 0 {
-		text += fmt.Sprintf(" Barriers require %s on the way.", terminal.FormatCount(n, "step"))
+		text += fmt.Sprintf(" Barriers require %s on the way.", humanize.Count(n, "step"))
 	}
 	if len(c.Irreversible) > 0 {
 		text += " This change cannot be undone."
@@ -102,7 +103,7 @@ func (c Comparison) summary() string {
 		text += " It overrides a guard."
 	}
 	if n := len(c.Errors); n > 0 {
-		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Name, terminal.FormatCount(n, "error"))
+		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Name, humanize.Count(n, "error"))
 	}
 	return text
 }

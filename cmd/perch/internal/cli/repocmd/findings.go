@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -69,7 +70,7 @@ func describeSkippedNodes(names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("skipped %s without an overlay or without variables: %s\n", terminal.FormatCount(len(names), "worker"), abbreviateList(names))
+	return fmt.Sprintf("skipped %s without an overlay or without variables: %s\n", humanize.Count(len(names), "worker"), abbreviateList(names))
 }
 
 // describeScope describes the affected overlays and nodes. It returns "" if there are none.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 

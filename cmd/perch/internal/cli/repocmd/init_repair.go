@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 )
 
@@ -30,7 +31,7 @@ func runInitRepair(cmd *cobra.Command, o *cli.Options, dir string) error {
 			return w.Err
 		}
 		w.Printf("Updated %s in components/node-values/kustomization.yaml. Next, run perch validate %s, then perch plan on a node.\n",
-			terminal.FormatCount(changed, "field path"), dir)
+			humanize.Count(changed, "field path"), dir)
 		return w.Err
 	}))
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
@@ -71,7 +71,7 @@ func (g changeGroup) formatValuesByNode(index int) string {
 		parts = append(parts, values+" on "+escapeMarkdown(abbreviateList(variant.listNodes())))
 	}
 	if omitted := len(variants) - maxRowValues; omitted > 0 {
-		parts = append(parts, "and "+terminal.FormatCount(omitted, "other value")+" in the diff")
+		parts = append(parts, "and "+humanize.Count(omitted, "other value")+" in the diff")
 	}
 	return strings.Join(parts, "; ")
 }

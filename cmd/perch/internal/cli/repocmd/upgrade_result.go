@@ -8,8 +8,9 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -153,7 +154,7 @@ func (r UpgradeResult) printEdits(w *terminal.Writer) {
 	if r.DryRun {
 		verb = "would change"
 	}
-	w.Printf("\nStep 1 %s %s:\n\n", verb, terminal.FormatCount(len(r.Files), "file"))
+	w.Printf("\nStep 1 %s %s:\n\n", verb, humanize.Count(len(r.Files), "file"))
 	for _, file := range r.Files {
 		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(file.Diff))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -61,7 +62,7 @@ func (v RepositoryValidation) printText(out io.Writer) error {
 		}
 	}
 	printFindings(w, "warning: ", v.Warnings, 0)
-	if total := terminal.FormatCount(len(v.Clusters), "cluster"); v.Valid {
+	if total := humanize.Count(len(v.Clusters), "cluster"); v.Valid {
 		w.Printf("valid: %s\n", total)
 	} else {
 		w.Printf("invalid: %d of %s: %s\n", len(invalid), total, abbreviateList(invalid))

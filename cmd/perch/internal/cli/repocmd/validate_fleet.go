@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -57,14 +58,14 @@ func (v FleetValidation) printText(out io.Writer) error {
 		if len(g.Nodes) > 0 {
 			names = ": " + abbreviateList(g.Nodes)
 		}
-		w.Printf("group %s: %s, %d at once%s\n", g.Name, terminal.FormatCount(len(g.Nodes), "node"), g.MaxConcurrent, names)
+		w.Printf("group %s: %s, %d at once%s\n", g.Name, humanize.Count(len(g.Nodes), "node"), g.MaxConcurrent, names)
 	}
 	w.Printf("%s", describeSkippedNodes(v.Skipped))
 	result := "valid"
 	if !v.Valid {
-		result = "invalid, " + terminal.FormatCount(len(v.Errors)+len(v.Refusals), "error")
+		result = "invalid, " + humanize.Count(len(v.Errors)+len(v.Refusals), "error")
 	}
-	w.Printf("%s: %s, %s, %s, %s\n", result, terminal.FormatCount(v.Nodes, "node"), terminal.FormatCount(v.Revisions, "distinct revision"),
-		terminal.FormatCount(v.Pods, "Pod"), terminal.FormatCount(len(v.Warnings), "warning"))
+	w.Printf("%s: %s, %s, %s, %s\n", result, humanize.Count(v.Nodes, "node"), humanize.Count(v.Revisions, "distinct revision"),
+		humanize.Count(v.Pods, "Pod"), humanize.Count(len(v.Warnings), "warning"))
 	return w.Err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/checks"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
@@ -71,7 +72,7 @@ func (r CheckReport) printText(width int, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	printResults(w, width, r.Checks)
 	w.Printf("\n%d passed, %d failed, %d skipped, %s.\n", r.Checks.Count(checks.Pass), r.Checks.Count(checks.Fail), r.Checks.Count(checks.Skip),
-		terminal.FormatCount(r.Checks.Count(checks.Warn), "warning"))
+		humanize.Count(r.Checks.Count(checks.Warn), "warning"))
 	return w.Err
 }
 

@@ -54,14 +54,3 @@ func (m *Meter) Clear() {
 		fmt.Fprint(m.out, "\r\x1b[K") //nolint:errcheck // Progress output is best effort.
 	}
 }
-
-// FormatCount formats a count with its noun, as in "no nodes", "1 node" or "2 nodes".
-func FormatCount(n int, noun string) string {
-	switch n {
-	case 0:
-		return "no " + noun + "s"
-	case 1:
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -49,7 +49,7 @@ func checkEtcd(ctx context.Context, n *Node) Result {
 		}
 	}
 	problems = append(problems, n.checkEtcdDatabase(ctx, client, size)...)
-	return combine(problems, pass("%s healthy", terminal.FormatCount(size, "member")))
+	return combine(problems, pass("%s healthy", humanize.Count(size, "member")))
 }
 
 // checkEtcdDatabase reports a database that is nearly full or cannot be defragmented automatically, and members that the

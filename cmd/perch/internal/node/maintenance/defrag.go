@@ -10,7 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
@@ -120,7 +120,7 @@ func (c Cluster) checkVersions(status etcd.ClusterStatus) error {
 func (c Cluster) showDefragmentation(status etcd.ClusterStatus) {
 	var members []string
 	for _, m := range status.Members {
-		members = append(members, fmt.Sprintf("%s (%s, of which %s in use)", m.Name, terminal.FormatBytes(m.SizeBytes), terminal.FormatBytes(m.InUseBytes)))
+		members = append(members, fmt.Sprintf("%s (%s, of which %s in use)", m.Name, humanize.Bytes(m.SizeBytes), humanize.Bytes(m.InUseBytes)))
 	}
 	if len(status.Alarms) > 0 {
 		c.Operator.Show("Full", "the history is compacted first, which makes watchers list again, and the alarms are disarmed afterward")
@@ -183,7 +183,7 @@ func (c Cluster) defragmentMember(ctx context.Context, status etcd.ClusterStatus
 
 func (c Cluster) finishDefragmentation(ctx context.Context, status etcd.ClusterStatus) error {
 	for _, m := range status.Members {
-		c.Operator.Say("%s now has %s.", m.Name, terminal.FormatBytes(m.SizeBytes))
+		c.Operator.Say("%s now has %s.", m.Name, humanize.Bytes(m.SizeBytes))
 	}
 	if len(status.Alarms) == 0 {
 		return nil

@@ -7,8 +7,8 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -22,7 +22,7 @@ func (r *Runner) showPlan(p *plan) {
 	if contents := p.source.Contents; contents != nil {
 		explain.DescribeBackup(contents.Description, show)
 	} else {
-		show("etcd", fmt.Sprintf("%s, revision %d, %s", p.source.ClusterVersion, p.source.Revision, terminal.FormatBytes(p.source.SizeBytes)))
+		show("etcd", fmt.Sprintf("%s, revision %d, %s", p.source.ClusterVersion, p.source.Revision, humanize.Bytes(p.source.SizeBytes)))
 	}
 	component, _ := controlplane.Find(p.member.Pod, controlplane.Etcd)
 	versions := "etcd " + component.Release()

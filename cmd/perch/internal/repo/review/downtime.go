@@ -3,7 +3,7 @@ package review
 import (
 	"slices"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 )
 
 // Downtime is a downtime with the nodes that it applies to.

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/state"
@@ -31,9 +31,9 @@ func DescribeBackups(times state.BackupTimes, now time.Time) string {
 
 // DescribeUsage returns the size of an etcd database and its share of the quota.
 func DescribeUsage(usage state.EtcdUsage) string {
-	text := fmt.Sprintf("%s (%s in use)", terminal.FormatBytes(usage.SizeBytes), terminal.FormatBytes(usage.InUseBytes))
+	text := fmt.Sprintf("%s (%s in use)", humanize.Bytes(usage.SizeBytes), humanize.Bytes(usage.InUseBytes))
 	if usage.QuotaBytes > 0 {
-		text += fmt.Sprintf(", %d%% of the quota of %s", usage.SizeBytes*100/usage.QuotaBytes, terminal.FormatBytes(usage.QuotaBytes))
+		text += fmt.Sprintf(", %d%% of the quota of %s", usage.SizeBytes*100/usage.QuotaBytes, humanize.Bytes(usage.QuotaBytes))
 	}
 	return text
 }
@@ -50,7 +50,7 @@ func DescribeBackup(d archive.Description, show func(label, text string)) {
 	}
 	showf("Taken", "%s (%s ago) on %s", d.Time.UTC().Format(time.RFC3339), duration.HumanDuration(time.Since(d.Time)), d.Node)
 	showf("Cluster", "%s, with the members %s", d.Name().Cluster, strings.Join(members, ", "))
-	showf("etcd", "%s, revision %d, %s", d.Etcd.Version, d.Etcd.Revision, terminal.FormatBytes(d.Etcd.SizeBytes))
+	showf("etcd", "%s, revision %d, %s", d.Etcd.Version, d.Etcd.Revision, humanize.Bytes(d.Etcd.SizeBytes))
 	showf("Kubernetes", "%s", d.KubernetesVersion)
 	showf("Commit", "%s", sanitize.ShortHash(d.Commit))
 	showf("Lacks", "%s", strings.Join(d.Omitted, ", "))
