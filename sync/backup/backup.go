@@ -26,11 +26,11 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/backup/drill"
 	"github.com/perch-gitops/perch/sync/backup/store"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -54,8 +54,8 @@ type Manager struct {
 	// Etcdutl is the host path of the program that restores snapshots, or empty.
 	Etcdutl string
 	Space   headroom.Disk
-	// NewRehearser returns the rehearser for one drill, and the function that releases it.
-	NewRehearser func() (*rehearsal.Rehearser, func() error, error)
+	// NewDrillRunner returns the runner for one drill, and the function that releases it.
+	NewDrillRunner func() (*drill.Runner, func() error, error)
 	// IsAgentRunning reports whether an agent would continue a change that the state shows as in progress.
 	IsAgentRunning func() bool
 	// OnLockBusy, if not nil, is called before a wait for the backup or the drill of another process.
@@ -107,7 +107,7 @@ func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
 
 // write assembles a backup in workDir, and moves it to its place.
 func (m *Manager) write(ctx context.Context, workDir string) (description archive.Description, stored state.StoredBackup, err error) {
-	snapshotPath := filepath.Join(workDir, rehearsal.DrillSnapshot)
+	snapshotPath := filepath.Join(workDir, drill.SnapshotFile)
 	description, files, err := m.capture(ctx, snapshotPath)
 	if err != nil {
 		return description, stored, err

@@ -29,8 +29,8 @@ import (
 	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/backup/drill"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -142,7 +142,7 @@ func newNode(t *testing.T) *node {
 		n.time = n.time.Add(time.Hour)
 		return n.time
 	}
-	n.NewRehearser = func() (*rehearsal.Rehearser, func() error, error) { return nil, nil, errors.New("there is no kubelet") }
+	n.NewDrillRunner = func() (*drill.Runner, func() error, error) { return nil, nil, errors.New("there is no kubelet") }
 	writeFile(t, n.ManifestDir+"/etcd.yaml", formatPod("etcd", "etcd, --trusted-ca-file="+ca, ca))
 	return n
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // newSharingNode returns a node that keeps the given number of backups, locally and in share.
@@ -128,7 +128,7 @@ func TestManager_DoesNotListADamagedCopyAsProven(t *testing.T) {
 			}
 			writeFile(t, path, string(data))
 			wantProven(!isCut) // Only the size shows without a drill.
-			if result, err := n.Verify(t.Context(), path, []age.Identity{n.identity}); err != nil || result.Verdict != rehearsal.Failed {
+			if result, err := n.Verify(t.Context(), path, []age.Identity{n.identity}); err != nil || result.Verdict != temppod.Failed {
 				t.Fatalf("Verify() = %+v, %v", result, err)
 			}
 			wantProven(false)

@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup/archive"
-	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // maxMountEntries limits the search in one mount. No backup could hold more.
@@ -112,7 +112,7 @@ func (s *mountSearch) run() error {
 		s.target, err = filepath.EvalSymlinks(s.Path)
 	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && (rehearsal.LocalHost{}).IsMissing(s.Path):
+	case errors.Is(err, fs.ErrNotExist) && (temppod.LocalHost{}).IsMissing(s.Path):
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return errors.New("it is missing, or hidden from the perch service")

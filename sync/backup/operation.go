@@ -14,8 +14,8 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 const (
@@ -127,7 +127,7 @@ func (m *Manager) readRecord() state.Backups {
 func (o *operation) recordInterruption(step state.BackupStep) {
 	const message = "perch was killed, or the node lost power"
 	if step.Drill != "" {
-		o.record.Drill = &state.Drill{Backup: step.Drill, Time: now(), Verdict: string(rehearsal.Inconclusive), Message: message}
+		o.record.Drill = &state.Drill{Backup: step.Drill, Time: now(), Verdict: string(temppod.Inconclusive), Message: message}
 		return
 	}
 	o.setFailure(step.Destination, message)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 const (
@@ -152,7 +152,7 @@ func isDrillDue(record state.Backups) bool {
 	switch {
 	case newest == nil || last == nil:
 		return newest != nil
-	case last.Verdict != string(rehearsal.Passed) && last.Backup != newest.Name:
+	case last.Verdict != string(temppod.Passed) && last.Backup != newest.Name:
 		return time.Since(last.Time).Abs() >= drillRetryInterval
 	default:
 		return time.Since(last.Time).Abs() >= drillInterval

@@ -14,9 +14,9 @@ import (
 	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/backup/drill"
 	"github.com/perch-gitops/perch/sync/backup/store"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 )
 
 // Unpacked is a backup or a plain snapshot whose snapshot has been written to a directory and verified.
@@ -41,7 +41,7 @@ func (u Unpacked) Caveat() string {
 	return "it is a copy of etcd's database file, which has no checksum and may lack the member's last writes"
 }
 
-// Unpack writes the snapshot of a backup to rehearsal.DrillSnapshot in dir, if there is room for restoring it there too. The
+// Unpack writes the snapshot of a backup to drill.SnapshotFile in dir, if there is room for restoring it there too. The
 // error wraps an archive.FormatError if the file is at fault.
 func (m *Manager) Unpack(ctx context.Context, reference string, identities []age.Identity, dir string) (Unpacked, error) {
 	content, location, err := m.open(ctx, reference)
@@ -50,7 +50,7 @@ func (m *Manager) Unpack(ctx context.Context, reference string, identities []age
 	}
 	defer content.Close() //nolint:errcheck // The file is only read.
 	u := Unpacked{Location: location}
-	path := filepath.Join(dir, rehearsal.DrillSnapshot)
+	path := filepath.Join(dir, drill.SnapshotFile)
 	snapshot, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return u, err

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // overdueDelay is how long a scheduled backup may wait, for example for a change.
@@ -34,9 +34,9 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 		}
 	}
 	advice = append(advice, c.AdviseOnSafety(record)...)
-	if drill := record.Drill; drill != nil && drill.Verdict != string(rehearsal.Passed) {
+	if drill := record.Drill; drill != nil && drill.Verdict != string(temppod.Passed) {
 		outcome := "was " + strings.ToLower(drill.Verdict)
-		if drill.Verdict == string(rehearsal.Failed) {
+		if drill.Verdict == string(temppod.Failed) {
 			outcome = "failed"
 		}
 		advice = append(advice, lifecycle.Advice{

@@ -38,14 +38,6 @@ func (s Socket) Ping(ctx context.Context) error {
 	})
 }
 
-// Put stores a value.
-func (s Socket) Put(ctx context.Context, key string, value []byte) error {
-	return s.call(ctx, func(ctx context.Context, kv etcdserverpb.KVClient) error {
-		_, err := kv.Put(ctx, &etcdserverpb.PutRequest{Key: []byte(key), Value: value})
-		return err
-	})
-}
-
 // VisitValues is like Client.VisitValues.
 func (s Socket) VisitValues(ctx context.Context, dir string, visit func(key string, value []byte)) error {
 	return dialer{dial: s.dial}.visitValues(ctx, socketEndpoint, socketTimeout, dir, visit)

@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/volumes"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // Cluster provides read-only access to the real cluster, for the checks of a control plane.
@@ -23,28 +23,11 @@ type Cluster struct {
 	KubeletKubeconfig func() string
 	// HasStarted reports whether a container of a temporary Pod is running or has exited.
 	HasStarted func(context.Context, render.Manifest) bool
-	// Volumes is the directory of the real Pods' ConfigMaps and Secrets.
-	Volumes *volumes.Dir
 	// VisitEtcd calls visit for each key below dir in the etcd member of a Pod. It is nil if perch does not connect to etcd.
 	VisitEtcd func(ctx context.Context, pod *corev1.Pod, dir string, visit func(key string, value []byte)) error
 }
 
-// component is a control plane component with the manifest that contains it.
-type component struct {
-	controlplane.Component
-	manifest render.Manifest
-}
-
-func findComponent(manifests render.Manifests, name string) (component, bool) {
-	for _, m := range manifests {
-		if found, ok := controlplane.Find(m.Pod, name); ok {
-			return component{Component: found, manifest: m}, true
-		}
-	}
-	return component{}, false
-}
-
-// outcomes maps the name of a check to nil, to a verdictError, to an exitError, or to the last error before its timeout.
+// outcomes maps the name of a check to nil, to a VerdictError, to an exitError, or to the last error before its timeout.
 type outcomes map[string]error
 
 // checker runs the checks of the control plane for one change.
@@ -57,7 +40,7 @@ type checker struct {
 	// outcomes starts with the checks that need no probe.
 	outcomes outcomes
 
-	currentServer, nextServer component
+	currentServer, nextServer temppod.Component
 	currentKeys, nextKeys     keyring.Keyring
 	// survey is nil unless the change removes an encryption key, and surveyErr explains why it is incomplete.
 	survey    *keyring.Survey
@@ -69,8 +52,8 @@ type checker struct {
 
 // newChecker returns nil if a change affects no check, or if the node has no API server whose functions it could lose.
 func (r *Rehearser) newChecker(ctx context.Context, lock *manifestdir.RehearsalLock, change Change) *checker {
-	current, hasCurrent := findComponent(change.Installed, controlplane.APIServer)
-	next, hasNext := findComponent(change.Resulting, controlplane.APIServer)
+	current, hasCurrent := temppod.FindComponent(change.Installed, controlplane.APIServer)
+	next, hasNext := temppod.FindComponent(change.Resulting, controlplane.APIServer)
 	if r.Cluster == nil || !hasCurrent || !hasNext {
 		return nil
 	}
@@ -87,11 +70,11 @@ func (r *Rehearser) newChecker(ctx context.Context, lock *manifestdir.RehearsalL
 }
 
 // findOwner returns the incoming component in whose result a check appears.
-func (c *checker) findOwner(check check) (component, bool) {
-	if client, isIncoming := findComponent(c.change.Incoming, check.client); isIncoming {
+func (c *checker) findOwner(check check) (temppod.Component, bool) {
+	if client, isIncoming := temppod.FindComponent(c.change.Incoming, check.client); isIncoming {
 		return client, true
 	}
-	return findComponent(c.change.Incoming, controlplane.APIServer)
+	return temppod.FindComponent(c.change.Incoming, controlplane.APIServer)
 }
 
 // listProbes returns the checks that still need a temporary control plane.
@@ -109,7 +92,7 @@ func (c *checker) run(ctx context.Context, next *controlPlane, results Results) 
 	c.judgeFailures(ctx, slices.DeleteFunc(probes, func(check check) bool { return !isFailure(c.outcomes[check.name]) }))
 	for i := range results {
 		for _, check := range c.checks {
-			if owner, _ := c.findOwner(check); owner.manifest.String() == results[i].Pod {
+			if owner, _ := c.findOwner(check); owner.Manifest.String() == results[i].Pod {
 				results[i].addCheck(check, c.outcomes[check.name])
 			}
 		}
@@ -117,7 +100,9 @@ func (c *checker) run(ctx context.Context, next *controlPlane, results Results) 
 	}
 }
 
-func isFailure(outcome error) bool { return verdictOf(outcome) == Failed || verdictOf(outcome) == "" }
+func isFailure(outcome error) bool {
+	return temppod.VerdictOf(outcome) == temppod.Failed || temppod.VerdictOf(outcome) == ""
+}
 
 // judgeFailures turns the outcomes of failed probes into verdicts. Only a regression counts: the probe must pass with the
 // current manifests, and a timeout or an exit must then recur with the new ones.
@@ -129,22 +114,22 @@ func (c *checker) judgeFailures(ctx context.Context, failed []check) {
 	baseline := current.probe(ctx, failed, 0)
 	uncertain := slices.DeleteFunc(failed, func(check check) bool {
 		c.outcomes[check.name] = c.compareWithBaseline(c.outcomes[check.name], baseline[check.name])
-		return verdictOf(c.outcomes[check.name]) != ""
+		return temppod.VerdictOf(c.outcomes[check.name]) != ""
 	})
 	if len(uncertain) == 0 {
 		return
 	}
-	if slices.ContainsFunc(c.checks, func(check check) bool { return verdictOf(c.outcomes[check.name]) == Failed }) {
+	if slices.ContainsFunc(c.checks, func(check check) bool { return temppod.VerdictOf(c.outcomes[check.name]) == temppod.Failed }) {
 		for _, check := range uncertain {
-			c.outcomes[check.name] = newVerdictError(Inconclusive, "it failed once, and was not repeated after another check had failed: %v", c.outcomes[check.name])
+			c.outcomes[check.name] = temppod.NewVerdictError(temppod.Inconclusive, "it failed once, and was not repeated after another check had failed: %v", c.outcomes[check.name])
 		}
 		return
 	}
 	for name, outcome := range c.startControlPlane(ctx, c.change, nil).probe(ctx, uncertain, current.longestWait) {
-		if verdictOf(outcome) == "" {
-			failure := &verdictError{verdict: Failed, message: outcome.Error() + ", in two attempts"}
+		if temppod.VerdictOf(outcome) == "" {
+			failure := &temppod.VerdictError{Verdict: temppod.Failed, Message: outcome.Error() + ", in two attempts"}
 			if exit, hasExited := errors.AsType[*exitError](outcome); hasExited {
-				failure.output = exit.result.Output
+				failure.Output = exit.result.Output
 			}
 			outcome = failure
 		}
@@ -156,11 +141,11 @@ func (c *checker) judgeFailures(ctx context.Context, failed []check) {
 func (c *checker) compareWithBaseline(failure, baseline error) error {
 	switch {
 	case isFailure(baseline):
-		return newVerdictError(Inconclusive, "it fails with the current manifests too: %v", failure)
+		return temppod.NewVerdictError(temppod.Inconclusive, "it fails with the current manifests too: %v", failure)
 	case baseline != nil:
-		return newVerdictError(Inconclusive, "it failed (%v), but could not be repeated with the current manifests: %v", failure, baseline)
-	case verdictOf(failure) == "" && c.mayNeedAbsentContainers():
-		return newVerdictError(Inconclusive, "it failed, possibly for lack of a container that a rehearsal does not run: %v", failure)
+		return temppod.NewVerdictError(temppod.Inconclusive, "it failed (%v), but could not be repeated with the current manifests: %v", failure, baseline)
+	case temppod.VerdictOf(failure) == "" && c.mayNeedAbsentContainers():
+		return temppod.NewVerdictError(temppod.Inconclusive, "it failed, possibly for lack of a container that a rehearsal does not run: %v", failure)
 	default:
 		return failure
 	}
@@ -169,9 +154,9 @@ func (c *checker) compareWithBaseline(failure, baseline error) error {
 // mayNeedAbsentContainers reports whether a new API server may depend on a sidecar or on another Pod of the change, such as
 // a webhook.
 func (c *checker) mayNeedAbsentContainers() bool {
-	server, isIncoming := findComponent(c.change.Incoming, controlplane.APIServer)
-	isOtherPod := func(m render.Manifest) bool { return len(findComponents(m.Pod)) == 0 }
-	hasSidecar := isIncoming && len(server.manifest.Pod.Spec.Containers) > len(findComponents(server.manifest.Pod))
+	server, isIncoming := temppod.FindComponent(c.change.Incoming, controlplane.APIServer)
+	isOtherPod := func(m render.Manifest) bool { return len(temppod.ListComponents(m.Pod)) == 0 }
+	hasSidecar := isIncoming && len(server.Manifest.Pod.Spec.Containers) > len(temppod.ListComponents(server.Manifest.Pod))
 	return hasSidecar || (isIncoming && slices.ContainsFunc(c.change.Incoming, isOtherPod))
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/perch-gitops/perch/internal/kubeconfig"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
+	"github.com/perch-gitops/perch/sync/temppod"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -79,6 +80,10 @@ func (c *scriptedCluster) hasStarted(_ context.Context, m render.Manifest) bool 
 	return err == nil
 }
 
+func findVolume(pod *corev1.Pod, name string) corev1.Volume {
+	return pod.Spec.Volumes[slices.IndexFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == name })]
+}
+
 func (c *scriptedCluster) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -131,8 +136,8 @@ func newScriptedCluster(t *testing.T, faults ...string) (*Rehearser, *scriptedCl
 		NodeName:          "cp-1",
 		KubeletKubeconfig: func() string { return filepath.Join(c.files, "kubelet.conf") },
 		HasStarted:        c.hasStarted,
-		Volumes:           volumes.New(t.TempDir()),
 	}
+	r.RealVolumes = volumes.New(t.TempDir())
 	return r, c
 }
 
@@ -174,7 +179,7 @@ func runChecks(t *testing.T, r *Rehearser, change Change) (result Result) {
 	return result
 }
 
-func wantResult(t *testing.T, result Result, verdict Verdict, message string) {
+func wantResult(t *testing.T, result Result, verdict temppod.Verdict, message string) {
 	t.Helper()
 	if result.Verdict != verdict || !strings.Contains(result.Message, message) {
 		t.Errorf("result = %s: %s, want %s: %s", result.Verdict, result.Message, verdict, message)
@@ -185,17 +190,17 @@ func TestRehearser_RefusesOnlyRegressions(t *testing.T) {
 	const denied, slow = CheckNewTokens, CheckScheduling
 	for name, tt := range map[string]struct {
 		faults       []string
-		verdict      Verdict
+		verdict      temppod.Verdict
 		message      string
 		wantAttempts int
 	}{
-		"a working control plane starts once":       {nil, Passed, "became ready", 1},
-		"a definite failure needs no repetition":    {[]string{denied}, Failed, "check new-tokens failed: the API server rejects a token that it has just issued; new Pods", 2},
-		"a failure from before says nothing":        {[]string{denied, denied}, Inconclusive, "new-tokens, because it fails with the current manifests too", 2},
-		"a timeout from before says nothing":        {[]string{slow, slow}, Inconclusive, "scheduling, because it fails with the current manifests too", 2},
-		"a single timeout is not a failure":         {[]string{slow}, Passed, "became ready", 3},
-		"a timeout that recurs refuses":             {[]string{slow, "", slow}, Failed, "check scheduling failed: a Pod got no node, in two attempts", 3},
-		"another old failure excuses no regression": {[]string{denied, slow}, Failed, "check new-tokens failed", 2},
+		"a working control plane starts once":       {nil, temppod.Passed, "became ready", 1},
+		"a definite failure needs no repetition":    {[]string{denied}, temppod.Failed, "check new-tokens failed: the API server rejects a token that it has just issued; new Pods", 2},
+		"a failure from before says nothing":        {[]string{denied, denied}, temppod.Inconclusive, "new-tokens, because it fails with the current manifests too", 2},
+		"a timeout from before says nothing":        {[]string{slow, slow}, temppod.Inconclusive, "scheduling, because it fails with the current manifests too", 2},
+		"a single timeout is not a failure":         {[]string{slow}, temppod.Passed, "became ready", 3},
+		"a timeout that recurs refuses":             {[]string{slow, "", slow}, temppod.Failed, "check scheduling failed: a Pod got no node, in two attempts", 3},
+		"another old failure excuses no regression": {[]string{denied, slow}, temppod.Failed, "check new-tokens failed", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, c := newScriptedCluster(t, tt.faults...)
@@ -207,14 +212,14 @@ func TestRehearser_RefusesOnlyRegressions(t *testing.T) {
 	}
 	t.Run("a timeout does not refuse an API server that may need another Pod of the commit", func(t *testing.T) {
 		r, c := newScriptedCluster(t, slow, "", slow)
-		wantResult(t, runChecks(t, r, c.newChange(parse(t, apiServerYAML), parse(t, pluginYAML))), Inconclusive, "lack of a container")
+		wantResult(t, runChecks(t, r, c.newChange(parse(t, apiServerYAML), parse(t, pluginYAML))), temppod.Inconclusive, "lack of a container")
 	})
-	for verdict, faults := range map[Verdict][]string{Passed: {slow}, Failed: {slow, "", slow}} {
+	for verdict, faults := range map[temppod.Verdict][]string{temppod.Passed: {slow}, temppod.Failed: {slow, "", slow}} {
 		t.Run(fmt.Sprintf("a client that exits in the attempts %q has %s", faults, verdict), func(t *testing.T) {
 			r, c := newScriptedCluster(t, faults...)
 			c.exits = map[string]kubelet.Exit{controlplane.Scheduler: {Code: 1, Log: "Error: leaderelection lost\n"}}
 			result := runChecks(t, r, c.newChange(c.parseClient()))
-			if result.Verdict != verdict || (result.Output == "leaderelection lost") != (verdict == Failed) {
+			if result.Verdict != verdict || (result.Output == "leaderelection lost") != (verdict == temppod.Failed) {
 				t.Errorf("result = %+v, want %s, and the output only for a failure", result, verdict)
 			}
 		})
@@ -223,10 +228,10 @@ func TestRehearser_RefusesOnlyRegressions(t *testing.T) {
 		r, c := newScriptedCluster(t, denied)
 		change := c.newChange(parse(t, apiServerYAML))
 		change.OverriddenChecks = []string{denied}
-		wantResult(t, runChecks(t, r, change), Passed, "skipped new-tokens, because the fleet file overrides it")
+		wantResult(t, runChecks(t, r, change), temppod.Passed, "skipped new-tokens, because the fleet file overrides it")
 		c.ports = 0
 		change.OverriddenChecks = []string{slow}
-		wantResult(t, runChecks(t, r, change), Failed, "check new-tokens failed")
+		wantResult(t, runChecks(t, r, change), temppod.Failed, "check new-tokens failed")
 	})
 }
 
@@ -248,8 +253,8 @@ func TestRehearser_CopiesNothingBeforeDenial(t *testing.T) {
 func TestRehearser_ReportsChecksThatCannotRun(t *testing.T) {
 	t.Run("with little memory, the API server is rehearsed alone", func(t *testing.T) {
 		r, c := newScriptedCluster(t)
-		c.memoryAfterStart = minClientBytes - 1
-		wantResult(t, runChecks(t, r, c.newChange(parse(t, apiServerYAML))), Inconclusive, "scheduling, because the API server was rehearsed alone: the node is full")
+		c.memoryAfterStart = 320<<20 - 1
+		wantResult(t, runChecks(t, r, c.newChange(parse(t, apiServerYAML))), temppod.Inconclusive, "scheduling, because the API server was rehearsed alone: the node is full")
 		if len(c.pods) > 0 {
 			t.Errorf("a client has started: %v", c.pods[0].Name)
 		}
@@ -257,13 +262,13 @@ func TestRehearser_ReportsChecksThatCannotRun(t *testing.T) {
 	t.Run("a controller manager does not start on an API server without its KMS plugin", func(t *testing.T) {
 		r, c := newScriptedCluster(t, unhealthy)
 		change := c.newChange(c.parseClient("kube-scheduler", controlplane.ControllerManager))
-		wantResult(t, runChecks(t, r, change), Passed, "skipped controllers, root-ca, because kube-controller-manager needs a healthy API server")
+		wantResult(t, runChecks(t, r, change), temppod.Passed, "skipped controllers, root-ca, because kube-controller-manager needs a healthy API server")
 	})
 	t.Run("with an external etcd, the probes are skipped", func(t *testing.T) {
 		r, c := newScriptedCluster(t)
 		change := c.newChange(parse(t, apiServerYAML))
 		change.Installed = change.Installed[1:]
-		wantResult(t, runChecks(t, r, change), Passed,
+		wantResult(t, runChecks(t, r, change), temppod.Passed,
 			"skipped authorization, kubelet-credential, kubelet-connection, new-tokens, controllers, scheduling, root-ca, because etcd does not run on this node")
 	})
 }
@@ -279,7 +284,7 @@ func TestRehearser_ClientsCannotReachTheRealCluster(t *testing.T) {
 				t.Errorf("%s still knows %s: %s", name, forbidden, everything)
 			}
 		}
-		config, _ := kubeconfig.Parse([]byte(c.mounted[name][kubeconfigFile]))
+		config, _ := kubeconfig.Parse([]byte(c.mounted[name]["kubeconfig"]))
 		cluster, user, err := config.Current()
 		if err != nil || cluster.Server != c.server.URL || cluster.TLSServerName != "real.example" || user.TokenFile != "/files/token" {
 			t.Errorf("kubeconfig = %+v, %+v, %v", cluster, user, err)
@@ -292,7 +297,7 @@ func TestRehearser_ClientsCannotReachTheRealCluster(t *testing.T) {
 	t.Run("a scheduler loses its server and its extenders", func(t *testing.T) {
 		r, c := newScriptedCluster(t)
 		c.writeFile("scheduler.yaml", "clientConnection: {kubeconfig: /files/client.conf, qps: 7}\nextenders: [{urlPrefix: 'http://extender.example'}]\nparallelism: 3\n")
-		wantResult(t, runChecks(t, r, c.newChange(c.parseClient("--v=1", outward+", --config=/files/scheduler.yaml"))), Passed, "")
+		wantResult(t, runChecks(t, r, c.newChange(c.parseClient("--v=1", outward+", --config=/files/scheduler.yaml"))), temppod.Passed, "")
 		flags := wantIsolation(t, c, controlplane.Scheduler)
 		var config struct {
 			ClientConnection struct{ QPS int }
@@ -315,7 +320,7 @@ func TestRehearser_ClientsCannotReachTheRealCluster(t *testing.T) {
 	t.Run("a controller manager with a cloud provider does not start", func(t *testing.T) {
 		r, c := newScriptedCluster(t)
 		result := runChecks(t, r, c.newChange(c.parseClient("kube-scheduler", controlplane.ControllerManager, "--v=1", "--cloud-provider=gce")))
-		if wantResult(t, result, Passed, "skipped controllers, root-ca"); len(c.pods) > 0 {
+		if wantResult(t, result, temppod.Passed, "skipped controllers, root-ca"); len(c.pods) > 0 {
 			t.Errorf("a client has started: %v", c.pods[0].Name)
 		}
 	})
@@ -330,7 +335,7 @@ func TestRehearser_RefusesAnUnusableSchedulerConfiguration(t *testing.T) {
 		t.Run(content, func(t *testing.T) {
 			r, c := newScriptedCluster(t)
 			c.writeFile("scheduler.yaml", content)
-			wantResult(t, runChecks(t, r, c.newChange(c.parseClient("--v=1", "--config=/files/scheduler.yaml"))), Failed, want)
+			wantResult(t, runChecks(t, r, c.newChange(c.parseClient("--v=1", "--config=/files/scheduler.yaml"))), temppod.Failed, want)
 		})
 	}
 }
@@ -339,11 +344,11 @@ func TestRehearser_KeepsTheAdministratorsTokenOutOfTheManifest(t *testing.T) {
 	r, c := newScriptedCluster(t)
 	c.writeFile("tokens.csv", "real,ada,1")
 	server := parse(t, apiServerYAML, "/etc/kubernetes/pki", c.files, "--v=2", "--token-auth-file=/pki/tokens.csv")
-	trials, _ := r.planTrials(c.newChange(server))
-	others, _ := r.planTrials(c.newChange(server))
-	token := trials[0].access.admin.Token
-	tokens := string(trials[0].volumes[0].Files[0].Data)
-	if token == others[0].access.admin.Token || strings.Contains(string(trials[0].manifest.Data), token) {
+	pods, _ := r.planTests(r.newEnvironment(c.newChange(server), nil))
+	others, _ := r.planTests(r.newEnvironment(c.newChange(server), nil))
+	token := pods[0].Access.Admin.Token
+	tokens := string(pods[0].Volumes[0].Files[0].Data)
+	if token == others[0].Access.Admin.Token || strings.Contains(string(pods[0].Manifest.Data), token) {
 		t.Errorf("the token %s is predictable, or in the manifest", token)
 	}
 	if !strings.HasPrefix(tokens, "real,ada,1\n"+token+",") {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // These are the names of the checks of a control plane. They appear in JSON output and in overrides. Do not change them.
@@ -33,7 +34,7 @@ type check struct {
 	success, impact string
 	// compare judges the new manifests against the current ones. Its failure is always a regression.
 	compare func(*checker) error
-	// probe uses a temporary control plane. It is repeated until it returns nil or a verdictError.
+	// probe uses a temporary control plane. It is repeated until it returns nil or a VerdictError.
 	probe func(*controlPlane, context.Context) error
 }
 
@@ -93,64 +94,39 @@ func CheckNames() (names []string) {
 
 // CheckResult is the result of one check of the control plane.
 type CheckResult struct {
-	Name    string  `json:"name"`
-	Verdict Verdict `json:"verdict"`
+	Name    string          `json:"name"`
+	Verdict temppod.Verdict `json:"verdict"`
 	// Message explains the verdict. It contains no secrets.
 	Message string `json:"message"`
 }
 
 // FailedCheck returns the name of the first check that has failed, or an empty string.
 func (r Result) FailedCheck() string {
-	if i := slices.IndexFunc(r.Checks, func(c CheckResult) bool { return c.Verdict == Failed }); i >= 0 {
+	if i := slices.IndexFunc(r.Checks, func(c CheckResult) bool { return c.Verdict == temppod.Failed }); i >= 0 {
 		return r.Checks[i].Name
 	}
 	return ""
 }
 
-// verdictError ends a check without success. Any other error of a probe may pass with time.
-type verdictError struct {
-	verdict Verdict
-	message string
-	// output is a program's error message if it may contain secrets.
-	output string
-}
-
-func (e *verdictError) Error() string { return e.message }
-
-func newVerdictError(verdict Verdict, format string, args ...any) error {
-	return &verdictError{verdict: verdict, message: fmt.Sprintf(format, args...)}
-}
-
 // exitError ends a check whose client has exited with an error. Like a timeout, it must recur to count, because the clients
 // also exit if a busy API server responds too late.
-type exitError struct{ result Result }
+type exitError struct{ result temppod.Result }
 
 func (e *exitError) Error() string { return e.result.Message }
 
-// verdictOf returns the verdict that the outcome of a check stands for. It is empty after a timeout or an exitError.
-func verdictOf(outcome error) Verdict {
-	if outcome == nil {
-		return Passed
-	}
-	if final, ok := errors.AsType[*verdictError](outcome); ok {
-		return final.verdict
-	}
-	return ""
-}
-
 // addCheck records the final outcome of a check in the result of a Pod. The first failure replaces the Pod's message.
 func (r *Result) addCheck(c check, outcome error) {
-	result := CheckResult{Name: c.name, Verdict: Passed, Message: c.success}
-	if final, ok := errors.AsType[*verdictError](outcome); ok {
-		result.Verdict = final.verdict
-		result.Message = final.message
-		if final.verdict == Failed {
+	result := CheckResult{Name: c.name, Verdict: temppod.Passed, Message: c.success}
+	if final, ok := errors.AsType[*temppod.VerdictError](outcome); ok {
+		result.Verdict = final.Verdict
+		result.Message = final.Message
+		if final.Verdict == temppod.Failed {
 			result.Message += "; " + c.impact
 		}
-		if final.verdict == Failed && r.Verdict != Failed {
-			r.Verdict = Failed
+		if final.Verdict == temppod.Failed && r.Verdict != temppod.Failed {
+			r.Verdict = temppod.Failed
 			r.Message = fmt.Sprintf("check %s failed: %s", c.name, result.Message)
-			r.Output = final.output
+			r.Output = final.Output
 		}
 	}
 	r.Checks = append(r.Checks, result)
@@ -158,10 +134,10 @@ func (r *Result) addCheck(c check, outcome error) {
 
 // summarizeChecks adds the checks without a verdict to the message of a Pod that has not failed.
 func (r *Result) summarizeChecks() {
-	if r.Verdict == Failed {
+	if r.Verdict == temppod.Failed {
 		return
 	}
-	open := slices.DeleteFunc(slices.Clone(r.Checks), func(c CheckResult) bool { return c.Verdict == Passed })
+	open := slices.DeleteFunc(slices.Clone(r.Checks), func(c CheckResult) bool { return c.Verdict == temppod.Passed })
 	for len(open) > 0 {
 		first := open[0]
 		var names []string
@@ -173,8 +149,8 @@ func (r *Result) summarizeChecks() {
 			return isAlike
 		})
 		action := "skipped"
-		if first.Verdict == Inconclusive {
-			r.Verdict = Inconclusive
+		if first.Verdict == temppod.Inconclusive {
+			r.Verdict = temppod.Inconclusive
 			action = "no verdict on"
 		}
 		r.Message += fmt.Sprintf("; %s %s, because %s", action, strings.Join(names, ", "), first.Message)

@@ -1,10 +1,8 @@
 package rehearsal
 
 import (
-	"cmp"
 	"context"
 	"net"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/sync/kubelet"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // This file holds the checks that compare the new API server with the current one, and need no temporary Pod.
@@ -21,7 +20,7 @@ const surveyTimeout = 2 * time.Minute
 
 // compare decides the checks that are overridden, that fail their comparison, or that have nothing to probe.
 func (c *checker) compare(ctx context.Context) {
-	if _, isIncoming := findComponent(c.change.Incoming, controlplane.APIServer); isIncoming {
+	if _, isIncoming := temppod.FindComponent(c.change.Incoming, controlplane.APIServer); isIncoming {
 		c.currentKeys = c.readKeyring(c.currentServer)
 		c.nextKeys = c.readKeyring(c.nextServer)
 		c.survey = keyring.NewSurvey(c.currentKeys, c.nextKeys)
@@ -32,7 +31,7 @@ func (c *checker) compare(ctx context.Context) {
 	for _, check := range c.checks {
 		switch {
 		case slices.Contains(c.change.OverriddenChecks, check.name):
-			c.outcomes[check.name] = newVerdictError(Skipped, "the fleet file overrides it")
+			c.outcomes[check.name] = temppod.NewVerdictError(temppod.Skipped, "the fleet file overrides it")
 		case check.compare != nil:
 			if err := check.compare(c); err != nil || check.probe == nil || len(c.listSamples()) == 0 {
 				c.outcomes[check.name] = err
@@ -41,9 +40,9 @@ func (c *checker) compare(ctx context.Context) {
 	}
 }
 
-func (c *checker) readKeyring(server component) keyring.Keyring {
+func (c *checker) readKeyring(server temppod.Component) keyring.Keyring {
 	return keyring.Read(server.Settings, func(file string) ([]byte, error) {
-		return c.rehearser.Cluster.Volumes.ReadMountedFile(server.manifest, server.Container, file)
+		return c.rehearser.RealVolumes.ReadMountedFile(server.Manifest, server.Container, file)
 	})
 }
 
@@ -53,13 +52,13 @@ func (c *checker) surveyEtcd(ctx context.Context) error {
 	visitEtcd := c.rehearser.Cluster.VisitEtcd
 	switch {
 	case !isLocal:
-		return newVerdictError(Skipped, externalEtcdReason)
+		return temppod.NewVerdictError(temppod.Skipped, externalEtcdReason)
 	case visitEtcd == nil:
-		return newVerdictError(Skipped, "etcd.mode is none in the agent configuration")
+		return temppod.NewVerdictError(temppod.Skipped, "etcd.mode is none in the agent configuration")
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	prefix := etcdPrefix(c.currentServer.Component)
+	prefix := temppod.EtcdPrefix(c.currentServer.Component)
 	for _, dir := range c.survey.Directories() {
 		c.rehearser.Heartbeat()
 		err := visitEtcd(ctx, member, prefix+dir, func(key string, value []byte) {
@@ -67,36 +66,31 @@ func (c *checker) surveyEtcd(ctx context.Context) error {
 			c.survey.Add(strings.TrimPrefix(key, prefix), value)
 		})
 		if err != nil {
-			return newVerdictError(Inconclusive, "the keys in use are unknown: %v", err)
+			return temppod.NewVerdictError(temppod.Inconclusive, "the keys in use are unknown: %v", err)
 		}
 	}
 	return nil
 }
 
-// etcdPrefix returns the beginning of an API server's keys in etcd (k8s.io/apiserver/pkg/storage/etcd3, New).
-func etcdPrefix(server controlplane.Component) string {
-	return strings.TrimSuffix(path.Join("/", cmp.Or(server.Get("etcd-prefix"), "/registry")), "/") + "/"
-}
-
 func (c *checker) compareEncryptionKeys() error {
 	if !c.currentKeys.HasEncryptionKeys() || !c.nextKeys.HasEncryptionKeys() {
-		return newVerdictError(Skipped, "perch cannot read the encryption configuration")
+		return temppod.NewVerdictError(temppod.Skipped, "perch cannot read the encryption configuration")
 	}
 	if c.survey == nil {
 		return nil
 	}
 	if err := c.survey.Check(); err != nil { // An incomplete survey suffices to find a fault.
-		return newVerdictError(Failed, "%v", err)
+		return temppod.NewVerdictError(temppod.Failed, "%v", err)
 	}
 	return c.surveyErr
 }
 
 func (c *checker) compareTokenKeys() error {
 	if !c.currentKeys.HasTokenKeys() || !c.nextKeys.HasTokenKeys() {
-		return newVerdictError(Skipped, "perch cannot read the keys that verify tokens")
+		return temppod.NewVerdictError(temppod.Skipped, "perch cannot read the keys that verify tokens")
 	}
 	if file := c.currentKeys.FindLostTokenKey(c.nextKeys); file != "" {
-		return newVerdictError(Failed, "%s has lost a key that verifies tokens", file)
+		return temppod.NewVerdictError(temppod.Failed, "%s has lost a key that verifies tokens", file)
 	}
 	return nil
 }
@@ -110,8 +104,8 @@ func (c *checker) compareAdvertisedAddress() error {
 	case next.Equal(current), isOwn(next):
 		return nil
 	case isOwn(current):
-		return newVerdictError(Failed, "--advertise-address=%s is not an address of this node", next)
+		return temppod.NewVerdictError(temppod.Failed, "--advertise-address=%s is not an address of this node", next)
 	default:
-		return newVerdictError(Inconclusive, "neither the current nor the new --advertise-address is an address of this node")
+		return temppod.NewVerdictError(temppod.Inconclusive, "neither the current nor the new --advertise-address is an address of this node")
 	}
 }

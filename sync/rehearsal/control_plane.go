@@ -3,22 +3,23 @@ package rehearsal
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 const (
 	// minPatience and maxPatience limit how long the probe of a client may fail before it has timed out.
 	minPatience = 15 * time.Second
-	maxPatience = time.Minute
+	maxPatience = temppod.ControlPlaneDeadline - 2*temppod.Timeout
 	// settleTimeout is how long a definite failure must last. The caches of an API server lag behind its writes.
 	settleTimeout = time.Second
 	probeInterval = 200 * time.Millisecond
-	// controlPlaneDeadline is the activeDeadlineSeconds of the Pods of a temporary control plane.
-	controlPlaneDeadline = Timeout + maxPatience + 30*time.Second
 
 	externalEtcdReason = "etcd does not run on this node"
 )
@@ -29,10 +30,10 @@ type controlPlane struct {
 	// change holds the components in its Resulting manifests.
 	change Change
 	// server is nil if serverErr explains why there is none.
-	server    *trial
+	server    *temppod.Pod
 	serverErr error
 	// clients holds the Pods that have been written, and clientErrs the reasons for the others, by component.
-	clients    map[string]*trial
+	clients    map[string]*temppod.Pod
 	clientErrs map[string]error
 
 	// isProtected is true once the server has denied an identity without permissions. Real objects are copied only then.
@@ -43,10 +44,10 @@ type controlPlane struct {
 	longestWait time.Duration
 }
 
-// startControlPlane starts the API server of a change's resulting manifests, unless it is among the given trials.
-func (c *checker) startControlPlane(ctx context.Context, change Change, started []*trial) *controlPlane {
-	p := &controlPlane{checker: c, change: change, clients: map[string]*trial{}, clientErrs: map[string]error{}, created: map[string]bool{}}
-	if i := slices.IndexFunc(started, func(t *trial) bool { return t.access != nil }); i >= 0 {
+// startControlPlane starts the API server of a change's resulting manifests, unless it is among the given Pods.
+func (c *checker) startControlPlane(ctx context.Context, change Change, started []*temppod.Pod) *controlPlane {
+	p := &controlPlane{checker: c, change: change, clients: map[string]*temppod.Pod{}, clientErrs: map[string]error{}, created: map[string]bool{}}
+	if i := slices.IndexFunc(started, func(pod *temppod.Pod) bool { return pod.Access != nil }); i >= 0 {
 		p.server = started[i]
 	} else {
 		p.server, p.serverErr = p.startServer(ctx)
@@ -54,25 +55,53 @@ func (c *checker) startControlPlane(ctx context.Context, change Change, started 
 	return p
 }
 
-func (p *controlPlane) startServer(ctx context.Context) (*trial, error) {
+func (p *controlPlane) startServer(ctx context.Context) (*temppod.Pod, error) {
 	r := p.checker.rehearser
-	server, _ := findComponent(p.change.Resulting, controlplane.APIServer)
-	if _, hasEtcd := newEtcdContainer(slices.Concat(p.change.Installed, p.change.Incoming)); !hasEtcd {
-		return nil, newVerdictError(Skipped, externalEtcdReason)
+	server, _ := temppod.FindComponent(p.change.Resulting, controlplane.APIServer)
+	if _, hasEtcd := temppod.NewEtcdContainer(slices.Concat(p.change.Installed, p.change.Incoming)); !hasEtcd {
+		return nil, temppod.NewVerdictError(temppod.Skipped, externalEtcdReason)
 	}
-	t := r.newTrial(server.manifest)
-	p.change.loadsSamples = len(p.checker.listSamples()) > 0
-	err := t.build(func() error { return r.addComponents(t, p.change) })
-	if err == nil && t.access == nil {
-		err = errors.New("perch cannot read its --token-auth-file")
-	}
+	pod, err := r.NewAPIServer(server.Manifest, r.newEnvironment(p.change, p.checker))
 	if err != nil {
-		return nil, newVerdictError(Skipped, "the API server cannot be rehearsed: %v", err)
+		return nil, temppod.NewVerdictError(temppod.Skipped, "the API server cannot be rehearsed: %v", err)
 	}
-	if err := r.startTrials(ctx, p.checker.lock, []*trial{t}); err != nil {
-		return nil, newVerdictError(Inconclusive, "%v", err)
+	if err := r.Start(ctx, p.checker.lock, []*temppod.Pod{pod}); err != nil {
+		return nil, temppod.NewVerdictError(temppod.Inconclusive, "%v", err)
 	}
-	return t, nil
+	return pod, nil
+}
+
+// startClient starts a controller manager or a scheduler, or records why that is not possible.
+func (p *controlPlane) startClient(ctx context.Context, name string) {
+	if p.clients[name] != nil || p.clientErrs[name] != nil {
+		return
+	}
+	r := p.checker.rehearser
+	client, exists := temppod.FindComponent(p.change.Resulting, name)
+	if !exists {
+		p.clientErrs[name] = temppod.NewVerdictError(temppod.Skipped, "this node runs no %s", name)
+		return
+	}
+	// The controller manager exits unless /healthz succeeds (k8s.io/controller-manager/app, WaitForAPIServer). Unlike the
+	// readiness of a rehearsal, that includes the KMS plugins.
+	if name == controlplane.ControllerManager && kubeapi.StatusCode(p.server.Access.Admin.Get(ctx, "/healthz", nil)) == http.StatusInternalServerError {
+		p.clientErrs[name] = temppod.NewVerdictError(temppod.Skipped, "%s needs a healthy API server, and a KMS plugin may not run yet", name)
+		return
+	}
+	switch pod, err := r.NewClient(client, r.newEnvironment(p.change, p.checker), p.server.Access.Admin.URL); {
+	case errors.As(err, new(*temppod.MissingFileError)):
+		p.clientErrs[name] = temppod.NewVerdictError(temppod.Failed, "%v", err)
+	case temppod.VerdictOf(err) == temppod.Failed:
+		p.clientErrs[name] = err
+	case err != nil:
+		p.clientErrs[name] = temppod.NewVerdictError(temppod.Skipped, "%s cannot be rehearsed: %v", name, err)
+	default:
+		if err := r.Start(ctx, p.checker.lock, []*temppod.Pod{pod}); err != nil {
+			p.clientErrs[name] = temppod.NewVerdictError(temppod.Inconclusive, "the API server was rehearsed alone: %v", err)
+			return
+		}
+		p.clients[name] = pod
+	}
 }
 
 // probe runs the probes of the given checks, and then stops the control plane. If the probes have already passed with other
@@ -86,7 +115,7 @@ func (p *controlPlane) probe(ctx context.Context, probes []check, baseline time.
 		}
 		return results
 	}
-	patience := scalePatience(max(baseline, p.server.duration))
+	patience := scalePatience(max(baseline, p.server.Duration))
 	serverPatience := patience / 3 // The API server has already started, whereas the clients must first fill their caches.
 	denial := outcomes{}
 	p.await(ctx, []check{authorizationCheck}, serverPatience, denial)
@@ -118,23 +147,23 @@ func (p *controlPlane) awaitServer(ctx context.Context) error {
 	if p.server == nil {
 		return p.serverErr
 	}
-	if p.server.result == nil {
-		p.checker.rehearser.awaitVerdicts(ctx, []*trial{p.server})
+	if p.server.Result == nil {
+		p.checker.rehearser.Await(ctx, []*temppod.Pod{p.server}, temppod.Timeout)
 	}
-	if p.server.result.Verdict != Passed {
-		return newVerdictError(Inconclusive, "the temporary API server did not become ready")
+	if p.server.Result.Verdict != temppod.Passed {
+		return temppod.NewVerdictError(temppod.Inconclusive, "the temporary API server did not become ready")
 	}
 	return nil
 }
 
 // awaitClients waits for the kubelet to start the clients, so that this time does not count against their probes.
 func (p *controlPlane) awaitClients(ctx context.Context) {
-	deadline := time.Now().Add(Timeout)
-	for name, t := range p.clients {
-		for !p.checker.rehearser.Cluster.HasStarted(ctx, t.manifest) {
+	deadline := time.Now().Add(temppod.Timeout)
+	for name, pod := range p.clients {
+		for !p.checker.rehearser.Cluster.HasStarted(ctx, pod.Manifest) {
 			p.checker.rehearser.Heartbeat()
-			if time.Now().After(deadline) || !wait.Sleep(ctx, pollInterval) {
-				p.clientErrs[name] = newVerdictError(Inconclusive, "the kubelet has not started the temporary %s", name)
+			if time.Now().After(deadline) || !wait.Sleep(ctx, temppod.PollInterval) {
+				p.clientErrs[name] = temppod.NewVerdictError(temppod.Inconclusive, "the kubelet has not started the temporary %s", name)
 				break
 			}
 		}
@@ -149,9 +178,9 @@ func (p *controlPlane) await(ctx context.Context, probes []check, patience time.
 		isLastRound := time.Since(started) >= patience
 		pending = slices.DeleteFunc(pending, func(check check) bool {
 			results[check.name] = p.probeOnce(ctx, check)
-			verdict := verdictOf(results[check.name])
+			verdict := temppod.VerdictOf(results[check.name])
 			hasExited := errors.As(results[check.name], new(*exitError))
-			return hasExited || (verdict != "" && (verdict != Failed || isSettled))
+			return hasExited || (verdict != "" && (verdict != temppod.Failed || isSettled))
 		})
 		if len(pending) == 0 || isLastRound || !wait.Sleep(ctx, probeInterval) {
 			break
@@ -171,20 +200,20 @@ func (p *controlPlane) probeOnce(ctx context.Context, check check) error {
 	if !isFailure(outcome) {
 		return outcome
 	}
-	exits, _ := r.Node.ExitedContainers(ctx, p.server.manifest) // Without this information, the outcome stands.
-	for _, container := range []string{controlplane.APIServer, etcdContainer} {
+	exits, _ := r.Node.ExitedContainers(ctx, p.server.Manifest) // Without this information, the outcome stands.
+	for _, container := range []string{controlplane.APIServer, temppod.EtcdContainer} {
 		if exit, hasExited := exits[container]; hasExited {
-			return newVerdictError(Inconclusive, "the temporary %s exited with code %d", container, exit.Code)
+			return temppod.NewVerdictError(temppod.Inconclusive, "the temporary %s exited with code %d", container, exit.Code)
 		}
 	}
 	if client := p.clients[check.client]; client != nil {
-		exits, _ := r.Node.ExitedContainers(ctx, client.manifest)
+		exits, _ := r.Node.ExitedContainers(ctx, client.Manifest)
 		if exit, hasExited := exits[check.client]; hasExited {
-			result := client.judgeExit(client.steps[0], exit)
-			if result.Verdict == Failed {
+			result := client.JudgeExit(client.Steps[0], exit)
+			if result.Verdict == temppod.Failed {
 				return &exitError{result}
 			}
-			return &verdictError{verdict: result.Verdict, message: result.Message, output: result.Output}
+			return &temppod.VerdictError{Verdict: result.Verdict, Message: result.Message, Output: result.Output}
 		}
 	}
 	return outcome
@@ -192,13 +221,13 @@ func (p *controlPlane) probeOnce(ctx context.Context, check check) error {
 
 // stop ends all temporary Pods, so that the next control plane has their memory and their place on the node.
 func (p *controlPlane) stop(ctx context.Context) {
-	var trials []*trial
+	var pods []*temppod.Pod
 	for _, client := range p.clients {
-		trials = append(trials, client)
+		pods = append(pods, client)
 	}
 	if p.server != nil {
-		trials = append(trials, p.server)
+		pods = append(pods, p.server)
 	}
-	p.checker.rehearser.killTrials(ctx, trials)
+	p.checker.rehearser.Kill(ctx, pods)
 	_ = p.checker.lock.RemoveAll() // The end of the rehearsal tries again, and reports the error.
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/perch-gitops/perch/sync/kubelet"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 const subPathExprYAML = `apiVersion: v1
@@ -29,12 +30,12 @@ func TestRehearser_SubPathExprCreatesNoHostDirectory(t *testing.T) {
 		expression string
 		// wantSubPath is empty if the volume must not be mounted.
 		wantSubPath string
-		want        Verdict
+		want        temppod.Verdict
 	}{
-		"an existing path is mounted":                  {"$(SITE)/config", "east/config", Failed},
-		"a missing path is not mounted":                {"$(SITE)/logs", "", Failed},
-		"a path that only the kubelet knows is unsure": {"$(POD)", "", Inconclusive},
-		"a path outside the volume is not mounted":     {"$(PARENT)/other", "", Inconclusive},
+		"an existing path is mounted":                  {"$(SITE)/config", "east/config", temppod.Failed},
+		"a missing path is not mounted":                {"$(SITE)/logs", "", temppod.Failed},
+		"a path that only the kubelet knows is unsure": {"$(POD)", "", temppod.Inconclusive},
+		"a path outside the volume is not mounted":     {"$(PARENT)/other", "", temppod.Inconclusive},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

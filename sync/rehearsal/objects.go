@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // This file creates the objects that the probes need. They exist only in the temporary etcd, so no kubelet runs their Pods.
@@ -26,13 +27,13 @@ func (p *controlPlane) create(ctx context.Context, collection, kind string, obje
 	if p.created[kind] {
 		return nil
 	}
-	err := p.server.access.admin.Post(ctx, collection, object, nil)
+	err := p.server.Access.Admin.Post(ctx, collection, object, nil)
 	switch status := kubeapi.StatusCode(err); {
 	case err == nil, status == http.StatusConflict:
 		p.created[kind] = true
 		return nil
 	case status == http.StatusBadRequest, status == http.StatusForbidden, status == http.StatusUnprocessableEntity:
-		return newVerdictError(Skipped, "the API server does not admit the check's %s: %v", kind, err)
+		return temppod.NewVerdictError(temppod.Skipped, "the API server does not admit the check's %s: %v", kind, err)
 	default:
 		return fmt.Errorf("create a %s: %w", kind, err)
 	}
@@ -86,7 +87,7 @@ func (p *controlPlane) createReplicaSet(ctx context.Context) error {
 
 // createNode creates a copy of the real Node if that is possible, and an empty Node otherwise.
 func (p *controlPlane) createNode(ctx context.Context) error {
-	if err := p.copyNode(ctx); verdictOf(err) != Skipped {
+	if err := p.copyNode(ctx); temppod.VerdictOf(err) != temppod.Skipped {
 		return err
 	}
 	capacity := corev1.ResourceList{corev1.ResourcePods: resource.MustParse("10")}
@@ -100,7 +101,7 @@ func (p *controlPlane) copyNode(ctx context.Context) error {
 	}
 	node, err := p.checker.readRealNode(ctx)
 	if err != nil {
-		return newVerdictError(Skipped, "the kubelet's credential does not get this node's Node from the cluster")
+		return temppod.NewVerdictError(temppod.Skipped, "the kubelet's credential does not get this node's Node from the cluster")
 	}
 	return p.create(ctx, "/api/v1/nodes", "copy of the Node", node)
 }

@@ -13,60 +13,48 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // This file holds the probes, which use a temporary control plane as its clients would.
 
-var errUnprotected = newVerdictError(Skipped, "no real object is copied to an API server that may let anyone read it")
+var errUnprotected = temppod.NewVerdictError(temppod.Skipped, "no real object is copied to an API server that may let anyone read it")
 
 func (p *controlPlane) probeAuthorization(ctx context.Context) error {
-	return p.server.access.checkStrangerIsDenied(ctx)
-}
-
-func (a *access) checkStrangerIsDenied(ctx context.Context) error {
-	err := a.stranger.Get(ctx, "/api/v1/namespaces/kube-system/secrets?limit=1", nil)
-	switch status := kubeapi.StatusCode(err); {
-	case err == nil:
-		return newVerdictError(Failed, "an identity without permissions may list Secrets")
-	// An API server denies a request with 500 if it cannot reach its webhook (k8s.io/apiserver/pkg/endpoints/filters).
-	case status == http.StatusForbidden, status == http.StatusInternalServerError:
-		return nil
-	default:
-		return fmt.Errorf("the API server neither allowed nor denied a request: %w", err)
-	}
+	return p.server.Access.CheckAuthorization(ctx)
 }
 
 func (p *controlPlane) probeKubeletCredential(ctx context.Context) error {
 	cluster := p.checker.rehearser.Cluster
-	kubelet, err := kubeapi.FromKubeconfig(cluster.KubeletKubeconfig(), p.server.access.admin.URL)
+	kubelet, err := kubeapi.FromKubeconfig(cluster.KubeletKubeconfig(), p.server.Access.Admin.URL)
 	if err != nil {
-		return newVerdictError(Skipped, "the kubelet has no credential that perch can use")
+		return temppod.NewVerdictError(temppod.Skipped, "the kubelet has no credential that perch can use")
 	}
 	switch err := kubelet.Get(ctx, kubeapi.NodePath(cluster.NodeName), nil); {
 	case err == nil, kubeapi.StatusCode(err) == http.StatusNotFound: // The Node may not have been copied.
 		return nil
 	case kubeapi.IsUntrusted(err):
-		return newVerdictError(Failed, "the kubelet rejects the API server's certificate: %v", err)
+		return temppod.NewVerdictError(temppod.Failed, "the kubelet rejects the API server's certificate: %v", err)
 	case kubeapi.IsDenied(err):
-		return newVerdictError(Failed, "the kubelet's request for its Node got %v", err)
+		return temppod.NewVerdictError(temppod.Failed, "the kubelet's request for its Node got %v", err)
 	default:
 		return fmt.Errorf("the kubelet's request for its Node failed: %w", err)
 	}
 }
 
 func (p *controlPlane) probeKubeletConnection(ctx context.Context) error {
-	if server, _ := findComponent(p.change.Resulting, controlplane.APIServer); server.Get("egress-selector-config-file") != "" {
-		return newVerdictError(Skipped, "an egress selector routes this connection")
+	if server, _ := temppod.FindComponent(p.change.Resulting, controlplane.APIServer); server.Get("egress-selector-config-file") != "" {
+		return temppod.NewVerdictError(temppod.Skipped, "an egress selector routes this connection")
 	}
 	if err := p.copyNode(ctx); err != nil {
 		return err
 	}
 	// The real kubelet authorizes this request through the real API server.
-	switch err := p.server.access.admin.Get(ctx, kubeapi.NodePath(p.checker.rehearser.Cluster.NodeName)+"/proxy/healthz", nil); {
+	switch err := p.server.Access.Admin.Get(ctx, kubeapi.NodePath(p.checker.rehearser.Cluster.NodeName)+"/proxy/healthz", nil); {
 	case err == nil:
 		return nil
 	case kubeapi.IsDenied(err), strings.Contains(err.Error(), "x509:"):
-		return newVerdictError(Failed, "a request to the kubelet got %v", err)
+		return temppod.NewVerdictError(temppod.Failed, "a request to the kubelet got %v", err)
 	default:
 		return fmt.Errorf("a request to the kubelet failed: %w", err)
 	}
@@ -77,7 +65,7 @@ func (p *controlPlane) probeNewTokens(ctx context.Context) error {
 		return err
 	}
 	var issued struct{ Status struct{ Token string } }
-	holder := p.server.access.admin
+	holder := p.server.Access.Admin
 	if err := holder.Post(ctx, namespacePath+"/serviceaccounts/"+objectName+"/token", map[string]any{"spec": struct{}{}}, &issued); err != nil {
 		return fmt.Errorf("no token was issued: %w", err)
 	}
@@ -86,7 +74,7 @@ func (p *controlPlane) probeNewTokens(ctx context.Context) error {
 	case err == nil, kubeapi.StatusCode(err) == http.StatusForbidden:
 		return nil
 	case kubeapi.IsDenied(err):
-		return newVerdictError(Failed, "the API server rejects a token that it has just issued")
+		return temppod.NewVerdictError(temppod.Failed, "the API server rejects a token that it has just issued")
 	default:
 		return fmt.Errorf("a request with a new token failed: %w", err)
 	}
@@ -96,16 +84,10 @@ func (p *controlPlane) probeStoredObjects(ctx context.Context) error {
 	if !p.isProtected {
 		return errUnprotected
 	}
-	server, _ := findComponent(p.change.Resulting, controlplane.APIServer)
-	reader := p.server.access.admin
-	reader.Accept = kubeapi.MetadataOnly // The plaintext stays in the temporary Pod.
 	for _, sample := range p.checker.listSamples() {
-		entry := map[string][]byte{"key": []byte(etcdPrefix(server.Component) + sample.Path), "value": sample.Value}
-		if err := p.server.access.etcd.Post(ctx, "/v3/kv/put", entry, nil); err != nil {
-			return newVerdictError(Inconclusive, "no object could be copied to the temporary etcd: %v", err)
-		}
-		// The server's message is omitted, because it names the object.
-		if err := reader.Get(ctx, sample.APIPath(), nil); kubeapi.StatusCode(err) != 0 {
+		if err := p.server.Access.ReadSample(ctx, sample, sample.APIPath()); temppod.VerdictOf(err) == temppod.Inconclusive {
+			return err
+		} else if kubeapi.StatusCode(err) != 0 {
 			return fmt.Errorf("etcd has %s, and reading one of them returned status %d", sample, kubeapi.StatusCode(err))
 		} else if err != nil {
 			return fmt.Errorf("etcd has %s, and reading one of them failed: %w", sample, err)
@@ -119,7 +101,7 @@ func (p *controlPlane) probeControllers(ctx context.Context) error {
 		return err
 	}
 	var pods corev1.PodList
-	if err := p.server.access.admin.Get(ctx, namespacePath+"/pods?labelSelector="+replicaLabel, &pods); err != nil {
+	if err := p.server.Access.Admin.Get(ctx, namespacePath+"/pods?labelSelector="+replicaLabel, &pods); err != nil {
 		return err
 	}
 	if len(pods.Items) == 0 {
@@ -136,7 +118,7 @@ func (p *controlPlane) probeScheduling(ctx context.Context) error {
 		return err
 	}
 	var pod corev1.Pod
-	if err := p.server.access.admin.Get(ctx, namespacePath+"/pods/"+objectName, &pod); err != nil {
+	if err := p.server.Access.Admin.Get(ctx, namespacePath+"/pods/"+objectName, &pod); err != nil {
 		return err
 	}
 	if pod.Spec.NodeName == "" {
@@ -150,7 +132,7 @@ func (p *controlPlane) probeRootCA(ctx context.Context) error {
 	if err := p.createNamespace(ctx); err != nil {
 		return err
 	}
-	client := p.server.access.admin
+	client := p.server.Access.Admin
 	var published corev1.ConfigMap
 	if err := client.Get(ctx, namespacePath+"/configmaps/kube-root-ca.crt", &published); err != nil {
 		return fmt.Errorf("no root CA was published: %w", err)
@@ -163,7 +145,7 @@ func (p *controlPlane) probeRootCA(ctx context.Context) error {
 	client.TLS.RootCAs.AppendCertsFromPEM([]byte(published.Data["ca.crt"]))
 	err := client.Get(ctx, "/version", nil)
 	if kubeapi.IsUntrusted(err) {
-		return newVerdictError(Failed, "the root CA for Pods does not verify the API server at %s: %v", service.Spec.ClusterIP, err)
+		return temppod.NewVerdictError(temppod.Failed, "the root CA for Pods does not verify the API server at %s: %v", service.Spec.ClusterIP, err)
 	}
 	return err
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // machine is a scripted kubelet, container runtime and host.
@@ -67,7 +68,7 @@ func (m *machine) ExitedContainers(_ context.Context, manifest render.Manifest) 
 	m.started[manifest.Name] = pod
 	exits := map[string]kubelet.Exit{}
 	for _, c := range pod.Spec.Containers {
-		if exit, isScripted := m.exits[c.Name]; isScripted || !slices.Contains(slices.Concat(m.running, []string{"kube-apiserver", etcdContainer}), c.Name) {
+		if exit, isScripted := m.exits[c.Name]; isScripted || !slices.Contains(slices.Concat(m.running, []string{"kube-apiserver", temppod.EtcdContainer}), c.Name) {
 			exits[c.Name] = exit
 		}
 	}
@@ -91,7 +92,7 @@ func newRehearser(t *testing.T) (*Rehearser, *machine) {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	volumes := filepath.Join(t.TempDir(), "volumes-rehearsal")
-	return &Rehearser{Dir: manifestdir.New(m.dir), Node: m, Host: m, Log: log, MaxPods: 110, VolumesDir: volumes, Heartbeat: func() {}}, m
+	return &Rehearser{Runner: temppod.Runner{Dir: manifestdir.New(m.dir), Node: m, Host: m, Log: log, MaxPods: 110, VolumesDir: volumes, Heartbeat: func() {}}}, m
 }
 
 const apiServerYAML = `apiVersion: v1
@@ -184,11 +185,11 @@ func TestRehearser_TemporaryPodHasNoSideEffects(t *testing.T) {
 		r, m := newRehearser(t)
 		m.missing = []string{"/var/log/audit"}
 		sidecar := "  - {name: sidecar, image: \"sidecar:1\"}\n  volumes:"
-		if results := run(t, r, parse(t, apiServerYAML, "  volumes:", sidecar)); results[0].Verdict != Passed {
+		if results := run(t, r, parse(t, apiServerYAML, "  volumes:", sidecar)); results[0].Verdict != temppod.Passed {
 			t.Fatalf("results = %+v, want a pass", results)
 		}
 		pod := m.onlyPod()
-		if pod.Namespace != Namespace || len(pod.Labels) > 0 || len(pod.Annotations) != 1 || pod.Spec.Priority != nil {
+		if pod.Namespace != temppod.Namespace || len(pod.Labels) > 0 || len(pod.Annotations) != 1 || pod.Spec.Priority != nil {
 			t.Errorf("metadata = %+v, priority = %v", pod.ObjectMeta, pod.Spec.Priority)
 		}
 		if pod.Spec.RestartPolicy != corev1.RestartPolicyNever || pod.Spec.ActiveDeadlineSeconds == nil || m.killed != 1 {
@@ -215,7 +216,7 @@ func TestRehearser_TemporaryPodHasNoSideEffects(t *testing.T) {
 		if want := "kube-apiserver --version " + strings.Join(original[1:], " "); commands["kube-apiserver-version"] != want {
 			t.Errorf("command = %q, want %q", commands["kube-apiserver-version"], want)
 		}
-		if len(commands) != 3 || !strings.HasPrefix(commands[etcdContainer], "/bin/etcd ") || len(pod.Spec.Volumes) != 3 {
+		if len(commands) != 3 || !strings.HasPrefix(commands[temppod.EtcdContainer], "/bin/etcd ") || len(pod.Spec.Volumes) != 3 {
 			t.Errorf("commands = %q, volumes = %v", commands, pod.Spec.Volumes)
 		}
 	})
@@ -233,52 +234,52 @@ func TestRehearser_Verdicts(t *testing.T) {
 		edit       []string
 		withPlugin bool
 		prepare    func(*machine)
-		want       Verdict
+		want       temppod.Verdict
 		message    string
 		output     string
 		startsNone bool
 	}{
 		{name: "an unknown flag is public", prepare: exits("kube-apiserver-version", 1, "Usage:\n  many flags\nError: unknown flag: --x\n"),
-			want: Failed, message: "kube-apiserver rejected its arguments: unknown flag: --x"},
+			want: temppod.Failed, message: "kube-apiserver rejected its arguments: unknown flag: --x"},
 		{name: "an error about a file is private", prepare: exits("kube-apiserver", 1, "W connection refused\n"+missingFile),
-			want: Failed, message: "kube-apiserver exited with code 1", output: "open /pki/plugin/a: no such file or directory"},
+			want: temppod.Failed, message: "kube-apiserver exited with code 1", output: "open /pki/plugin/a: no such file or directory"},
 		{name: "another Pod may provide the file", withPlugin: true, prepare: exits("kube-apiserver", 1, missingFile),
-			want: Inconclusive, message: "possibly only", output: "open /pki/plugin/a: no such file or directory"},
+			want: temppod.Inconclusive, message: "possibly only", output: "open /pki/plugin/a: no such file or directory"},
 		{name: "another Pod does not excuse other errors", withPlugin: true, prepare: exits("kube-apiserver", 1, "Error: bad policy\n"),
-			want: Failed, message: "code 1", output: "bad policy"},
+			want: temppod.Failed, message: "code 1", output: "bad policy"},
 		{name: "a sidecar may provide the file", prepare: exits("kube-apiserver", 1, missingFile),
 			edit: []string{"  volumes:", "  - {name: s, image: \"s:1\", volumeMounts: [{name: pki, mountPath: /p}]}\n  volumes:"},
-			want: Inconclusive, message: "possibly only", output: "open /pki/plugin/a: no such file or directory"},
+			want: temppod.Inconclusive, message: "possibly only", output: "open /pki/plugin/a: no such file or directory"},
 		{name: "a write to a read-only mount", prepare: exits("kube-apiserver", 1, "Error: open /pki/a: read-only file system\n"),
-			want: Inconclusive, message: "possibly only", output: "open /pki/a: read-only file system"},
+			want: temppod.Inconclusive, message: "possibly only", output: "open /pki/a: read-only file system"},
 		{name: "an unreadable generated file", prepare: exits("kube-apiserver", 1, "Error: open /perch-rehearsal-files/tokens.csv: permission denied\n"),
-			want: Inconclusive, message: "possibly only", output: "open /perch-rehearsal-files/tokens.csv: permission denied"},
-		{name: "a crash", prepare: exits("kube-apiserver", 2, ""), want: Inconclusive, message: "code 2"},
-		{name: "a termination", prepare: exits("kube-apiserver-version", 2, ""), want: Inconclusive, message: "code 2"},
-		{name: "a kill", prepare: exits("kube-apiserver-version", 137, ""), want: Inconclusive, message: "code 137"},
-		{name: "etcd exits", prepare: exits(etcdContainer, 1, ""), want: Inconclusive, message: "temporary etcd"},
-		{name: "never ready", prepare: func(m *machine) { m.readyz = 500 }, want: Inconclusive, message: "no result after 30s: the API server's /readyz returns 500"},
-		{name: "anonymous requests are off", prepare: func(m *machine) { m.readyz = 401 }, want: Passed, message: "became ready"},
+			want: temppod.Inconclusive, message: "possibly only", output: "open /perch-rehearsal-files/tokens.csv: permission denied"},
+		{name: "a crash", prepare: exits("kube-apiserver", 2, ""), want: temppod.Inconclusive, message: "code 2"},
+		{name: "a termination", prepare: exits("kube-apiserver-version", 2, ""), want: temppod.Inconclusive, message: "code 2"},
+		{name: "a kill", prepare: exits("kube-apiserver-version", 137, ""), want: temppod.Inconclusive, message: "code 137"},
+		{name: "etcd exits", prepare: exits(temppod.EtcdContainer, 1, ""), want: temppod.Inconclusive, message: "temporary etcd"},
+		{name: "never ready", prepare: func(m *machine) { m.readyz = 500 }, want: temppod.Inconclusive, message: "no result after 30s: the API server's /readyz returns 500"},
+		{name: "anonymous requests are off", prepare: func(m *machine) { m.readyz = 401 }, want: temppod.Passed, message: "became ready"},
 
 		{name: "a missing hostPath", prepare: func(m *machine) { m.missing = []string{"/etc/kubernetes/pki"} },
-			want: Failed, message: `volume "pki" refers to /etc/kubernetes/pki, which does not exist`, startsNone: true},
+			want: temppod.Failed, message: `volume "pki" refers to /etc/kubernetes/pki, which does not exist`, startsNone: true},
 		{name: "a missing hostPath that another Pod may create", withPlugin: true, prepare: func(m *machine) { m.missing = []string{"/etc/kubernetes/pki"} },
-			want: Passed, message: "became ready"},
+			want: temppod.Passed, message: "became ready"},
 		{name: "a missing file of a removed flag", prepare: func(m *machine) { m.missing = []string{"/etc/kubernetes/pki/etcd/ca.crt"} },
-			want: Failed, message: "--etcd-cafile refers to /etc/kubernetes/pki/etcd/ca.crt", startsNone: true},
-		{name: "too many Pods", prepare: func(m *machine) { m.pods = 108 }, want: Inconclusive, message: "the node is full", startsNone: true},
-		{name: "too little memory", prepare: func(m *machine) { m.memory = 200 << 20 }, want: Inconclusive, message: "only 200 MiB", startsNone: true},
+			want: temppod.Failed, message: "--etcd-cafile refers to /etc/kubernetes/pki/etcd/ca.crt", startsNone: true},
+		{name: "too many Pods", prepare: func(m *machine) { m.pods = 108 }, want: temppod.Inconclusive, message: "the node is full", startsNone: true},
+		{name: "too little memory", prepare: func(m *machine) { m.memory = 200 << 20 }, want: temppod.Inconclusive, message: "only 200 MiB", startsNone: true},
 		{name: "a kubelet that terminates no Pods", prepare: func(m *machine) { m.unreachable = kubelet.ErrInitializing },
-			want: Inconclusive, message: kubelet.ErrInitializing.Error(), startsNone: true},
+			want: temppod.Inconclusive, message: kubelet.ErrInitializing.Error(), startsNone: true},
 		{name: "init containers", edit: []string{"  containers:", "  initContainers: [{name: i, image: \"i:1\"}]\n  containers:"},
-			want: Inconclusive, message: "init containers", startsNone: true},
-		{name: "a script", edit: []string{"    - kube-apiserver\n", "    - /start.sh\n"}, want: Inconclusive, message: "a script", startsNone: true},
-		{name: "a flag that cancels --version", edit: []string{"--v=2", "--version=false"}, want: Inconclusive, message: "--version", startsNone: true},
-		{name: "a flag with an unknown name", edit: []string{"--v=2", "--$(NAME)=1"}, want: Inconclusive, message: "only the kubelet", startsNone: true},
+			want: temppod.Inconclusive, message: "init containers", startsNone: true},
+		{name: "a script", edit: []string{"    - kube-apiserver\n", "    - /start.sh\n"}, want: temppod.Inconclusive, message: "a script", startsNone: true},
+		{name: "a flag that cancels --version", edit: []string{"--v=2", "--version=false"}, want: temppod.Inconclusive, message: "--version", startsNone: true},
+		{name: "a flag with an unknown name", edit: []string{"--v=2", "--$(NAME)=1"}, want: temppod.Inconclusive, message: "only the kubelet", startsNone: true},
 		{name: "labels in the environment", edit: []string{`value: "--etcd-servers=https://10.0.0.2:2379"`, `valueFrom: {fieldRef: {fieldPath: "metadata.labels['a']"}}`, "    - $(EXTRA)\n", ""},
-			want: Inconclusive, message: "labels", startsNone: true},
+			want: temppod.Inconclusive, message: "labels", startsNone: true},
 		{name: "a network volume", edit: []string{"hostPath: {path: /var/log/audit, type: DirectoryOrCreate}", "nfs: {server: a, path: /b}"},
-			want: Inconclusive, message: `volume "log"`, startsNone: true},
+			want: temppod.Inconclusive, message: `volume "log"`, startsNone: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -309,7 +310,7 @@ func TestRehearser_ChecksOnlyArgumentsWithoutEtcd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, m := newRehearser(t)
 		results, err := r.Run(t.Context(), Change{Incoming: render.Manifests{parse(t, apiServerYAML)}})
-		if err != nil || results[0].Verdict != Passed || len(m.onlyPod().Spec.Containers) != 1 {
+		if err != nil || results[0].Verdict != temppod.Passed || len(m.onlyPod().Spec.Containers) != 1 {
 			t.Errorf("Run() = %+v, %v with containers %v", results, err, m.onlyPod().Spec.Containers)
 		}
 	})
@@ -326,7 +327,7 @@ func TestRehearser_CheckCommandOutputIsPrivateOnlyWithSecrets(t *testing.T) {
 			manifest.Volumes = []configmap.Directory{directory}
 
 			result := run(t, r, manifest)[0]
-			if result.Verdict != Failed || strings.Contains(result.Message, "unknown keyword") == isSecret || (result.Output != "") != isSecret {
+			if result.Verdict != temppod.Failed || strings.Contains(result.Message, "unknown keyword") == isSecret || (result.Output != "") != isSecret {
 				t.Errorf("with a Secret: %t; result = %+v", isSecret, result)
 			}
 			spec := m.onlyPod().Spec
@@ -355,7 +356,7 @@ func TestRehearser_RemovesLeftoversOnlyOfEndedProcesses(t *testing.T) {
 		r.RemoveLeftovers()
 		began := time.Now()
 		results, err := r.Run(t.Context(), Change{Incoming: render.Manifests{parse(t, etcdYAML)}})
-		if err != nil || results[0].Verdict != Inconclusive || time.Since(began) < lockTimeout {
+		if err != nil || results[0].Verdict != temppod.Inconclusive || time.Since(began) < temppod.LockTimeout {
 			t.Errorf("Run() = %+v, %v; want it to wait for the other process and give up", results, err)
 		}
 		if _, err := os.Stat(filepath.Join(r.Dir.Path(), file)); err != nil {
@@ -381,17 +382,4 @@ func TestRehearser_CleansUpWhenCanceled(t *testing.T) {
 		}
 		wantNoFiles(t, r)
 	})
-}
-
-func TestExtractError_SelectsTheCause(t *testing.T) {
-	for log, want := range map[string]string{
-		"flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n":               "flag provided but not defined: -x",
-		"I starting\nE run.go:72] \"command failed\" err=<\n\tline 1\n\tline 2\n >\n": "<\nline 1\nline 2\n>",
-		`{"ts":1,"msg":"command failed","err":"bad"}` + "\n":                          `"err":"bad"}`,
-		"Error: \x1b[2Jbad\n": "[2Jbad",
-	} {
-		if got := extractError(stepArguments, log); got != want {
-			t.Errorf("extractError(%q) = %q, want %q", log, got, want)
-		}
-	}
 }

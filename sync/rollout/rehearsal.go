@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // rehearsalWarningDuration is how long an inconclusive rehearsal is a warning. It needs no action, so it ends before the
@@ -40,7 +41,7 @@ func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
 		return r.blockAfterRehearsal(p, *failure, started)
 	}
 	// A kubelet that has stopped or is shutting down must delay the change, rather than let it proceed untested.
-	if slices.ContainsFunc(results, func(result rehearsal.Result) bool { return result.Verdict == rehearsal.Inconclusive }) {
+	if slices.ContainsFunc(results, func(result rehearsal.Result) bool { return result.Verdict == temppod.Inconclusive }) {
 		if err := r.checkKubelet(ctx, p); err != nil {
 			return err
 		}
@@ -65,7 +66,7 @@ func (r *Rollout) runRehearsal(ctx context.Context, change rehearsal.Change) (re
 		return results, context.Cause(ctx)
 	}
 	excused := *failure
-	excused.Verdict = rehearsal.Inconclusive
+	excused.Verdict = temppod.Inconclusive
 	excused.Message = "the current Pod is unhealthy too: " + excused.Message
 	change.Incoming = slices.DeleteFunc(slices.Clone(change.Incoming), isFailedPod)
 	others, err := r.runRehearsal(ctx, change) // The failure has ended the rehearsal of the other Pods.
@@ -81,7 +82,7 @@ func (r *Rollout) needsRehearsal(p *plan) bool {
 	if !p.policy().needsRehearsal || !isNewCommit || isRehearsed || r.skipsRehearsal(p.next) {
 		return false
 	}
-	return slices.ContainsFunc(p.rehearsalChange().Incoming, rehearsal.HasTest)
+	return slices.ContainsFunc(p.rehearsalChange().Incoming, temppod.HasTest)
 }
 
 // skipsRehearsal reports whether the agent configuration or an override turns off the rehearsal of a revision.
@@ -154,7 +155,7 @@ func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 func (r *Rollout) recordRehearsal(p *plan, results rehearsal.Results) error {
 	record := &state.Rehearsal{Digest: p.next.Digest, Time: now()}
 	for _, result := range results {
-		if result.Verdict == rehearsal.Passed {
+		if result.Verdict == temppod.Passed {
 			r.logFor(p.next.Origin).WithField("pod", result.Pod).Info("rehearsal passed: " + result.Message)
 			continue
 		}
@@ -217,7 +218,7 @@ func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (rehearsal.
 		return nil, p.err
 	}
 	change := p.rehearsalChange()
-	if err := r.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !rehearsal.HasTest(m) })); err != nil {
+	if err := r.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !temppod.HasTest(m) })); err != nil {
 		return nil, err
 	}
 	return r.runRehearsal(ctx, change)

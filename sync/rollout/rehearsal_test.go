@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // rehearsingMachine is a machine whose temporary Pods run on a fake kubelet.
@@ -43,7 +44,7 @@ func testWithRehearsals(t *testing.T, test func(*testing.T, rehearsingMachine)) 
 	synctest.Test(t, func(t *testing.T) {
 		m := rehearsingMachine{machine: newMachine(t)}
 		m.runtime = fakes.NewKubelet(m.dir)
-		m.Rehearser = &rehearsal.Rehearser{
+		m.Rehearser = &rehearsal.Rehearser{Runner: temppod.Runner{
 			Dir:        m.Dir,
 			Node:       pollingKubelet{m.runtime},
 			Host:       m.runtime,
@@ -51,7 +52,7 @@ func testWithRehearsals(t *testing.T, test func(*testing.T, rehearsingMachine)) 
 			MaxPods:    fakes.MaxPods,
 			VolumesDir: filepath.Join(t.TempDir(), "volumes"),
 			Heartbeat:  func() {},
-		}
+		}}
 		m.mustApply(checkedWeb(t, "c1", ""), lifecycle.Confirmed)
 		test(t, m)
 	})
@@ -196,7 +197,7 @@ func TestRollout_BlamesOnlyBadArgumentsIfTheCurrentPodIsUnhealthy(t *testing.T) 
 		m.unhealthyImages("web:c2", "kube-scheduler:c2")
 
 		results, err := m.Rehearse(t.Context(), withScheduler(checkedWeb(t, "c3", fakes.BehaviorBadFile), ""))
-		if err != nil || len(results) != 2 || results[0].Verdict != rehearsal.Inconclusive || results[1].Verdict != rehearsal.Passed {
+		if err != nil || len(results) != 2 || results[0].Verdict != temppod.Inconclusive || results[1].Verdict != temppod.Passed {
 			t.Errorf("Rehearse() = %+v, %v; want an inconclusive check command and a passed scheduler", results, err)
 		}
 		m.mustApply(withScheduler(checkedWeb(t, "c4", fakes.BehaviorBadFile), fakes.BehaviorBadFlag), lifecycle.Refused)
@@ -204,7 +205,7 @@ func TestRollout_BlamesOnlyBadArgumentsIfTheCurrentPodIsUnhealthy(t *testing.T) 
 }
 
 func TestRollout_RehearsesOnDemandWithoutRecording(t *testing.T) {
-	for behavior, want := range map[string]rehearsal.Verdict{"": rehearsal.Passed, fakes.BehaviorBadFlag: rehearsal.Failed} {
+	for behavior, want := range map[string]temppod.Verdict{"": temppod.Passed, fakes.BehaviorBadFlag: temppod.Failed} {
 		t.Run(string(want), func(t *testing.T) {
 			testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
 				m.SkipRehearsals = true

@@ -17,7 +17,7 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// This file runs the temporary Pods of a rehearsal. Kubelet implements both rehearsal.Node and rehearsal.Host.
+// This file runs the temporary Pods of a rehearsal. Kubelet implements both temppod.Node and temppod.Host.
 
 // These values of BehaviorVariable affect a rehearsal. A Pod whose behavior is just "bad" passes its rehearsal.
 const (
@@ -149,7 +149,7 @@ func runCommand(container corev1.Container) (kubelet.Exit, bool) {
 	return kubelet.Exit{Reason: "Completed"}, !isServer
 }
 
-// CountPods implements rehearsal.Node.
+// CountPods implements temppod.Node.
 func (k *Kubelet) CountPods(context.Context) (int, error) {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
@@ -160,7 +160,7 @@ func (k *Kubelet) CountPods(context.Context) (int, error) {
 	return len(k.pods) + len(k.temporaryPods), nil
 }
 
-// ExitedContainers implements rehearsal.Node.
+// ExitedContainers implements temppod.Node.
 func (k *Kubelet) ExitedContainers(_ context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error) {
 	time.Sleep(k.ExtraDelay)
 	k.mutex.Lock()
@@ -179,7 +179,7 @@ func (k *Kubelet) ExitedContainers(_ context.Context, manifest render.Manifest) 
 	return exits, nil
 }
 
-// KillContainers implements rehearsal.Node. It does not model killing the containers of other than temporary Pods.
+// KillContainers implements temppod.Node. It does not model killing the containers of other than temporary Pods.
 func (k *Kubelet) KillContainers(_ context.Context, manifest render.Manifest) error {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
@@ -189,7 +189,7 @@ func (k *Kubelet) KillContainers(_ context.Context, manifest render.Manifest) er
 	return nil
 }
 
-// AvailableMemory implements rehearsal.Host.
+// AvailableMemory implements temppod.Host.
 func (k *Kubelet) AvailableMemory() (uint64, error) {
 	if k.IsImpaired(LowMemory) {
 		return 200 << 20, nil
@@ -197,13 +197,13 @@ func (k *Kubelet) AvailableMemory() (uint64, error) {
 	return 8 << 30, nil
 }
 
-// FreePort implements rehearsal.Host.
+// FreePort implements temppod.Host.
 func (k *Kubelet) FreePort() (int, error) { return freePort, nil }
 
-// IsMissing implements rehearsal.Host. Every host path exists.
+// IsMissing implements temppod.Host. Every host path exists.
 func (k *Kubelet) IsMissing(string) bool { return false }
 
-// Get implements rehearsal.Host. It serves /readyz for the temporary API server that listens on the URL's port.
+// Get implements temppod.Host. It serves /readyz for the temporary API server that listens on the URL's port.
 func (k *Kubelet) Get(_ context.Context, address string) (int, error) {
 	target, err := url.Parse(address)
 	if err != nil {

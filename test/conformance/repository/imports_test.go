@@ -36,6 +36,8 @@ var floor = map[string]int{
 	"sync/agent":                             7,
 	"sync/rollout":                           6,
 	"sync/rehearsal":                         4,
+	"sync/temppod":                           3,
+	"sync/backup/drill":                      4,
 	"sync/etcd/monitor":                      4,
 	"cmd/perch/internal/node/restore":        11,
 	"cmd/perch/internal/node/maintenance":    11,

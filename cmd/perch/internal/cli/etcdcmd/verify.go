@@ -10,7 +10,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/sync/backup"
-	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 func newVerifyCommand(o *cli.Options) *cobra.Command {
@@ -56,9 +56,9 @@ skipped or inconclusive.`,
 				return w.Err
 			}))
 			switch {
-			case err != nil || result.Verdict == rehearsal.Passed:
+			case err != nil || result.Verdict == temppod.Passed:
 				return cli.WrapFailure(err)
-			case result.Verdict == rehearsal.Failed:
+			case result.Verdict == temppod.Failed:
 				return &cli.ExitError{Code: cli.ExitFailed}
 			default:
 				return &cli.ExitError{Code: cli.ExitRefused}

@@ -15,11 +15,11 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/backup"
+	"github.com/perch-gitops/perch/sync/backup/drill"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -37,18 +37,18 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 	}
 	machineID, _ := os.ReadFile("/etc/machine-id") // Without one, the state directory identifies the machine.
 	return &backup.Manager{
-		MachineID:    strings.TrimSpace(string(machineID)),
-		Config:       c.Backup,
-		Node:         c.Node.Name,
-		Version:      version,
-		StateDir:     c.State.Dir,
-		ManifestDir:  c.Kubelet.StaticPodPath,
-		Host:         c.BackupHost(),
-		Volumes:      volumes.New(c.State.Volumes),
-		Etcd:         members,
-		Etcdutl:      c.Etcd.Etcdutl,
-		Space:        c.BackupSpace(),
-		NewRehearser: func() (*rehearsal.Rehearser, func() error, error) { return NewStandaloneRehearser(c, log) },
+		MachineID:      strings.TrimSpace(string(machineID)),
+		Config:         c.Backup,
+		Node:           c.Node.Name,
+		Version:        version,
+		StateDir:       c.State.Dir,
+		ManifestDir:    c.Kubelet.StaticPodPath,
+		Host:           c.BackupHost(),
+		Volumes:        volumes.New(c.State.Volumes),
+		Etcd:           members,
+		Etcdutl:        c.Etcd.Etcdutl,
+		Space:          c.BackupSpace(),
+		NewDrillRunner: func() (*drill.Runner, func() error, error) { return NewDrillRunner(c, log) },
 		IsAgentRunning: func() bool {
 			conn, err := net.DialTimeout("unix", c.Socket, time.Second)
 			return err == nil && conn.Close() == nil
@@ -57,17 +57,15 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 	}, nil
 }
 
-// NewStandaloneRehearser returns a rehearser that shares nothing with the agent's loop, and the function that releases it.
-func NewStandaloneRehearser(c config.AgentConfiguration, log logrus.FieldLogger) (*rehearsal.Rehearser, func() error, error) {
+// NewDrillRunner returns a runner that shares nothing with the agent's loop, and the function that releases it.
+func NewDrillRunner(c config.AgentConfiguration, log logrus.FieldLogger) (*drill.Runner, func() error, error) {
 	node, err := health.New(HealthConfig(c))
 	if err != nil {
 		return nil, nil, err
 	}
 	n := &Node{config: c, options: Options{Log: log}}
-	r := &rollout.Rollout{Dir: manifestdir.New(c.Kubelet.StaticPodPath), Volumes: rollout.Volumes{Dir: volumes.New(c.State.Volumes)}}
-	rehearser := n.newRehearser(r, localKubelet{Node: node})
-	rehearser.Cluster = n.newRehearsalCluster(r, node)
-	return rehearser, node.Close, nil
+	runner := n.newPodRunner(manifestdir.New(c.Kubelet.StaticPodPath), localKubelet{Node: node})
+	return &drill.Runner{Runner: runner, HasStarted: node.HasStarted}, node.Close, nil
 }
 
 // wireBackups makes the agent report on etcd's data and its backups. Only the daemon runs their schedule.

@@ -12,9 +12,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // Dependencies replaces the external systems that an agent uses. A nil field selects the real system. The agent
@@ -25,7 +25,7 @@ type Dependencies struct {
 	// Kubelet replaces the kubelet and the container runtime.
 	Kubelet Kubelet
 	// Host replaces the memory, ports and files of the machine during a rehearsal.
-	Host rehearsal.Host
+	Host temppod.Host
 	// Mirrors replaces the mirror Pods in the API server.
 	Mirrors rollout.Mirrors
 

@@ -10,15 +10,18 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/temppod"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // Kubelet is the agent's interface to the kubelet and the container runtime.
 type Kubelet interface {
 	rollout.Node
-	rehearsal.Node
+	temppod.Node
 	// InspectNormalPods returns the state of the Pods that a stand-in replaces.
 	InspectNormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
 	// ReadLease returns the Lease of a controller manager or scheduler.
@@ -60,9 +63,9 @@ func (n *Node) wireKubelet(r *rollout.Rollout) error {
 	r.Node = kubelet
 	r.NormalPods = kubelet.InspectNormalPods
 	r.Mirrors = n.newMirrors() // A preview needs them to determine whether a Pod can be updated in place.
-	r.Rehearser = n.newRehearser(r, kubelet)
+	r.Rehearser = &rehearsal.Rehearser{Runner: n.newPodRunner(r.Dir, kubelet)}
 	if local, isReal := kubelet.(localKubelet); isReal {
-		r.Rehearser.Cluster = n.newRehearsalCluster(r, local.Node)
+		r.Rehearser.Cluster = n.newRehearsalCluster(local.Node)
 		r.ReadKubeletView = local.ReadKubeletView
 	}
 	r.SkipRehearsals = !*c.Health.Rehearse
@@ -97,16 +100,17 @@ func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
 	return localKubelet{Node: node, puller: puller, pullImages: n.newImagePuller(r, puller)}, nil
 }
 
-func (n *Node) newRehearser(r *rollout.Rollout, kubelet Kubelet) *rehearsal.Rehearser {
+func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet Kubelet) temppod.Runner {
 	c := n.config
-	return &rehearsal.Rehearser{
-		Dir:     r.Dir,
+	return temppod.Runner{
+		Dir:     dir,
 		Node:    kubelet,
-		Host:    cmp.Or[rehearsal.Host](n.options.Dependencies.Host, rehearsal.LocalHost{}),
+		Host:    cmp.Or[temppod.Host](n.options.Dependencies.Host, temppod.LocalHost{}),
 		Log:     n.options.Log,
 		MaxPods: c.Kubelet.Rules.MaxPods(),
 
 		MemoryThresholds: c.Kubelet.Rules.MemoryThresholds,
+		RealVolumes:      volumes.New(c.State.Volumes),
 		// A directory inherits the SELinux label of its parent, and operators label only the volumes directory.
 		VolumesDir:       filepath.Join(c.State.Volumes, "rehearsal"),
 		FormerVolumesDir: filepath.Clean(c.State.Volumes) + "-rehearsal",
@@ -116,12 +120,11 @@ func (n *Node) newRehearser(r *rollout.Rollout, kubelet Kubelet) *rehearsal.Rehe
 }
 
 // newRehearsalCluster returns the read-only access to the real cluster that the checks of a control plane need.
-func (n *Node) newRehearsalCluster(r *rollout.Rollout, node *health.Node) *rehearsal.Cluster {
+func (n *Node) newRehearsalCluster(node *health.Node) *rehearsal.Cluster {
 	cluster := &rehearsal.Cluster{
 		NodeName:          n.config.Node.Name,
 		KubeletKubeconfig: node.KubeletKubeconfig,
 		HasStarted:        node.HasStarted,
-		Volumes:           r.Volumes.Dir,
 	}
 	if members := n.newEtcdClient(nil); members != nil {
 		cluster.VisitEtcd = members.VisitValues

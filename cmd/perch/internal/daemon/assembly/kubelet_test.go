@@ -6,7 +6,6 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/render/configmap"
-	"github.com/perch-gitops/perch/sync/rollout"
 )
 
 func TestNode_RehearsalVolumesInheritSELinuxLabel(t *testing.T) {
@@ -16,7 +15,7 @@ func TestNode_RehearsalVolumesInheritSELinuxLabel(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Node{config: c}
-	if dir := n.newRehearser(&rollout.Rollout{}, nil).VolumesDir; filepath.Dir(dir) != configmap.Root {
+	if dir := n.newPodRunner(nil, nil).VolumesDir; filepath.Dir(dir) != configmap.Root {
 		t.Errorf("temporary Pods mount %s, which is not in the labeled directory %s", dir, configmap.Root)
 	}
 }

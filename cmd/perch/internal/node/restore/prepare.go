@@ -19,9 +19,10 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/backup/drill"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // rootCAPath is the object in which the controller manager publishes the cluster's CA.
@@ -42,7 +43,7 @@ type plan struct {
 	sightings []etcd.Sighting
 	// localRevision is the revision of the data that is replaced, or zero.
 	localRevision int64
-	drill         rehearsal.Result
+	drill         temppod.Result
 }
 
 // prepare checks the request, and restores the snapshot beside the old data. It stops nothing.
@@ -114,7 +115,7 @@ func (r *Runner) readSource(ctx context.Context, p *plan, work string) (err erro
 	if err := r.backups.Space.Check(work, 2*p.data.DatabaseSize()); err != nil {
 		return err
 	}
-	path := filepath.Join(work, rehearsal.DrillSnapshot)
+	path := filepath.Join(work, drill.SnapshotFile)
 	if _, statusErr := r.backups.Etcd.Usage(ctx, p.member.Pod); statusErr == nil {
 		p.source.Location = "a snapshot of member " + p.name
 		_, err = r.backups.Etcd.SaveTemporarySnapshot(ctx, p.member.Pod, path)
@@ -168,23 +169,23 @@ func (r *Runner) checkCA(p *plan, ids []string) error {
 
 // buildData runs the drill, and then restores the snapshot for the new cluster.
 func (r *Runner) buildData(ctx context.Context, p *plan, work string) error {
-	rehearser, release, err := assembly.NewStandaloneRehearser(r.config, r.Log)
+	runner, release, err := assembly.NewDrillRunner(r.config, r.Log)
 	if err != nil {
 		return err
 	}
 	defer release() //nolint:errcheck // It closes only connections.
-	drill := rehearsal.Drill{
+	request := drill.Request{
 		Dir: work, SizeBytes: p.source.SizeBytes, Member: p.member, Installed: p.manifests, Etcdutl: r.config.Etcd.Etcdutl, IsInOutage: true,
 	}
 	if reason := p.explainSkippedDrill(r.request); reason != "" {
-		p.drill = rehearsal.Result{Verdict: rehearsal.Skipped, Message: reason}
-	} else if err := r.runDrill(ctx, p, rehearser, drill); err != nil {
+		p.drill = temppod.Result{Verdict: temppod.Skipped, Message: reason}
+	} else if err := r.runDrill(ctx, p, runner, request); err != nil {
 		return err
 	}
-	if err := rehearser.RestoreSnapshot(ctx, drill, p.listRestoreArguments()); err != nil {
+	if err := runner.RestoreSnapshot(ctx, request, p.listRestoreArguments()); err != nil {
 		return fmt.Errorf("restore the snapshot: %w; nothing was changed", err)
 	}
-	restored := filepath.Join(work, rehearsal.RestoredData, memberDir)
+	restored := filepath.Join(work, drill.RestoredDir, memberDir)
 	if p.journal.ClusterID = etcd.ReadClusterID(filepath.Join(restored, "wal")); p.journal.ClusterID == 0 {
 		return fmt.Errorf("restore the snapshot: %s has no write-ahead log; nothing was changed", restored)
 	}
@@ -215,15 +216,15 @@ func (p *plan) explainSkippedDrill(request Request) string {
 }
 
 // runDrill refuses a snapshot that fails the drill, or that belongs to a cluster with another CA.
-func (r *Runner) runDrill(ctx context.Context, p *plan, rehearser *rehearsal.Rehearser, drill rehearsal.Drill) error {
+func (r *Runner) runDrill(ctx context.Context, p *plan, runner *drill.Runner, request drill.Request) error {
 	var publishedCAs []string
-	drill.Visit = func(path string, value []byte) {
+	request.Visit = func(path string, value []byte) {
 		if path == rootCAPath {
 			publishedCAs = backup.IdentifyCAs(value[max(0, bytes.Index(value, []byte("-----BEGIN"))):])
 		}
 	}
 	r.Operator.Say("Running a restore drill with this node's manifests.")
-	p.drill = rehearser.RunDrill(ctx, drill)
+	p.drill = runner.Run(ctx, request)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -232,10 +233,10 @@ func (r *Runner) runDrill(ctx context.Context, p *plan, rehearser *rehearsal.Reh
 			return err
 		}
 	}
-	if p.drill.Verdict == rehearsal.Failed && !r.request.IgnoresDrill {
+	if p.drill.Verdict == temppod.Failed && !r.request.IgnoresDrill {
 		return refuse("%s has failed the drill: %s; nothing was changed; to restore it anyway, add --ignore-drill", p.source.Location, p.drill.Message)
 	}
-	return os.RemoveAll(filepath.Join(drill.Dir, rehearsal.DrillData))
+	return os.RemoveAll(filepath.Join(request.Dir, drill.DataDir))
 }
 
 // listRestoreArguments returns the flags of "snapshot restore". With a new token, no member of the old cluster can join the

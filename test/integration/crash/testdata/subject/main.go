@@ -26,6 +26,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -62,7 +63,7 @@ func sync(url, stateDir, manifests string, times int, rehearses bool) error {
 	r.Volumes.CheckInterval = time.Hour
 	if rehearses {
 		volumesDir := filepath.Join(filepath.Dir(stateDir), "volumes", "rehearsal")
-		r.Rehearser = &rehearsal.Rehearser{Dir: r.Dir, Node: node{}, Host: rehearsal.LocalHost{}, Log: log, MaxPods: 110, VolumesDir: volumesDir, Heartbeat: func() {}}
+		r.Rehearser = &rehearsal.Rehearser{Runner: temppod.Runner{Dir: r.Dir, Node: node{}, Host: temppod.LocalHost{}, Log: log, MaxPods: 110, VolumesDir: volumesDir, Heartbeat: func() {}}}
 	}
 	poller := &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: r.Dir.Path()}
 	a := &agent.Agent{Poller: poller, Rollout: r, Store: store, Log: log}

@@ -1,4 +1,4 @@
-package rehearsal
+package temppod
 
 import (
 	"errors"
@@ -29,34 +29,35 @@ const defaultContainerAnnotation = "kubectl.kubernetes.io/default-container"
 // maxNameBytes limits the part of a temporary Pod's name that comes from the real Pod.
 const maxNameBytes = 30
 
-// stepKind is the test that a container of a temporary Pod runs.
-type stepKind int
+// StepKind is the test that a container of a temporary Pod runs.
+type StepKind int
 
+// These are the kinds of step.
 const (
-	stepArguments stepKind = iota // A component parses its arguments and prints its version.
-	stepStart                     // A component starts, and an API server also becomes ready.
-	stepCommand                   // A check command exits with 0.
+	StepArguments StepKind = iota // A component parses its arguments and prints its version.
+	StepStart                     // A component starts, and an API server also becomes ready.
+	StepCommand                   // A check command exits with 0.
 )
 
-// step is a container of a temporary Pod that yields a verdict.
-type step struct {
-	kind      stepKind
-	container string
-	// program names the program in messages.
-	program string
+// Step is a container of a temporary Pod that yields a verdict.
+type Step struct {
+	Kind      StepKind
+	Container string
+	// Program names the program in messages.
+	Program string
 }
 
-// trial is the temporary Pod for one manifest.
-type trial struct {
-	// source is the real manifest.
-	source render.Manifest
-	pod    *corev1.Pod
-	// manifest is the encoded form of pod.
-	manifest render.Manifest
-	// steps lists the tests in the order in which their verdicts count.
-	steps []step
-	// volumes holds the ConfigMap and Secret directories that the Pod mounts.
-	volumes []configmap.Directory
+// Pod is a temporary Pod that stands for one manifest.
+type Pod struct {
+	// Source is the real manifest.
+	Source render.Manifest
+	Object *corev1.Pod
+	// Manifest is the encoded form of Object.
+	Manifest render.Manifest
+	// Steps lists the tests in the order in which their verdicts count.
+	Steps []Step
+	// Volumes holds the ConfigMap and Secret directories that the Pod mounts.
+	Volumes []configmap.Directory
 
 	// mountsPrivateFiles is true if the Pod mounts Secrets or host files, which its output may quote.
 	mountsPrivateFiles bool
@@ -73,116 +74,104 @@ type trial struct {
 	deniedSince time.Time
 	// waitingFor describes why there is no verdict yet.
 	waitingFor string
-	// access is not nil if the checks can use that API server.
-	access *access
+	// Access is not nil if the caller can use that API server.
+	Access *Access
 	// isClient is true if the Pod runs a controller manager or a scheduler against a temporary API server.
 	isClient bool
 
-	// result is set once the Pod has a verdict, and duration is the time from startedAt until then.
-	result    *Result
+	// Result is set once the Pod has a verdict, and Duration is the time from startedAt until then.
+	Result    *Result
 	startedAt time.Time
-	duration  time.Duration
+	Duration  time.Duration
 }
 
-// missingFileError is a definite failure that is known before a temporary Pod starts.
-type missingFileError struct{ usedBy, path string }
+// Environment describes the node on which a temporary Pod runs, and what the caller needs of an API server.
+type Environment struct {
+	// Incoming holds the new manifests, including their Volumes, and Installed the content of the manifest directory.
+	Incoming, Installed render.Manifests
+	// NeedsAccess requests Pod.Access, and LoadsSamples lets it copy stored objects to the temporary etcd.
+	NeedsAccess, LoadsSamples bool
+}
 
-func (e *missingFileError) Error() string {
+// MissingFileError is a definite failure that is known before a temporary Pod starts.
+type MissingFileError struct{ usedBy, path string }
+
+func (e *MissingFileError) Error() string {
 	return fmt.Sprintf("%s refers to %s, which does not exist on this node", e.usedBy, e.path)
 }
 
 // HasTest reports whether a Pod has a check command or runs a component that supports --version.
 func HasTest(m render.Manifest) bool {
 	_, hasCommand := m.Pod.Annotations[podcheck.CheckCommandAnnotation]
-	return hasCommand || len(findComponents(m.Pod)) > 0
+	return hasCommand || len(ListComponents(m.Pod)) > 0
 }
 
-// findComponents returns the components of a Pod that can be rehearsed. Each cloud provider builds its own controller
-// manager, so the effect of --version on it is unknown.
-func findComponents(pod *corev1.Pod) []controlplane.Component {
-	return slices.DeleteFunc(controlplane.Detect(pod), func(c controlplane.Component) bool {
-		return c.Name == controlplane.CloudControllerManager
-	})
-}
-
-// planTrials returns the temporary Pods for a change, and the results of the Pods that cannot have one.
-func (r *Rehearser) planTrials(change Change) (trials []*trial, results Results) {
-	for _, m := range change.Incoming {
-		if !HasTest(m) {
-			continue
-		}
-		t := r.newTrial(m)
-		switch err := t.build(func() error { return r.addTests(t, change) }); {
-		case errors.As(err, new(*missingFileError)):
-			results = append(results, t.newResult(Failed, err.Error()))
-		case err != nil:
-			results = append(results, t.newResult(Inconclusive, err.Error()))
-		default:
-			trials = append(trials, t)
-		}
-	}
-	return trials, results
-}
-
-// newTrial returns a trial whose Pod has no containers yet.
-func (r *Rehearser) newTrial(m render.Manifest) *trial {
+// NewPod returns a Pod without containers.
+func (r *Runner) NewPod(m render.Manifest) *Pod {
 	// Each Pod gets a new name. Otherwise the kubelet would wait for its predecessor, whose containers would also be
 	// mistaken for its own.
-	id := strconv.FormatInt(time.Now().UnixMilli(), 36) + strconv.Itoa(r.trialCount)
-	r.trialCount++
+	id := strconv.FormatInt(time.Now().UnixMilli(), 36) + strconv.Itoa(r.podCount)
+	r.podCount++
 	name := strings.TrimRight(m.Name[:min(len(m.Name), maxNameBytes)], ".-") + "-" + id
-	return &trial{source: m, pod: newTemporaryPod(name, m.Pod), waitingFor: "the kubelet has not started the temporary Pod"}
+	return &Pod{Source: m, Object: newTemporaryPod(name, m.Pod), waitingFor: "the kubelet has not started the temporary Pod"}
 }
 
-func (r *Rehearser) addTests(t *trial, change Change) error {
-	if command, isSet := t.source.Pod.Annotations[podcheck.CheckCommandAnnotation]; isSet {
-		return r.addCheckCommand(t, change, command)
+// NewTest returns the Pod that tests a manifest for which HasTest is true. Even with an error, it can create a result.
+func (r *Runner) NewTest(m render.Manifest, env Environment) (*Pod, error) {
+	pod := r.NewPod(m)
+	return pod, pod.build(func() error { return r.addTests(pod, env) })
+}
+
+func (r *Runner) addTests(pod *Pod, env Environment) error {
+	if command, isSet := pod.Source.Pod.Annotations[podcheck.CheckCommandAnnotation]; isSet {
+		return r.addCheckCommand(pod, env, command)
 	}
-	return r.addComponents(t, change)
+	return r.addComponents(pod, env)
 }
 
 // build calls addContainers, and encodes the temporary Pod.
-func (t *trial) build(addContainers func() error) error {
-	if len(t.source.Pod.Spec.InitContainers) > 0 {
+func (pod *Pod) build(addContainers func() error) error {
+	if len(pod.Source.Pod.Spec.InitContainers) > 0 {
 		return errors.New("it has init containers, which a rehearsal does not run")
 	}
 	if err := addContainers(); err != nil {
 		return err
 	}
-	return t.encode()
+	return pod.Encode()
 }
 
-func (t *trial) encode() error {
-	data, err := yaml.Marshal(t.pod)
+// Encode updates the manifest after a change of the object.
+func (pod *Pod) Encode() error {
+	data, err := yaml.Marshal(pod.Object)
 	if err != nil {
 		return fmt.Errorf("encode the temporary Pod: %w", err)
 	}
-	t.manifest = render.Manifest{Namespace: Namespace, Name: t.pod.Name, File: t.pod.Name + manifestdir.RehearsalExtension, Data: data, Pod: t.pod}
+	pod.Manifest = render.Manifest{Namespace: Namespace, Name: pod.Object.Name, File: pod.Object.Name + manifestdir.RehearsalExtension, Data: data, Pod: pod.Object}
 	return nil
 }
 
-func (r *Rehearser) addCheckCommand(t *trial, change Change, text string) error {
+func (r *Runner) addCheckCommand(pod *Pod, env Environment, text string) error {
 	command, err := controlplane.SplitCommand(text)
 	if err != nil {
 		return fmt.Errorf("annotation %s: %w", podcheck.CheckCommandAnnotation, err)
 	}
-	pod := t.source.Pod
-	index := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == pod.Annotations[defaultContainerAnnotation] })
-	container, err := r.copyContainer(t, change, pod.Spec.Containers[max(0, index)])
+	source := pod.Source.Pod
+	index := slices.IndexFunc(source.Spec.Containers, func(c corev1.Container) bool { return c.Name == source.Annotations[defaultContainerAnnotation] })
+	container, err := r.copyContainer(pod, env, source.Spec.Containers[max(0, index)])
 	if err != nil {
 		return err
 	}
-	t.addStep(step{kind: stepCommand, container: "check", program: "`" + text + "`"}, container, command)
+	pod.AddStep(Step{Kind: StepCommand, Container: "check", Program: "`" + text + "`"}, container, command)
 	return nil
 }
 
-func (r *Rehearser) addComponents(t *trial, change Change) error {
-	for _, component := range findComponents(t.source.Pod) {
+func (r *Runner) addComponents(pod *Pod, env Environment) error {
+	for _, component := range ListComponents(pod.Source.Pod) {
 		invocation, err := findInvocation(component)
 		if err != nil {
 			return err
 		}
-		container, err := r.copyContainer(t, change, component.Container)
+		container, err := r.copyContainer(pod, env, component.Container)
 		if err != nil {
 			return err
 		}
@@ -190,9 +179,9 @@ func (r *Rehearser) addComponents(t *trial, change Change) error {
 		// flags and feature gates before they print their version (k8s.io/component-base/version/verflag;
 		// go.etcd.io/etcd/server/v3/etcdmain/config.go).
 		command := slices.Concat(invocation.Program, []string{"--version"}, invocation.Arguments)
-		t.addStep(step{kind: stepArguments, container: component.Name + "-version", program: component.Name}, container, command)
+		pod.AddStep(Step{Kind: StepArguments, Container: component.Name + "-version", Program: component.Name}, container, command)
 		if component.Name == controlplane.APIServer {
-			if err := r.addAPIServer(t, change, component, container); err != nil {
+			if err := r.addAPIServer(pod, env, component, container); err != nil {
 				return err
 			}
 		}
@@ -215,26 +204,28 @@ func findInvocation(component controlplane.Component) (controlplane.Invocation, 
 	return invocation, nil
 }
 
-func (t *trial) addStep(s step, container corev1.Container, command []string) {
-	container.Name = s.container
+// AddStep adds a container that runs the command of a step.
+func (pod *Pod) AddStep(s Step, container corev1.Container, command []string) {
+	container.Name = s.Container
 	container.Command = command
-	t.pod.Spec.Containers = append(t.pod.Spec.Containers, container)
-	t.steps = append(t.steps, s)
+	pod.Object.Spec.Containers = append(pod.Object.Spec.Containers, container)
+	pod.Steps = append(pod.Steps, s)
 }
 
-func (t *trial) newResult(verdict Verdict, message string) Result {
-	return Result{Pod: t.source.String(), Verdict: verdict, Message: message}
+// NewResult returns a result for the real Pod.
+func (pod *Pod) NewResult(verdict Verdict, message string) Result {
+	return Result{Pod: pod.Source.String(), Verdict: verdict, Message: message}
 }
 
-// finish records and returns the result of a trial.
-func (t *trial) finish(result Result) Result {
-	t.result = &result
-	t.duration = time.Since(t.startedAt)
+// finish records and returns the result of a temporary Pod.
+func (pod *Pod) finish(result Result) Result {
+	pod.Result = &result
+	pod.Duration = time.Since(pod.startedAt)
 	return result
 }
 
-func (t *trial) isUncertain(file string) bool {
-	return slices.ContainsFunc(t.uncertainPaths, func(dir string) bool { return isWithin(file, dir) })
+func (pod *Pod) isUncertain(file string) bool {
+	return slices.ContainsFunc(pod.uncertainPaths, func(dir string) bool { return isWithin(file, dir) })
 }
 
 // newTemporaryPod returns a Pod without containers and volumes. It copies only known fields, so that a field of a future
@@ -267,7 +258,7 @@ func newTemporaryPod(name string, source *corev1.Pod) *corev1.Pod {
 
 // copyContainer returns a container with the image, environment and files of the real one, but without a name and a
 // command. It adds the necessary volumes to the temporary Pod.
-func (r *Rehearser) copyContainer(t *trial, change Change, source corev1.Container) (corev1.Container, error) {
+func (r *Runner) copyContainer(pod *Pod, env Environment, source corev1.Container) (corev1.Container, error) {
 	container := corev1.Container{
 		Image:           source.Image,
 		ImagePullPolicy: source.ImagePullPolicy,
@@ -283,7 +274,7 @@ func (r *Rehearser) copyContainer(t *trial, change Change, source corev1.Contain
 		container.Env = append(container.Env, variable)
 	}
 	var err error
-	container.VolumeMounts, err = r.copyMounts(t, change, source)
+	container.VolumeMounts, err = r.copyMounts(pod, env, source)
 	return container, err
 }
 

@@ -15,8 +15,9 @@ import (
 	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/backup/archive"
-	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/backup/drill"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // maxProven is the number of passed drills to remember. A destination that was unreachable may lack the newest of them.
@@ -25,8 +26,8 @@ const maxProven = 32
 // DrillResult is the output of `perch etcd verify -o json`.
 type DrillResult struct {
 	// Backup is the path or the URL of the file.
-	Backup  string            `json:"backup"`
-	Verdict rehearsal.Verdict `json:"verdict"`
+	Backup  string          `json:"backup"`
+	Verdict temppod.Verdict `json:"verdict"`
 	// Message explains the verdict. It contains no secrets.
 	Message string `json:"message"`
 	// Output is a program's error message if it may contain secrets. Only root on this node may see it.
@@ -66,9 +67,9 @@ func (m *Manager) Verify(ctx context.Context, reference string, identities []age
 	case err == nil:
 		result = m.drill(ctx, unpacked, o.workDir)
 	case errors.As(err, new(*headroom.SpaceError)):
-		result.Verdict, result.Message = rehearsal.Skipped, err.Error()
+		result.Verdict, result.Message = temppod.Skipped, err.Error()
 	case errors.As(err, new(*archive.FormatError)), isNewest:
-		result.Verdict, result.Message = rehearsal.Failed, sanitize.Text(err.Error(), maxMessageBytes)
+		result.Verdict, result.Message = temppod.Failed, sanitize.Text(err.Error(), maxMessageBytes)
 	default:
 		return result, fmt.Errorf("%s: %w", result.Backup, preferCause(ctx, err))
 	}
@@ -82,7 +83,7 @@ func (m *Manager) Verify(ctx context.Context, reference string, identities []age
 
 // drill tests the snapshot in dir with the manifests in the manifest directory.
 func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) DrillResult {
-	result := DrillResult{Backup: unpacked.Location, Verdict: rehearsal.Skipped, Caveat: unpacked.Caveat()}
+	result := DrillResult{Backup: unpacked.Location, Verdict: temppod.Skipped, Caveat: unpacked.Caveat()}
 	if unpacked.Contents != nil {
 		result.Description = &unpacked.Contents.Description
 	}
@@ -91,15 +92,15 @@ func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) Dril
 		result.Message = err.Error()
 		return result
 	}
-	rehearser, release, err := m.NewRehearser()
+	runner, release, err := m.NewDrillRunner()
 	if err != nil {
 		result.Message = err.Error()
 		return result
 	}
 	defer release() //nolint:errcheck // It closes only connections.
-	drill := rehearsal.Drill{Dir: dir, SizeBytes: unpacked.SizeBytes, Member: member, Installed: installed, Etcdutl: m.Etcdutl, BackupKeys: unpacked.readKeys()}
-	drill.StandIns, _ = m.listInactiveStandIns(installed) // Without them, the drill names the keys that it cannot test.
-	outcome := rehearser.RunDrill(ctx, drill)
+	request := drill.Request{Dir: dir, SizeBytes: unpacked.SizeBytes, Member: member, Installed: installed, Etcdutl: m.Etcdutl, BackupKeys: unpacked.readKeys()}
+	request.StandIns, _ = m.listInactiveStandIns(installed) // Without them, the drill names the keys that it cannot test.
+	outcome := runner.Run(ctx, request)
 	result.Verdict = outcome.Verdict
 	result.Message = sanitize.Text(sanitize.OneLine(outcome.Message), maxMessageBytes)
 	result.Output = outcome.Output
@@ -109,23 +110,23 @@ func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) Dril
 // recordDrill records what a drill says about this node's backups. A failure of another file, such as a damaged download,
 // says nothing about them.
 func (o *operation) recordDrill(result DrillResult, isNewest bool) {
-	drill := state.Drill{Time: now(), Verdict: string(result.Verdict), Message: result.Message}
+	record := state.Drill{Time: now(), Verdict: string(result.Verdict), Message: result.Message}
 	switch d := result.Description; {
 	case isNewest:
-		drill.Backup = o.record.Local.Last.Name
-		o.record.Drill = &drill
-		o.manager.Log.WithFields(logrus.Fields{"file": drill.Backup, "verdict": drill.Verdict}).Info("finished restore drill")
-	case d != nil && d.Node == o.manager.Node && result.Verdict == rehearsal.Passed:
-		drill.Backup = d.Name().String()
+		record.Backup = o.record.Local.Last.Name
+		o.record.Drill = &record
+		o.manager.Log.WithFields(logrus.Fields{"file": record.Backup, "verdict": record.Verdict}).Info("finished restore drill")
+	case d != nil && d.Node == o.manager.Node && result.Verdict == temppod.Passed:
+		record.Backup = d.Name().String()
 	default:
 		return
 	}
-	if result.Verdict != rehearsal.Passed && result.Verdict != rehearsal.Failed {
+	if result.Verdict != temppod.Passed && result.Verdict != temppod.Failed {
 		return
 	}
-	proven := slices.DeleteFunc(o.record.Proven, func(other state.Drill) bool { return other.Backup == drill.Backup })
-	if result.Verdict == rehearsal.Passed {
-		proven = append(proven, state.Drill{Backup: drill.Backup, Time: drill.Time, Verdict: drill.Verdict})
+	proven := slices.DeleteFunc(o.record.Proven, func(other state.Drill) bool { return other.Backup == record.Backup })
+	if result.Verdict == temppod.Passed {
+		proven = append(proven, state.Drill{Backup: record.Backup, Time: record.Time, Verdict: record.Verdict})
 	}
 	o.record.Proven = proven[max(0, len(proven)-maxProven):]
 }
@@ -135,8 +136,8 @@ func (o *operation) recordDrill(result DrillResult, isNewest bool) {
 func (o *operation) recordFileVerdict(ctx context.Context, result DrillResult, isDamaged bool) {
 	name, isBackup := archive.ParseName(filepath.Base(result.Backup))
 	place := o.manager.findPlace(result.Backup)
-	hasFailed := result.Verdict == rehearsal.Failed
-	if !isBackup || place == "" || (!hasFailed && result.Verdict != rehearsal.Passed) {
+	hasFailed := result.Verdict == temppod.Failed
+	if !isBackup || place == "" || (!hasFailed && result.Verdict != temppod.Passed) {
 		return
 	}
 	o.loadLedger(ctx)

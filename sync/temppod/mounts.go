@@ -1,4 +1,4 @@
-package rehearsal
+package temppod
 
 import (
 	"fmt"
@@ -16,56 +16,56 @@ import (
 
 // copyMounts returns the mounts of a container for the temporary Pod, and adds their volumes to that Pod. Nothing that the
 // container writes reaches the host.
-func (r *Rehearser) copyMounts(t *trial, change Change, source corev1.Container) ([]corev1.VolumeMount, error) {
+func (r *Runner) copyMounts(pod *Pod, env Environment, source corev1.Container) ([]corev1.VolumeMount, error) {
 	var mounts []corev1.VolumeMount
 	for _, mount := range source.VolumeMounts {
-		volume := findVolume(t.source.Pod, mount.Name).DeepCopy()
+		volume := findVolume(pod.Source.Pod, mount.Name).DeepCopy()
 		if volume == nil {
 			return nil, fmt.Errorf("volume %q is not defined", mount.Name)
 		}
-		hasOtherWriter := isWrittenBySidecar(t.source.Pod, source.Name, mount.Name) || isWrittenByIncomingPod(change, t.source, volume.HostPath)
+		hasOtherWriter := isWrittenBySidecar(pod.Source.Pod, source.Name, mount.Name) || isWrittenByIncomingPod(env, pod.Source, volume.HostPath)
 		if hasOtherWriter {
-			t.uncertainPaths = append(t.uncertainPaths, mount.MountPath)
+			pod.uncertainPaths = append(pod.uncertainPaths, mount.MountPath)
 		}
 		if volume.HostPath != nil && mount.SubPathExpr != "" {
 			subPath := controlplane.Component{Container: source}.Expand(mount.SubPathExpr)
 			// The kubelet creates a missing subpath on the host, even for a read-only mount (pkg/kubelet, makeMounts).
 			if !controlplane.IsResolved(subPath) || !isValidSubPath(subPath) {
-				t.uncertainPaths = append(t.uncertainPaths, mount.MountPath)
-				t.lacksFiles = true
+				pod.uncertainPaths = append(pod.uncertainPaths, mount.MountPath)
+				pod.lacksFiles = true
 				continue
 			}
 			mount.SubPath = subPath
 			mount.SubPathExpr = ""
 		}
-		switch directory := findDirectory(t.source, volume.HostPath); {
+		switch directory := findDirectory(pod.Source, volume.HostPath); {
 		case directory != nil:
 			volume.HostPath.Path = filepath.Join(r.VolumesDir, directory.Digest())
-			t.volumes = append(t.volumes, *directory)
-			t.mountsPrivateFiles = t.mountsPrivateFiles || slices.ContainsFunc(directory.Files, isSecretFile)
+			pod.Volumes = append(pod.Volumes, *directory)
+			pod.mountsPrivateFiles = pod.mountsPrivateFiles || slices.ContainsFunc(directory.Files, isSecretFile)
 		case volume.HostPath == nil:
 			if err := checkVolumeType(*volume); err != nil {
 				return nil, err
 			}
 		// An installed manifest comes without its Volumes, which exist already.
 		case isWithin(volume.HostPath.Path, configmap.Root), !r.Host.IsMissing(filepath.Join(volume.HostPath.Path, mount.SubPath)):
-			t.mountsPrivateFiles = true
+			pod.mountsPrivateFiles = true
 		// A missing path is never mounted, because the kubelet or the container runtime might create it on the host.
 		case mount.SubPath == "" && hasType(volume.HostPath, corev1.HostPathUnset, corev1.HostPathDirectoryOrCreate):
 			volume.VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
 		case mount.SubPath != "" || hasOtherWriter || hasType(volume.HostPath, corev1.HostPathFileOrCreate):
-			t.uncertainPaths = append(t.uncertainPaths, mount.MountPath)
+			pod.uncertainPaths = append(pod.uncertainPaths, mount.MountPath)
 			continue
 		default: // The kubelet would not start the real Pod (pkg/volume/hostpath, checkType).
-			return nil, &missingFileError{usedBy: fmt.Sprintf("volume %q", volume.Name), path: volume.HostPath.Path}
+			return nil, &MissingFileError{usedBy: fmt.Sprintf("volume %q", volume.Name), path: volume.HostPath.Path}
 		}
 		if mount.MountPropagation != nil && *mount.MountPropagation == corev1.MountPropagationBidirectional {
 			mount.MountPropagation = nil
 		}
 		mount.ReadOnly = mount.ReadOnly || volume.EmptyDir == nil
 		mounts = append(mounts, mount)
-		if findVolume(t.pod, volume.Name) == nil {
-			t.pod.Spec.Volumes = append(t.pod.Spec.Volumes, *volume)
+		if findVolume(pod.Object, volume.Name) == nil {
+			pod.Object.Spec.Volumes = append(pod.Object.Spec.Volumes, *volume)
 		}
 	}
 	return mounts, nil
@@ -128,12 +128,12 @@ func isWrittenBySidecar(pod *corev1.Pod, container, volume string) bool {
 // isWrittenByIncomingPod reports whether another Pod of the change can write to a hostPath, as a KMS plugin or an
 // authenticator does. Control plane components do not count: they provide no files, but kubeadm lets etcd write to a part
 // of the API server's certificate directory.
-func isWrittenByIncomingPod(change Change, reader render.Manifest, hostPath *corev1.HostPathVolumeSource) bool {
+func isWrittenByIncomingPod(env Environment, reader render.Manifest, hostPath *corev1.HostPathVolumeSource) bool {
 	if hostPath == nil {
 		return false
 	}
-	for _, m := range change.Incoming {
-		if m.File == reader.File || len(findComponents(m.Pod)) > 0 {
+	for _, m := range env.Incoming {
+		if m.File == reader.File || len(ListComponents(m.Pod)) > 0 {
 			continue
 		}
 		containers := slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers)

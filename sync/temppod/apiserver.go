@@ -1,7 +1,8 @@
-package rehearsal
+package temppod
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -22,7 +23,8 @@ const (
 	// scratchVolume is the emptyDir that holds the data and sockets of the temporary etcd, and the audit log.
 	scratchVolume = "perch-rehearsal"
 	scratchDir    = "/perch-rehearsal"
-	etcdContainer = "empty-etcd"
+	// EtcdContainer is the name of the container with the etcd of a temporary API server.
+	EtcdContainer = "empty-etcd"
 	// readyzPath excludes KMS, because the same change may add the plugin.
 	readyzPath = "/readyz?exclude=kms-providers"
 
@@ -31,17 +33,30 @@ const (
 	deniedTimeout = 2 * time.Second
 )
 
+// NewAPIServer returns a Pod with the API server of a manifest and an empty etcd, which the caller can access.
+func (r *Runner) NewAPIServer(m render.Manifest, env Environment) (*Pod, error) {
+	env.NeedsAccess = true
+	pod := r.NewPod(m)
+	if err := pod.build(func() error { return r.addComponents(pod, env) }); err != nil {
+		return nil, err
+	}
+	if pod.Access == nil {
+		return nil, errors.New("perch cannot read its --token-auth-file")
+	}
+	return pod, nil
+}
+
 // addAPIServer adds an API server and an empty etcd to a temporary Pod. It adds nothing if the node has no etcd image.
-func (r *Rehearser) addAPIServer(t *trial, change Change, server controlplane.Component, container corev1.Container) error {
+func (r *Runner) addAPIServer(pod *Pod, env Environment, server controlplane.Component, container corev1.Container) error {
 	invocation, _ := server.Invocation()
 	arguments, err := removeFlags(server, invocation.Arguments, isOutwardFlag)
 	if err != nil {
 		return err
 	}
-	if err := r.checkRemovedFiles(t, server, isOutwardFlag); err != nil {
+	if err := r.checkRemovedFiles(pod, server, isOutwardFlag); err != nil {
 		return err
 	}
-	etcd, hasEtcd := newEtcdContainer(slices.Concat(change.Installed, change.Incoming))
+	etcd, hasEtcd := NewEtcdContainer(slices.Concat(env.Installed, env.Incoming))
 	if !hasEtcd {
 		return nil
 	}
@@ -56,23 +71,23 @@ func (r *Rehearser) addAPIServer(t *trial, change Change, server controlplane.Co
 	arguments = append(arguments, advertiseFlags(server)...)
 
 	scratch := corev1.VolumeMount{Name: scratchVolume, MountPath: scratchDir}
-	t.pod.Spec.Volumes = append(t.pod.Spec.Volumes, corev1.Volume{Name: scratchVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	pod.Object.Spec.Volumes = append(pod.Object.Spec.Volumes, corev1.Volume{Name: scratchVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	etcd.VolumeMounts = []corev1.VolumeMount{scratch}
 	etcd.SecurityContext = container.SecurityContext // Only the same user can connect to etcd's socket.
 	url := fmt.Sprintf("https://127.0.0.1:%d", port)
-	if r.Cluster != nil {
-		arguments = r.addAccess(t, server, &container, arguments, url)
+	if env.NeedsAccess {
+		arguments = r.addAccess(pod, server, &container, arguments, url)
 	}
-	if t.access != nil && change.loadsSamples {
-		if err := r.addEtcdAccess(t, &etcd); err != nil {
+	if pod.Access != nil && env.LoadsSamples {
+		if err := r.addEtcdAccess(pod, &etcd); err != nil {
 			return err
 		}
 	}
 	// The kubelet starts containers in order.
-	t.pod.Spec.Containers = slices.Insert(t.pod.Spec.Containers, 0, etcd)
+	pod.Object.Spec.Containers = slices.Insert(pod.Object.Spec.Containers, 0, etcd)
 	container.VolumeMounts = append(slices.Clone(container.VolumeMounts), scratch)
-	t.addStep(step{kind: stepStart, container: server.Name, program: server.Name}, container, slices.Concat(invocation.Program, flags, arguments))
-	t.readyzURL = url + readyzPath
+	pod.AddStep(Step{Kind: StepStart, Container: server.Name, Program: server.Name}, container, slices.Concat(invocation.Program, flags, arguments))
+	pod.readyzURL = url + readyzPath
 	return nil
 }
 
@@ -120,25 +135,25 @@ func removeFlags(component controlplane.Component, arguments []string, isRemoved
 }
 
 // checkRemovedFiles returns an error if a flag that a temporary component does not get names a missing host file.
-func (r *Rehearser) checkRemovedFiles(t *trial, component controlplane.Component, isRemoved func(name string) bool) error {
+func (r *Runner) checkRemovedFiles(pod *Pod, component controlplane.Component, isRemoved func(name string) bool) error {
 	for _, flag := range component.Flags() {
 		file := component.Get(flag)
-		if !isRemoved(flag) || !strings.HasSuffix(flag, "file") || t.isUncertain(file) {
+		if !isRemoved(flag) || !strings.HasSuffix(flag, "file") || pod.isUncertain(file) {
 			continue
 		}
-		hostFile, err := controlplane.HostFile(t.source.Pod, component.Container, file)
+		hostFile, err := controlplane.HostFile(pod.Source.Pod, component.Container, file)
 		if err == nil && !isWithin(hostFile, configmap.Root) && r.Host.IsMissing(hostFile) {
-			return &missingFileError{usedBy: "--" + flag, path: hostFile}
+			return &MissingFileError{usedBy: "--" + flag, path: hostFile}
 		}
 	}
 	return nil
 }
 
-// newEtcdContainer returns an empty etcd with the image of the first etcd Pod, and false if there is no such Pod.
+// NewEtcdContainer returns an empty etcd with the image of the first etcd Pod, and false if there is no such Pod.
 //
 // It listens only on Unix sockets in the Pod's own directory. Through an open port, any local process could write RBAC rules,
 // and then have the temporary API server sign tokens with the cluster's real key.
-func newEtcdContainer(manifests render.Manifests) (corev1.Container, bool) {
+func NewEtcdContainer(manifests render.Manifests) (corev1.Container, bool) {
 	for _, m := range manifests {
 		member, isEtcd := controlplane.Find(m.Pod, controlplane.Etcd)
 		if !isEtcd {
@@ -149,18 +164,18 @@ func newEtcdContainer(manifests render.Manifests) (corev1.Container, bool) {
 			executable = invocation.Program[len(invocation.Program)-1]
 		}
 		return corev1.Container{
-			Name:            etcdContainer,
+			Name:            EtcdContainer,
 			Image:           member.Container.Image,
 			ImagePullPolicy: corev1.PullIfNotPresent,
 			WorkingDir:      scratchDir,
-			Command:         newEtcdCommand(executable, scratchDir+"/etcd"),
+			Command:         NewEtcdCommand(executable, scratchDir+"/etcd"),
 		}, true
 	}
 	return corev1.Container{}, false
 }
 
-// newEtcdCommand returns the command of a temporary etcd, which creates its sockets in its working directory.
-func newEtcdCommand(executable, dataDir string) []string {
+// NewEtcdCommand returns the command of a temporary etcd, which creates its sockets in its working directory.
+func NewEtcdCommand(executable, dataDir string) []string {
 	return []string{
 		executable, "--data-dir=" + dataDir, "--unsafe-no-fsync", "--log-level=error",
 		"--listen-client-urls=unix://client:0", "--advertise-client-urls=unix://client:0",
@@ -168,30 +183,30 @@ func newEtcdCommand(executable, dataDir string) []string {
 	}
 }
 
-// isAPIServerReady probes the API server of a trial.
-func (r *Rehearser) isAPIServerReady(ctx context.Context, t *trial) bool {
-	status, err := r.getReadyz(ctx, t)
+// isAPIServerReady probes the API server of a temporary Pod.
+func (r *Runner) isAPIServerReady(ctx context.Context, pod *Pod) bool {
+	status, err := r.getReadyz(ctx, pod)
 	isDenied := status == http.StatusUnauthorized || status == http.StatusForbidden
 	switch {
 	case err != nil:
-		t.waitingFor = "the API server is not serving"
+		pod.waitingFor = "the API server is not serving"
 	case !isDenied:
-		t.deniedSince = time.Time{}
-		t.waitingFor = fmt.Sprintf("the API server's /readyz returns %d", status)
-	case t.deniedSince.IsZero():
-		t.deniedSince = time.Now()
+		pod.deniedSince = time.Time{}
+		pod.waitingFor = fmt.Sprintf("the API server's /readyz returns %d", status)
+	case pod.deniedSince.IsZero():
+		pod.deniedSince = time.Now()
 	default:
-		return time.Since(t.deniedSince) >= deniedTimeout
+		return time.Since(pod.deniedSince) >= deniedTimeout
 	}
 	return err == nil && status == http.StatusOK
 }
 
 // getReadyz asks as the administrator if there is one, because some API servers deny anonymous requests.
-func (r *Rehearser) getReadyz(ctx context.Context, t *trial) (int, error) {
-	if t.access == nil {
-		return r.Host.Get(ctx, t.readyzURL)
+func (r *Runner) getReadyz(ctx context.Context, pod *Pod) (int, error) {
+	if pod.Access == nil {
+		return r.Host.Get(ctx, pod.readyzURL)
 	}
-	err := t.access.admin.Get(ctx, readyzPath, nil)
+	err := pod.Access.Admin.Get(ctx, readyzPath, nil)
 	if status := kubeapi.StatusCode(err); status != 0 {
 		return status, nil
 	}

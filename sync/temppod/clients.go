@@ -1,12 +1,10 @@
-package rehearsal
+package temppod
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -31,50 +29,21 @@ const (
 	signingKeyFile      = "signing.key"
 )
 
-// startClient starts a controller manager or a scheduler, or records why that is not possible.
-func (p *controlPlane) startClient(ctx context.Context, name string) {
-	if p.clients[name] != nil || p.clientErrs[name] != nil {
-		return
-	}
-	r := p.checker.rehearser
-	client, exists := findComponent(p.change.Resulting, name)
-	if !exists {
-		p.clientErrs[name] = newVerdictError(Skipped, "this node runs no %s", name)
-		return
-	}
-	// The controller manager exits unless /healthz succeeds (k8s.io/controller-manager/app, WaitForAPIServer). Unlike the
-	// readiness of a rehearsal, that includes the KMS plugins.
-	if name == controlplane.ControllerManager && kubeapi.StatusCode(p.server.access.admin.Get(ctx, "/healthz", nil)) == http.StatusInternalServerError {
-		p.clientErrs[name] = newVerdictError(Skipped, "%s needs a healthy API server, and a KMS plugin may not run yet", name)
-		return
-	}
-	t := r.newTrial(client.manifest)
-	switch err := t.build(func() error { return r.addClient(t, p.change, client.Component, p.server.access.admin.URL) }); {
-	case errors.As(err, new(*missingFileError)):
-		p.clientErrs[name] = newVerdictError(Failed, "%v", err)
-	case verdictOf(err) == Failed:
-		p.clientErrs[name] = err
-	case err != nil:
-		p.clientErrs[name] = newVerdictError(Skipped, "%s cannot be rehearsed: %v", name, err)
-	default:
-		if err := r.startTrials(ctx, p.checker.lock, []*trial{t}); err != nil {
-			p.clientErrs[name] = newVerdictError(Inconclusive, "the API server was rehearsed alone: %v", err)
-			return
-		}
-		p.clients[name] = t
-	}
+// NewClient returns a Pod with a controller manager or a scheduler that uses the API server at serverURL.
+func (r *Runner) NewClient(client Component, env Environment, serverURL string) (*Pod, error) {
+	pod := r.NewPod(client.Manifest)
+	return pod, pod.build(func() error { return r.addClient(pod, env, client.Component, serverURL) })
 }
 
-// addClient adds a controller manager or a scheduler that uses the API server at serverURL.
-func (r *Rehearser) addClient(t *trial, change Change, client controlplane.Component, serverURL string) error {
+func (r *Runner) addClient(pod *Pod, env Environment, client controlplane.Component, serverURL string) error {
 	invocation, err := findInvocation(client)
 	if err != nil {
 		return err
 	}
-	if err := checkIsolation(t, client); err != nil {
+	if err := checkIsolation(pod, client); err != nil {
 		return err
 	}
-	container, err := r.copyContainer(t, change, client.Container)
+	container, err := r.copyContainer(pod, env, client.Container)
 	if err != nil {
 		return err
 	}
@@ -82,19 +51,19 @@ func (r *Rehearser) addClient(t *trial, change Change, client controlplane.Compo
 	if err != nil {
 		return err
 	}
-	if err := r.checkRemovedFiles(t, client, isOutwardClientFlag); err != nil {
+	if err := r.checkRemovedFiles(pod, client, isOutwardClientFlag); err != nil {
 		return err
 	}
 	files := map[string][]byte{}
-	flags := []string{"--master=" + serverURL, "--kubeconfig=" + path.Join(filesDir, kubeconfigFile), "--secure-port=0"}
+	flags := []string{"--master=" + serverURL, "--kubeconfig=" + path.Join(FilesDir, kubeconfigFile), "--secure-port=0"}
 	realKubeconfig := client.Get("kubeconfig")
 	if client.Get("config") != "" { // The scheduler then ignores --kubeconfig (cmd/kube-scheduler/app/options, ApplyTo).
-		if files[schedulerConfigFile], realKubeconfig, err = r.rewriteSchedulerConfig(t, client); err != nil {
+		if files[schedulerConfigFile], realKubeconfig, err = r.rewriteSchedulerConfig(pod, client); err != nil {
 			return err
 		}
-		flags = append(flags, "--config="+path.Join(filesDir, schedulerConfigFile))
+		flags = append(flags, "--config="+path.Join(FilesDir, schedulerConfigFile))
 	}
-	if files[kubeconfigFile], err = r.rewriteKubeconfig(t, client, realKubeconfig, serverURL); err != nil {
+	if files[kubeconfigFile], err = r.rewriteKubeconfig(pod, client, realKubeconfig, serverURL); err != nil {
 		return err
 	}
 	if client.Name == controlplane.ControllerManager {
@@ -102,22 +71,22 @@ func (r *Rehearser) addClient(t *trial, change Change, client controlplane.Compo
 		if files[signingCertFile], files[signingKeyFile], err = generateCertificate(); err != nil {
 			return err
 		}
-		flags = append(flags, "--cluster-signing-cert-file="+path.Join(filesDir, signingCertFile), "--cluster-signing-key-file="+path.Join(filesDir, signingKeyFile))
+		flags = append(flags, "--cluster-signing-cert-file="+path.Join(FilesDir, signingCertFile), "--cluster-signing-key-file="+path.Join(FilesDir, signingKeyFile))
 		// On an empty etcd, it first creates a service account for each controller. Its own flags come later and take precedence.
 		flags = append(flags, "--kube-api-qps=1000", "--kube-api-burst=1000")
 	}
-	r.mountFiles(t, &container, client.Name, files)
-	t.isClient = true
-	t.pod.Spec.ActiveDeadlineSeconds = new(int64(controlPlaneDeadline / time.Second))
-	t.addStep(step{kind: stepStart, container: client.Name, program: client.Name}, container, slices.Concat(invocation.Program, flags, arguments))
+	r.mountFiles(pod, &container, client.Name, files)
+	pod.isClient = true
+	pod.Object.Spec.ActiveDeadlineSeconds = new(int64(ControlPlaneDeadline / time.Second))
+	pod.AddStep(Step{Kind: StepStart, Container: client.Name, Program: client.Name}, container, slices.Concat(invocation.Program, flags, arguments))
 	return nil
 }
 
 // checkIsolation returns an error if a client could not reach the temporary API server, or could reach more than that.
-func checkIsolation(t *trial, client controlplane.Component) error {
+func checkIsolation(pod *Pod, client controlplane.Component) error {
 	provider := client.Get("cloud-provider")
 	switch {
-	case !t.pod.Spec.HostNetwork:
+	case !pod.Object.Spec.HostNetwork:
 		return errors.New("it does not use the host's network")
 	case provider != "" && provider != "external", client.Get("external-cloud-volume-plugin") != "":
 		return errors.New("it would manage resources at its cloud provider")
@@ -136,8 +105,8 @@ func isOutwardClientFlag(name string) bool {
 
 // rewriteSchedulerConfig returns a scheduler's configuration with the temporary kubeconfig and without extenders, which may
 // bind real Pods. It also returns the path of the real kubeconfig.
-func (r *Rehearser) rewriteSchedulerConfig(t *trial, scheduler controlplane.Component) (config []byte, realKubeconfig string, err error) {
-	data, err := r.readFile(t, scheduler, "--config", scheduler.Get("config"))
+func (r *Runner) rewriteSchedulerConfig(pod *Pod, scheduler controlplane.Component) (config []byte, realKubeconfig string, err error) {
+	data, err := r.readFile(pod, scheduler, "--config", scheduler.Get("config"))
 	if err != nil {
 		return nil, "", err
 	}
@@ -152,13 +121,13 @@ func (r *Rehearser) rewriteSchedulerConfig(t *trial, scheduler controlplane.Comp
 		err = json.Unmarshal(raw, &connection)
 	}
 	if err != nil {
-		return nil, "", &verdictError{verdict: Failed, message: scheduler.Get("config") + " is malformed", output: err.Error()}
+		return nil, "", &VerdictError{Verdict: Failed, Message: scheduler.Get("config") + " is malformed", Output: err.Error()}
 	}
 	realKubeconfig, _ = connection["kubeconfig"].(string)
 	if realKubeconfig == "" {
-		return nil, "", newVerdictError(Failed, "%s lacks clientConnection.kubeconfig, and with --config the scheduler ignores --kubeconfig", scheduler.Get("config"))
+		return nil, "", NewVerdictError(Failed, "%s lacks clientConnection.kubeconfig, and with --config the scheduler ignores --kubeconfig", scheduler.Get("config"))
 	}
-	connection["kubeconfig"] = path.Join(filesDir, kubeconfigFile)
+	connection["kubeconfig"] = path.Join(FilesDir, kubeconfigFile)
 	if fields["clientConnection"], err = json.Marshal(connection); err != nil {
 		return nil, "", err
 	}
@@ -168,8 +137,8 @@ func (r *Rehearser) rewriteSchedulerConfig(t *trial, scheduler controlplane.Comp
 }
 
 // rewriteKubeconfig returns a kubeconfig with the credential and the trust of a client's own, and serverURL as its only server.
-func (r *Rehearser) rewriteKubeconfig(t *trial, client controlplane.Component, file, serverURL string) ([]byte, error) {
-	data, err := r.readFile(t, client, "its kubeconfig", file)
+func (r *Runner) rewriteKubeconfig(pod *Pod, client controlplane.Component, file, serverURL string) ([]byte, error) {
+	data, err := r.readFile(pod, client, "its kubeconfig", file)
 	if err != nil {
 		return nil, err
 	}
@@ -191,16 +160,16 @@ func (r *Rehearser) rewriteKubeconfig(t *trial, client controlplane.Component, f
 	return kubeconfig.Encode(cluster, user)
 }
 
-// readFile returns a file as a component sees it. The error is a missingFileError if the file definitely does not exist.
-func (r *Rehearser) readFile(t *trial, c controlplane.Component, usedBy, file string) ([]byte, error) {
-	data, err := r.Cluster.Volumes.ReadMountedFile(t.source, c.Container, file)
+// readFile returns a file as a component sees it. The error is a MissingFileError if the file definitely does not exist.
+func (r *Runner) readFile(pod *Pod, c controlplane.Component, usedBy, file string) ([]byte, error) {
+	data, err := r.RealVolumes.ReadMountedFile(pod.Source, c.Container, file)
 	if err == nil {
 		return data, nil
 	}
-	hostFile, _ := controlplane.HostFile(t.source.Pod, c.Container, file) // A file without a host path may be in the image.
+	hostFile, _ := controlplane.HostFile(pod.Source.Pod, c.Container, file) // A file without a host path may be in the image.
 	isMissing := errors.Is(err, fs.ErrNotExist) && (isWithin(hostFile, configmap.Root) || r.Host.IsMissing(hostFile))
-	if isMissing && !t.isUncertain(file) {
-		return nil, &missingFileError{usedBy: usedBy, path: file}
+	if isMissing && !pod.isUncertain(file) {
+		return nil, &MissingFileError{usedBy: usedBy, path: file}
 	}
 	return nil, fmt.Errorf("read %s: %w", usedBy, err)
 }

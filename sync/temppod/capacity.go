@@ -1,10 +1,13 @@
-package rehearsal
+package temppod
 
 import (
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/perch-gitops/perch/internal/headroom"
 )
@@ -15,33 +18,35 @@ const (
 	sparePods = 2
 	// minAvailableBytes covers an empty API server with its etcd, and the kubelet's default eviction threshold of 100 MiB.
 	minAvailableBytes = 512 << 20
+	// EvictionBytes is the kubelet's default eviction threshold for memory.
+	EvictionBytes = 100 << 20
 	// minClientBytes covers a controller manager and a scheduler, and the same threshold.
 	minClientBytes = 320 << 20
 )
 
 // checkCapacity returns an error if the temporary Pods could displace others. The kubelet treats every static Pod as
 // critical, and evicts Pods to admit it (pkg/kubelet/preemption). Without resource requests, only maxPods can cause that.
-func (r *Rehearser) checkCapacity(ctx context.Context, trials []*trial) error {
+func (r *Runner) checkCapacity(ctx context.Context, pods []*Pod) error {
 	count, err := r.Node.CountPods(ctx)
 	if err != nil {
 		return err
 	}
-	if count+len(trials)+sparePods > r.MaxPods {
+	if count+len(pods)+sparePods > r.MaxPods {
 		return fmt.Errorf("the node is full: it runs %d of at most %d Pods", count, r.MaxPods)
 	}
 	switch {
-	case slices.ContainsFunc(trials, func(t *trial) bool { return t.readyzURL != "" }):
-		return r.checkMemory("a second API server needs", minAvailableBytes)
-	case slices.ContainsFunc(trials, func(t *trial) bool { return t.isClient }):
-		return r.checkMemory("a second controller manager and scheduler need", minClientBytes)
+	case slices.ContainsFunc(pods, func(pod *Pod) bool { return pod.readyzURL != "" }):
+		return r.CheckMemory("a second API server needs", minAvailableBytes)
+	case slices.ContainsFunc(pods, func(pod *Pod) bool { return pod.isClient }):
+		return r.CheckMemory("a second controller manager and scheduler need", minClientBytes)
 	default:
 		return nil
 	}
 }
 
-// checkMemory returns an error if memory is short. neededBytes includes the default eviction threshold, to which this adds
+// CheckMemory returns an error if memory is short. neededBytes includes the default eviction threshold, to which this adds
 // the excess of a configured one.
-func (r *Rehearser) checkMemory(subject string, neededBytes uint64) error {
+func (r *Runner) CheckMemory(subject string, neededBytes uint64) error {
 	available, err := r.Host.AvailableMemory()
 	if err != nil {
 		return err
@@ -50,7 +55,7 @@ func (r *Rehearser) checkMemory(subject string, neededBytes uint64) error {
 	if err != nil {
 		return err
 	}
-	neededBytes += threshold - evictionBytes
+	neededBytes += threshold - EvictionBytes
 	if available < neededBytes {
 		return fmt.Errorf("the node is full: %s %d MiB of memory, but only %d MiB are available", subject, neededBytes>>20, available>>20)
 	}
@@ -58,8 +63,8 @@ func (r *Rehearser) checkMemory(subject string, neededBytes uint64) error {
 }
 
 // findMemoryThreshold returns the highest eviction threshold in bytes, and at least the kubelet's default.
-func (r *Rehearser) findMemoryThreshold() (uint64, error) {
-	highest := int64(evictionBytes)
+func (r *Runner) findMemoryThreshold() (uint64, error) {
+	highest := int64(EvictionBytes)
 	for _, threshold := range r.MemoryThresholds {
 		var total uint64
 		if strings.HasSuffix(threshold, "%") {
@@ -71,4 +76,13 @@ func (r *Rehearser) findMemoryThreshold() (uint64, error) {
 		highest = max(highest, headroom.ParseThreshold(threshold, int64(total))) //nolint:gosec // Memory is far below 2^63 bytes.
 	}
 	return uint64(highest), nil //nolint:gosec // It is positive.
+}
+
+// LimitMemory returns a limit with a request of zero. A missing request would default to the limit, and the kubelet evicts
+// other Pods to admit a static one (pkg/apis/core/v1, SetDefaults_Pod; pkg/kubelet/preemption).
+func LimitMemory(bytes int64) corev1.ResourceRequirements {
+	return corev1.ResourceRequirements{
+		Limits:   corev1.ResourceList{corev1.ResourceMemory: *resource.NewQuantity(bytes, resource.BinarySI)},
+		Requests: corev1.ResourceList{corev1.ResourceMemory: resource.Quantity{}},
+	}
 }

@@ -1,4 +1,5 @@
-package rehearsal
+// Package drill restores etcd snapshots in temporary Pods: to test a backup, and to prepare the data of a real restore.
+package drill
 
 import (
 	"cmp"
@@ -6,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,21 +20,32 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 const (
-	// DrillSnapshot is the name of the snapshot in Drill.Dir, and DrillData that of the data that a drill restores there.
-	DrillSnapshot = "snapshot.db"
-	DrillData     = "data"
-	// drillTimeout is below checksLockTimeout, so that a change that waits for a drill is still rehearsed.
+	// SnapshotFile is the name of the snapshot in Request.Dir, and DataDir that of the data that a drill restores there.
+	SnapshotFile = "snapshot.db"
+	DataDir      = "data"
+	// drillTimeout is below LongLockTimeout, so that a change that waits for a drill is still rehearsed.
 	drillTimeout = 5 * time.Minute
+	pingInterval = 200 * time.Millisecond
+	// exitDelay is how long the container runtime may take to report an exit.
+	exitDelay = time.Second
 	// nodesDir is where the API server stores Nodes (pkg/kubeapiserver, SpecialDefaultResourcePrefixes).
 	nodesDir = "minions/"
 )
 
-// Drill describes a restore drill.
-type Drill struct {
-	// Dir holds DrillSnapshot, and receives the restored data. The caller removes it.
+// Runner runs drills and restores on one node.
+type Runner struct {
+	temppod.Runner
+	// HasStarted reports whether a container of a temporary Pod is running or has exited.
+	HasStarted func(context.Context, render.Manifest) bool
+}
+
+// Request describes a restore drill.
+type Request struct {
+	// Dir holds SnapshotFile, and receives the restored data. The caller removes it.
 	Dir       string
 	SizeBytes int64
 	// Member is the manifest whose image restores the snapshot and serves the data.
@@ -54,37 +65,37 @@ type Drill struct {
 	Visit func(path string, value []byte)
 }
 
-// RunDrill restores a snapshot in a temporary Pod, starts etcd on it and reads it. A temporary API server must then read a
+// Run restores a snapshot in a temporary Pod, starts etcd on it and reads it. A temporary API server must then read a
 // Node and one object for each encryption key in use. It gets only that sample: on the whole data, it would call the
 // cluster's webhooks, and need as much memory as the real one.
-func (r *Rehearser) RunDrill(ctx context.Context, d Drill) Result {
-	result := Result{Pod: d.Member.String(), Verdict: Passed}
+func (r *Runner) Run(ctx context.Context, d Request) temppod.Result {
+	result := temppod.Result{Pod: d.Member.String(), Verdict: temppod.Passed}
 	var err error
-	if result.Message, err = r.runDrill(ctx, d); err != nil {
-		result.Verdict = cmp.Or(verdictOf(err), Inconclusive)
+	if result.Message, err = r.run(ctx, d); err != nil {
+		result.Verdict = cmp.Or(temppod.VerdictOf(err), temppod.Inconclusive)
 		result.Message = err.Error()
 	}
-	if verdict, ok := errors.AsType[*verdictError](err); ok {
-		result.Output = verdict.output
+	if verdict, ok := errors.AsType[*temppod.VerdictError](err); ok {
+		result.Output = verdict.Output
 	}
 	return result
 }
 
-func (r *Rehearser) runDrill(ctx context.Context, d Drill) (string, error) {
-	lock, err := r.waitForLock(ctx)
+func (r *Runner) run(ctx context.Context, d Request) (string, error) {
+	lock, err := r.Lock(ctx, temppod.LongLockTimeout)
 	if err != nil {
 		return "", err
 	}
-	defer r.cleanUp(lock)
+	defer r.Release(lock)
 	ctx, cancel := context.WithTimeoutCause(ctx, drillTimeout, fmt.Errorf("no result after %s", drillTimeout))
 	defer cancel()
 	if err := r.Node.CheckReachable(ctx, d.Installed); err != nil && !d.IsInOutage {
 		return "", err
 	}
-	server, hasServer := findComponent(slices.Concat(d.Installed, d.StandIns), controlplane.APIServer)
+	server, hasServer := temppod.FindComponent(slices.Concat(d.Installed, d.StandIns), controlplane.APIServer)
 	prefix := "/"
 	if hasServer {
-		prefix = etcdPrefix(server.Component)
+		prefix = temppod.EtcdPrefix(server.Component)
 	}
 	data, err := r.readRestoredData(ctx, lock, d, prefix)
 	if err != nil {
@@ -93,12 +104,12 @@ func (r *Rehearser) runDrill(ctx context.Context, d Drill) (string, error) {
 	summary := fmt.Sprintf("etcd restored and read %d objects", data.count)
 	if !hasServer {
 		if sample, isEncrypted := data.keys.FindUntested(keyring.Keyring{}, nil); isEncrypted {
-			return "", newVerdictError(Inconclusive, "%s, but this node has no API server to test %s; run `perch etcd verify` on a node with one", summary, sample.DescribeKey())
+			return "", temppod.NewVerdictError(temppod.Inconclusive, "%s, but this node has no API server to test %s; run `perch etcd verify` on a node with one", summary, sample.DescribeKey())
 		}
 		return summary + "; this node has no API server to read them", nil
 	}
 	keys := keyring.Read(server.Settings, func(file string) ([]byte, error) {
-		return r.Cluster.Volumes.ReadMountedFile(server.manifest, server.Container, file)
+		return r.RealVolumes.ReadMountedFile(server.Manifest, server.Container, file)
 	})
 	if err := checkKeys(d, server, keys, data); err != nil {
 		return "", err
@@ -134,12 +145,12 @@ func (d *restoredData) add(path string, value []byte) {
 }
 
 // readRestoredData restores the snapshot, and reads every object below the prefix.
-func (r *Rehearser) readRestoredData(ctx context.Context, lock *manifestdir.RehearsalLock, d Drill, prefix string) (*restoredData, error) {
-	t, err := r.newRestoreTrial(d)
+func (r *Runner) readRestoredData(ctx context.Context, lock *manifestdir.RehearsalLock, d Request, prefix string) (*restoredData, error) {
+	pod, err := r.newRestorePod(d)
 	if err != nil {
-		return nil, newVerdictError(Skipped, "%v", err)
+		return nil, temppod.NewVerdictError(temppod.Skipped, "%v", err)
 	}
-	stop, err := r.startDrillTrial(ctx, lock, t)
+	stop, err := r.startPod(ctx, lock, pod)
 	if err != nil {
 		return nil, err
 	}
@@ -147,12 +158,12 @@ func (r *Rehearser) readRestoredData(ctx context.Context, lock *manifestdir.Rehe
 	socket := etcd.Socket(filepath.Join(d.Dir, clientSocket))
 	for pingErr := socket.Ping(ctx); pingErr != nil; pingErr = socket.Ping(ctx) {
 		if errors.Is(pingErr, etcd.ErrAuthEnabled) {
-			return nil, newVerdictError(Inconclusive, "etcd restored the snapshot, but its authentication is enabled, and denies the drill's reads")
+			return nil, temppod.NewVerdictError(temppod.Inconclusive, "etcd restored the snapshot, but its authentication is enabled, and denies the drill's reads")
 		}
-		if err := r.checkExits(ctx, t); err != nil {
+		if err := r.checkExits(ctx, pod); err != nil {
 			return nil, err
 		}
-		if !wait.Sleep(ctx, probeInterval) {
+		if !wait.Sleep(ctx, pingInterval) {
 			return nil, context.Cause(ctx)
 		}
 	}
@@ -164,81 +175,71 @@ func (r *Rehearser) readRestoredData(ctx context.Context, lock *manifestdir.Rehe
 		}
 	})
 	if err != nil {
-		wait.Sleep(ctx, settleTimeout) // The runtime reports an exit only after the connection has closed.
-		return nil, cmp.Or(r.checkExits(ctx, t), err)
+		wait.Sleep(ctx, exitDelay) // The runtime reports an exit only after the connection has closed.
+		return nil, cmp.Or(r.checkExits(ctx, pod), err)
 	}
 	return data, nil
 }
 
-// startDrillTrial starts a temporary Pod unless the node cannot afford it.
-func (r *Rehearser) startDrillTrial(ctx context.Context, lock *manifestdir.RehearsalLock, t *trial) (stop func(), err error) {
-	if err := r.checkMemory("the drill needs", sumMemoryLimits(t.pod)+evictionBytes); err != nil {
-		return nil, newVerdictError(Skipped, "%v", err)
+// startPod starts a temporary Pod unless the node cannot afford it.
+func (r *Runner) startPod(ctx context.Context, lock *manifestdir.RehearsalLock, pod *temppod.Pod) (stop func(), err error) {
+	if err := r.CheckMemory("the drill needs", sumMemoryLimits(pod.Object)+temppod.EvictionBytes); err != nil {
+		return nil, temppod.NewVerdictError(temppod.Skipped, "%v", err)
 	}
-	if err := r.startTrials(ctx, lock, []*trial{t}); err != nil {
-		return nil, newVerdictError(Skipped, "%v", err)
+	if err := r.Start(ctx, lock, []*temppod.Pod{pod}); err != nil {
+		return nil, temppod.NewVerdictError(temppod.Skipped, "%v", err)
 	}
 	return func() {
 		_ = lock.RemoveAll() // The end of the drill tries again, and reports the error.
-		r.killTrials(ctx, []*trial{t})
+		r.Kill(ctx, []*temppod.Pod{pod})
 	}, nil
 }
 
 // checkExits returns the verdict on a restore that has failed, or on an etcd that has exited.
-func (r *Rehearser) checkExits(ctx context.Context, t *trial) error {
-	exits, _ := r.Node.ExitedContainers(ctx, t.manifest) // The caller asks again.
-	for _, s := range t.steps {
-		exit, hasExited := exits[s.container]
-		if !hasExited || (s.container == restoreContainer && exit.Code == 0) {
+func (r *Runner) checkExits(ctx context.Context, pod *temppod.Pod) error {
+	exits, _ := r.Node.ExitedContainers(ctx, pod.Manifest) // The caller asks again.
+	for _, s := range pod.Steps {
+		exit, hasExited := exits[s.Container]
+		if !hasExited || (s.Container == restoreContainer && exit.Code == 0) {
 			continue
 		}
-		result := t.describeExit(s, exit)
-		return newVerdictError(result.Verdict, "%s", result.Message)
+		result := describeExit(pod, s, exit)
+		return temppod.NewVerdictError(result.Verdict, "%s", result.Message)
 	}
 	return nil
 }
 
-// describeExit is like judgeExit, but adds advice if the restore program could not be started.
-func (t *trial) describeExit(s step, exit kubelet.Exit) Result {
-	result := t.judgeExit(s, exit)
-	if s.container == restoreContainer && exit.Code > maxProgramExitCode && exit.Log == "" && exit.Reason != "OOMKilled" {
+// describeExit is like JudgeExit, but adds advice if the restore program could not be started.
+func describeExit(pod *temppod.Pod, s temppod.Step, exit kubelet.Exit) temppod.Result {
+	result := pod.JudgeExit(s, exit)
+	if s.Container == restoreContainer && exit.Code > temppod.MaxProgramExitCode && exit.Log == "" && exit.Reason != "OOMKilled" {
 		result.Message += "; if the image lacks it, " + etcd.RestoreToolFix
 	}
 	return result
 }
 
 // readSamples starts an API server on an empty etcd, copies the samples and a Node there, and reads them back.
-func (r *Rehearser) readSamples(ctx context.Context, lock *manifestdir.RehearsalLock, d Drill, server component, samples []keyring.Sample, node keyring.Sample) error {
-	dir := filepath.Join(d.Dir, "sample")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return err
-	}
-	t, err := r.newSampleTrial(d, server, dir)
+func (r *Runner) readSamples(ctx context.Context, lock *manifestdir.RehearsalLock, d Request, server temppod.Component, samples []keyring.Sample, node keyring.Sample) error {
+	pod, err := r.newSamplePod(d, server)
 	if err != nil {
-		return newVerdictError(Skipped, "etcd read the data, but the API server cannot be rehearsed: %v", err)
+		return temppod.NewVerdictError(temppod.Skipped, "etcd read the data, but the API server cannot be rehearsed: %v", err)
 	}
-	stop, err := r.startDrillTrial(ctx, lock, t)
+	stop, err := r.startPod(ctx, lock, pod)
 	if err != nil {
 		return err
 	}
 	defer stop()
 	// The server has seen nothing of the backup yet, so its failure says nothing about that.
-	if started := r.awaitVerdictsWithin(ctx, []*trial{t}, controlPlaneDeadline-Timeout)[0]; started.Verdict != Passed {
-		return &verdictError{verdict: Inconclusive, message: "etcd read the data, but the temporary API server did not start: " + started.Message, output: started.Output}
+	if started := r.Await(ctx, []*temppod.Pod{pod}, temppod.ControlPlaneDeadline-temppod.Timeout)[0]; started.Verdict != temppod.Passed {
+		return &temppod.VerdictError{Verdict: temppod.Inconclusive, Message: "etcd read the data, but the temporary API server did not start: " + started.Message, Output: started.Output}
 	}
-	if err := t.access.checkStrangerIsDenied(ctx); err != nil {
-		return newVerdictError(Inconclusive, "etcd read the data, but no object was given to the temporary API server: %v", err)
+	if err := pod.Access.CheckAuthorization(ctx); err != nil {
+		return temppod.NewVerdictError(temppod.Inconclusive, "etcd read the data, but no object was given to the temporary API server: %v", err)
 	}
-	reader := t.access.admin
-	reader.Accept = kubeapi.MetadataOnly // The plaintext stays in the temporary Pod.
 	read := func(sample keyring.Sample, apiPath, subject string) error {
-		if err := etcd.Socket(filepath.Join(dir, clientSocket)).Put(ctx, etcdPrefix(server.Component)+sample.Path, sample.Value); err != nil {
-			return err
-		}
-		// The server's message is omitted, because it names the object.
-		err := reader.Get(ctx, apiPath, nil)
+		err := pod.Access.ReadSample(ctx, sample, apiPath)
 		if status := kubeapi.StatusCode(err); status == http.StatusInternalServerError {
-			return newVerdictError(Failed, "it has %s, and this node's API server cannot read them; check its encryption configuration and KMS plugins", subject)
+			return temppod.NewVerdictError(temppod.Failed, "it has %s, and this node's API server cannot read them; check its encryption configuration and KMS plugins", subject)
 		} else if status != 0 {
 			return fmt.Errorf("it has %s, and reading one of them returned status %d", subject, status)
 		}

@@ -1,8 +1,15 @@
-package rehearsal
+package temppod
 
 import "testing"
 
-func TestRehearser_RespectsTheKubeletsMemoryThreshold(t *testing.T) {
+type hostWithMemory struct {
+	LocalHost
+	bytes uint64
+}
+
+func (h hostWithMemory) AvailableMemory() (uint64, error) { return h.bytes, nil }
+
+func TestRunner_RespectsTheKubeletsMemoryThreshold(t *testing.T) {
 	for name, test := range map[string]struct {
 		thresholds []string
 		hasRoom    bool
@@ -15,10 +22,8 @@ func TestRehearser_RespectsTheKubeletsMemoryThreshold(t *testing.T) {
 		"no threshold at all": {nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, m := newRehearser(t)
-			m.memory = 1024 << 20
-			r.MemoryThresholds = test.thresholds
-			if err := r.checkMemory("the drill needs", 900<<20+evictionBytes); (err == nil) != test.hasRoom {
+			r := Runner{Host: hostWithMemory{bytes: 1024 << 20}, MemoryThresholds: test.thresholds}
+			if err := r.CheckMemory("the drill needs", 900<<20+EvictionBytes); (err == nil) != test.hasRoom {
 				t.Errorf("checkMemory() = %v", err)
 			}
 		})

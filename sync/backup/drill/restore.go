@@ -1,0 +1,61 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/temppod"
+)
+
+// restoreTimeout covers a pull of the image and a database of several gigabytes on a slow disk.
+const restoreTimeout = 30 * time.Minute
+
+// RestoredDir is the subdirectory of Request.Dir in which RestoreSnapshot creates a data directory.
+const RestoredDir = "restored"
+
+// RestoreSnapshot runs "snapshot restore" with the given arguments on the snapshot of a drill. An operator needs this in
+// an outage, so it has no memory limit, and does not depend on the kubelet's API server.
+func (r *Runner) RestoreSnapshot(ctx context.Context, d Request, arguments []string) error {
+	lock, err := r.Lock(ctx, temppod.LongLockTimeout)
+	if err != nil {
+		return err
+	}
+	defer r.Release(lock)
+	pod := r.newToolPod(d.Member, restoreTimeout)
+	base, _ := temppod.NewEtcdContainer(render.Manifests{d.Member})
+	base.WorkingDir = drillDir
+	base.VolumeMounts = []corev1.VolumeMount{addHostPath(pod, "drill", d.Dir, drillDir, corev1.HostPathDirectory)}
+	arguments = append([]string{path.Join(drillDir, SnapshotFile), "--data-dir=" + path.Join(drillDir, RestoredDir)}, arguments...)
+	container, err := newRestoreContainer(pod, base, d.Etcdutl, arguments...)
+	if err != nil {
+		return err
+	}
+	pod.Object.Spec.Containers = []corev1.Container{container}
+	if err := pod.Encode(); err != nil {
+		return err
+	}
+	if err := lock.Write(pod.Manifest); err != nil {
+		return err
+	}
+	defer r.Kill(ctx, []*temppod.Pod{pod})
+	for started := time.Now(); wait.Sleep(ctx, temppod.PollInterval); {
+		exits, _ := r.Node.ExitedContainers(ctx, pod.Manifest) // The next round asks again.
+		if exit, hasExited := exits[restoreContainer]; hasExited && exit.Code == 0 {
+			return nil
+		} else if hasExited {
+			return errors.New(describeExit(pod, pod.Steps[0], exit).Message)
+		}
+		hasNotStarted := time.Since(started) > drillTimeout && !r.HasStarted(ctx, pod.Manifest)
+		if hasNotStarted || time.Since(started) > restoreTimeout {
+			return fmt.Errorf("the temporary Pod with the image %s did not start or finish; check `journalctl -u kubelet`", container.Image)
+		}
+	}
+	return context.Cause(ctx)
+}

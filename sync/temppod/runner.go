@@ -1,0 +1,183 @@
+// Package temppod runs temporary static Pods, for rehearsals, restore drills and restores.
+//
+// A temporary Pod has no labels, ports, probes or resource requests, and mounts the host paths of the real Pod read-only. Its
+// namespace does not exist, so the API server rejects its mirror Pod. It ends by its own deadline if perch is killed.
+//
+// One process at a time has temporary Pods on a node. It calls Runner.Lock, starts and awaits them, and calls Runner.Release.
+package temppod
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+const (
+	// Timeout limits the wait for the verdict of a test. It exceeds the kubelet's default fileCheckFrequency of 20 seconds,
+	// which applies if inotify does not work.
+	Timeout = 30 * time.Second
+	// podDeadline is the activeDeadlineSeconds of a test, and ControlPlaneDeadline that of a Pod that is used after its start.
+	podDeadline          = Timeout + 15*time.Second
+	ControlPlaneDeadline = Timeout + 90*time.Second
+	// LockTimeout covers the tests of another process, and LongLockTimeout three of its temporary control planes.
+	LockTimeout     = Timeout + 10*time.Second
+	LongLockTimeout = 3 * ControlPlaneDeadline
+	// PollInterval is the interval at which the state of a temporary Pod is read.
+	PollInterval = 100 * time.Millisecond
+)
+
+// Node provides access to the kubelet and the container runtime. It is implemented by health.Node.
+type Node interface {
+	// CheckReachable returns an error if the kubelet would not start and terminate Pods.
+	CheckReachable(ctx context.Context, installed render.Manifests) error
+	// CountPods returns the number of Pods that count toward the kubelet's maxPods.
+	CountPods(ctx context.Context) (int, error)
+	// ExitedContainers returns the containers of a Pod that have exited, by name.
+	ExitedContainers(ctx context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error)
+	// KillContainers kills the running containers of a Pod.
+	KillContainers(ctx context.Context, manifest render.Manifest) error
+}
+
+// Runner runs temporary Pods on one node.
+type Runner struct {
+	Dir  *manifestdir.Dir
+	Node Node
+	Host Host
+	Log  logrus.FieldLogger
+	// MaxPods is the number of Pods that the kubelet admits.
+	MaxPods int
+	// MemoryThresholds lists the kubelet's eviction thresholds for memory, such as "1Gi" or "5%".
+	MemoryThresholds []string
+	// RealVolumes is the directory of the real Pods' ConfigMaps and Secrets.
+	RealVolumes *volumes.Dir
+	// VolumesDir is the directory for the ConfigMap and Secret files of temporary Pods. It exists only under the lock.
+	VolumesDir string
+	// FormerVolumesDir is where a killed agent of an earlier release may have left such files. It may be empty.
+	FormerVolumesDir string
+	// Identities lists the files with the keys that decrypt Secrets.
+	Identities []string
+	// Heartbeat feeds the watchdog.
+	Heartbeat func()
+	// OnLockBusy, if not nil, is called repeatedly while another rehearsal or a drill holds the lock.
+	OnLockBusy func()
+
+	// podCount makes the names of temporary Pods unique.
+	podCount int
+}
+
+// RemoveLeftovers removes the files of temporary Pods whose process was killed. It leaves those of a running one alone.
+func (r *Runner) RemoveLeftovers() {
+	scan, err := r.Dir.Scan()
+	if err != nil || (!scan.HasRehearsal() && len(r.findVolumesDirs()) == 0) {
+		return
+	}
+	if lock, err := r.Dir.LockRehearsal(); err == nil {
+		r.Log.Info("removing the files of an interrupted rehearsal")
+		r.Release(lock)
+	}
+}
+
+// Lock waits until no other process has temporary Pods.
+func (r *Runner) Lock(ctx context.Context, timeout time.Duration) (*manifestdir.RehearsalLock, error) {
+	for deadline := time.Now().Add(timeout); ; {
+		lock, err := r.Dir.LockRehearsal()
+		if !errors.Is(err, manifestdir.ErrRehearsalRunning) || time.Now().After(deadline) || !wait.Sleep(ctx, PollInterval) {
+			return lock, err
+		}
+		r.Heartbeat()
+		if r.OnLockBusy != nil {
+			r.OnLockBusy()
+		}
+	}
+}
+
+// Start writes the volumes and the manifests of the temporary Pods.
+func (r *Runner) Start(ctx context.Context, lock *manifestdir.RehearsalLock, pods []*Pod) error {
+	if len(pods) == 0 {
+		return nil
+	}
+	if err := r.checkCapacity(ctx, pods); err != nil {
+		return err
+	}
+	dir := volumes.New(r.VolumesDir, r.Identities...)
+	for _, pod := range pods {
+		for _, volume := range pod.Volumes {
+			if err := dir.Write(volume); err != nil {
+				return err
+			}
+		}
+	}
+	for _, pod := range pods {
+		if err := lock.Write(pod.Manifest); err != nil {
+			return err
+		}
+		pod.startedAt = time.Now()
+	}
+	return nil
+}
+
+// Await polls the Pods until each has a verdict, one has failed, or the timeout expires.
+func (r *Runner) Await(ctx context.Context, pods []*Pod, timeout time.Duration) (results []Result) {
+	pending := slices.Clone(pods)
+	for deadline := time.Now().Add(timeout); len(pending) > 0 && time.Now().Before(deadline) && wait.Sleep(ctx, PollInterval); {
+		pending = slices.DeleteFunc(pending, func(pod *Pod) bool {
+			result, isDone := r.observe(ctx, pod)
+			if isDone {
+				results = append(results, pod.finish(result))
+			}
+			return isDone
+		})
+		if slices.ContainsFunc(results, func(result Result) bool { return result.Verdict == Failed }) {
+			return results
+		}
+	}
+	for _, pod := range pending {
+		results = append(results, pod.finish(pod.NewResult(Inconclusive, fmt.Sprintf("no result after %s: %s", timeout, pod.waitingFor))))
+	}
+	return results
+}
+
+// Kill kills the containers that still run, so that they do not compete with the change for CPU and memory. The
+// kubelet would need several seconds for that.
+func (r *Runner) Kill(ctx context.Context, pods []*Pod) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kubelet.RequestTimeout)
+	defer cancel()
+	for _, pod := range pods {
+		if err := r.Node.KillContainers(ctx, pod.Manifest); err != nil {
+			r.Log.WithError(err).Debug("failed to kill a temporary Pod; the kubelet will terminate it")
+		}
+	}
+}
+
+// Release removes all files of temporary Pods and releases the lock.
+func (r *Runner) Release(lock *manifestdir.RehearsalLock) {
+	err := lock.RemoveAll()
+	for _, dir := range r.findVolumesDirs() {
+		err = errors.Join(err, durable.RemoveAll(dir))
+	}
+	if err = errors.Join(err, lock.Unlock()); err != nil {
+		r.Log.WithError(err).Error("failed to remove the files of a rehearsal; the next sync will retry")
+	}
+}
+
+// findVolumesDirs returns the existing directories that hold files of temporary Pods.
+func (r *Runner) findVolumesDirs() (dirs []string) {
+	for _, dir := range []string{r.VolumesDir, r.FormerVolumesDir} {
+		if _, err := os.Lstat(dir); err == nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
