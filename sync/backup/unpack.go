@@ -69,6 +69,19 @@ func (m *Manager) Unpack(ctx context.Context, reference string, identities []age
 	return u, err
 }
 
+// ReadHash returns the Hash that Unpack would find, without writing a file.
+func (m *Manager) ReadHash(ctx context.Context, reference string, identities []age.Identity) (string, error) {
+	content, _, err := m.open(ctx, reference)
+	if err != nil {
+		return "", err
+	}
+	defer content.Close() //nolint:errcheck // The file is only read.
+	return etcd.HashSnapshot(func(w io.Writer) error {
+		_, err := archive.Read(store.NewContextReader(ctx, content), identities, etcd.IsDatabase, func(int64) (io.Writer, error) { return w, nil })
+		return err
+	})
+}
+
 // ReadContents reads and checks a backup, but discards its snapshot.
 func (m *Manager) ReadContents(ctx context.Context, reference string, identities []age.Identity) (archive.Contents, error) {
 	content, _, err := m.open(ctx, reference)
@@ -87,8 +100,8 @@ func (m *Manager) ReadContents(ctx context.Context, reference string, identities
 }
 
 const (
-	// walBytes is the size of the two segments of its write-ahead log that etcd allocates at its start.
-	walBytes = 128 << 20
+	// WALBytes is the size of the two segments of its write-ahead log that etcd allocates at its start.
+	WALBytes = 128 << 20
 	// spaceStepBytes is how much of a snapshot of unknown size is written between two checks of the free space.
 	spaceStepBytes = 16 << 20
 )
@@ -103,7 +116,7 @@ type snapshotWriter struct {
 
 func (w *snapshotWriter) reserve(size int64) error {
 	w.reservedBytes = size
-	return w.space.Check(filepath.Dir(w.file.Name()), 2*size+walBytes-w.writtenBytes)
+	return w.space.Check(filepath.Dir(w.file.Name()), 2*size+WALBytes-w.writtenBytes)
 }
 
 func (w *snapshotWriter) Write(p []byte) (int, error) {

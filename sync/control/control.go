@@ -60,7 +60,7 @@ const maxReasonBytes = 200
 func (n Node) Hold(pod, reason string) (CommandResult, error) {
 	reason = sanitize.Text(reason, maxReasonBytes)
 	if pod == "" {
-		return n.holdNode(reason)
+		return n.holdNode(reason, false)
 	}
 	pod, err := n.resolvePod(pod)
 	if err != nil {
@@ -74,9 +74,15 @@ func (n Node) Hold(pod, reason string) (CommandResult, error) {
 	}, fmt.Sprintf("held: changes that affect Pod %s will not start until you run `perch release --pod %s`", pod, pod))
 }
 
+// HoldAfterRestore holds the node, but lets its stand-ins run, without which the API server may stay unreachable.
+func (n Node) HoldAfterRestore() error {
+	_, err := n.holdNode("a restore of etcd also rewinds the fleet's pauses and blocks", true)
+	return err
+}
+
 // holdNode holds the node. It also cancels a rollback that has not started or has failed, which would otherwise start
 // later.
-func (n Node) holdNode(reason string) (CommandResult, error) {
+func (n Node) holdNode(reason string, keepsStandIns bool) (CommandResult, error) {
 	// The error is ignored because it must be possible to hold a node whose state is corrupt.
 	stored, _ := state.Read(n.Dir)
 	canceled := ""
@@ -92,6 +98,7 @@ func (n Node) holdNode(reason string) (CommandResult, error) {
 		hold := n.newHold(previous, reason)
 		hold.Revision = previous.Revision
 		hold.Overrides = previous.Overrides
+		hold.KeepsStandIns = keepsStandIns
 		h.Node = &hold
 	}, "held: no new changes will start on this node until you run `perch release`; a change in progress will still finish or roll back")
 	if err != nil {

@@ -1,7 +1,9 @@
 package etcd
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -55,7 +57,13 @@ func (d Data) CheckRoomToDefragment(inUseBytes int64) error {
 	if d.DatabaseDir == "" {
 		return nil
 	}
-	if err := unix.Statfs(d.DatabaseDir, &fs); err != nil {
+	// The agent cannot enter the data directory of an etcd that is not root, but it can ask about that directory itself.
+	err := unix.Statfs(d.DatabaseDir, &fs)
+	for dir := d.DatabaseDir; errors.Is(err, unix.EACCES) && dir != "/"; {
+		dir = filepath.Dir(dir)
+		err = unix.Statfs(dir, &fs)
+	}
+	if err != nil {
 		return fmt.Errorf("check free space in %s: %w", d.DatabaseDir, err)
 	}
 	if free := int64(fs.Bavail) * int64(fs.Bsize); free < inUseBytes+inUseBytes/5 { //nolint:gosec,unconvert // Block counts are far below 2^63, and macOS has other types.

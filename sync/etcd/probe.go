@@ -8,8 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Sighting is what answers at the address of a member, which may by now belong to another cluster.
-type Sighting struct {
+// ProbeResult describes the etcd at the address of a member, which may by now belong to another cluster.
+type ProbeResult struct {
 	Name string
 	// IsRunning is true if the address accepts connections. A member that has started without a quorum does no more than that.
 	IsRunning bool
@@ -17,39 +17,41 @@ type Sighting struct {
 	ClusterID uint64
 	Revision  int64
 	HasLeader bool
+	// FrozenRevision is the argument of Client.Freeze, or zero if the cluster is not frozen.
+	FrozenRevision int64
 }
 
 // Probe queries the members concurrently, with the certificates of a Pod. That Pod need not run.
-func (e *Client) Probe(ctx context.Context, pod *corev1.Pod, members []Member) ([]Sighting, error) {
+func (e *Client) Probe(ctx context.Context, pod *corev1.Pod, members []Member) ([]ProbeResult, error) {
 	local, err := e.locateMember(pod)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
-	sightings := make([]Sighting, len(members))
+	probes := make([]ProbeResult, len(members))
 	var mutex sync.Mutex
 	var requests sync.WaitGroup
 	for i, m := range members {
-		sightings[i].Name = m.Name
+		probes[i].Name = m.Name
 		endpoints := listRemoteEndpoints(m)
 		if m.Name == local.name {
 			endpoints = []string{local.endpoint}
 		}
 		for _, endpoint := range endpoints {
 			requests.Go(func() {
-				sighting := local.dialer.probe(ctx, endpoint)
-				sighting.Name = m.Name
+				result := local.dialer.probe(ctx, endpoint)
+				result.Name = m.Name
 				mutex.Lock()
 				defer mutex.Unlock()
-				if sighting.IsRunning && sightings[i].ClusterID == 0 {
-					sightings[i] = sighting
+				if result.IsRunning && probes[i].ClusterID == 0 {
+					probes[i] = result
 				}
 			})
 		}
 	}
 	requests.Wait()
-	return sightings, nil
+	return probes, nil
 }
 
 // listRemoteEndpoints omits the loopback addresses of a member, at which the local member would respond.
@@ -62,16 +64,22 @@ func listRemoteEndpoints(m Member) (endpoints []string) {
 	return endpoints
 }
 
-func (k dialer) probe(ctx context.Context, endpoint string) (sighting Sighting) {
+func (k dialer) probe(ctx context.Context, endpoint string) (result ProbeResult) {
 	u, err := url.Parse(endpoint)
 	if err != nil {
-		return sighting
+		return result
 	}
 	conn, err := k.dial(ctx, "tcp", u.Host)
 	if err != nil {
-		return sighting
+		return result
 	}
 	_ = conn.Close()                        // Nothing was written.
 	status, _ := k.getStatus(ctx, endpoint) // Without a response, the status is nil.
-	return Sighting{IsRunning: true, ClusterID: status.GetHeader().GetClusterId(), Revision: status.GetHeader().GetRevision(), HasLeader: status.GetLeader() != 0}
+	return ProbeResult{
+		IsRunning:      true,
+		ClusterID:      status.GetHeader().GetClusterId(),
+		Revision:       status.GetHeader().GetRevision(),
+		HasLeader:      status.GetLeader() != 0,
+		FrozenRevision: findFrozenRevision(status),
+	}
 }

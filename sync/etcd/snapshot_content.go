@@ -30,6 +30,8 @@ type SnapshotInfo struct {
 	ClusterVersion string
 	// Members lists the voting members that have started, sorted by name.
 	Members []Member
+	// FrozenRevision is the argument of Client.Freeze, or zero if the data is from before such a call.
+	FrozenRevision int64
 }
 
 // VerifySnapshot rereads a snapshot and checks it against its trailing hash, as etcdutl does before a restore. It returns
@@ -63,6 +65,19 @@ func CompleteSnapshot(file *os.File) (isCopy bool, err error) {
 		_, err = file.Write(sum.Sum(nil))
 	}
 	return true, err
+}
+
+// HashSnapshot returns the hash that VerifySnapshot would return for the content that write produces, after CompleteSnapshot.
+func HashSnapshot(write func(io.Writer) error) (string, error) {
+	verifier := newSnapshotVerifier()
+	if err := write(verifier); err != nil {
+		return "", err
+	}
+	if verifier.size%pageAlignmentBytes != 0 {
+		return hex.EncodeToString(verifier.tail), nil
+	}
+	_, _ = verifier.hash.Write(verifier.tail) // A hash returns no error.
+	return hex.EncodeToString(verifier.hash.Sum(nil)), nil
 }
 
 // snapshotVerifier checks a snapshot that is written to it.
@@ -142,6 +157,9 @@ func InspectSnapshot(path string) (info SnapshotInfo, err error) {
 		}
 		if members := tx.Bucket([]byte("members")); members != nil {
 			info.Members = decodeMembers(members)
+		}
+		if alarms := tx.Bucket([]byte("alarm")); alarms != nil {
+			info.FrozenRevision = readFrozenRevision(alarms)
 		}
 		if cluster := tx.Bucket([]byte("cluster")); cluster != nil {
 			info.ClusterVersion = string(cluster.Get([]byte("clusterVersion")))

@@ -2,6 +2,9 @@ package health
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -10,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// This file observes the temporary Pods of package rehearsal.
+// This file observes the temporary Pods of package temppod.
 
 // CountPods returns the number of Pods that count toward the kubelet's maxPods. If the kubelet does not expose its Pods,
 // the result lacks those that have no sandbox yet.
@@ -61,4 +64,43 @@ func (n *Node) HasStarted(ctx context.Context, manifest render.Manifest) bool {
 		}
 	}
 	return false
+}
+
+// createTimeout is how long the kubelet may take to create a container whose sandbox and image are ready.
+const createTimeout = time.Minute
+
+// CheckCanStart returns an error if the kubelet has failed to create a container of a Pod. It returns nil while that is unknown.
+func (n *Node) CheckCanStart(ctx context.Context, manifest render.Manifest) error {
+	pods, _, _ := n.client.DiscoverPods(ctx) // A kubelet that has not reached its API server may not list its Pods.
+	for _, pod := range pods {
+		if pod.Namespace != manifest.Namespace || pod.Name != n.staticPodName(manifest) {
+			continue
+		}
+		if pod.Status.Phase == corev1.PodFailed && len(pod.Status.InitContainerStatuses)+len(pod.Status.ContainerStatuses) == 0 {
+			return fmt.Errorf("the kubelet has rejected it: %s: %s", pod.Status.Reason, pod.Status.Message)
+		}
+		for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+			if err := checkWaitingState(pod.Name, container); err != nil {
+				return err
+			}
+		}
+	}
+	sandboxes, _ := n.client.ListReadySandboxes(ctx) // The caller asks again after an error.
+	for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
+		isOverdue := sandbox.CreatedAt > 0 && time.Since(time.Unix(0, sandbox.CreatedAt)) > createTimeout
+		if isOverdue && !n.HasStarted(ctx, manifest) && n.describeMissingImage(ctx, manifest) == "" {
+			return fmt.Errorf("the kubelet has created no container within %s", createTimeout)
+		}
+	}
+	return nil
+}
+
+// CheckRunning returns an error unless the kubelet and the container runtime respond. Unlike CheckReachable, it accepts a
+// kubelet that has not reached its API server, which still starts Pods.
+func (n *Node) CheckRunning(ctx context.Context) error {
+	if err := n.client.CheckHealthz(ctx); err != nil {
+		return err
+	}
+	_, err := n.client.ListReadySandboxes(ctx)
+	return err
 }

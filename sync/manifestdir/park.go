@@ -44,6 +44,9 @@ func (d *Dir) WriteParked(file string, data []byte) error {
 	return durable.WriteFile(d.parkedPath(file), data)
 }
 
+// RemoveParked removes a manifest that WriteParked has written.
+func (d *Dir) RemoveParked(file string) error { return durable.Remove(d.parkedPath(file)) }
+
 // ListParked returns the parked manifests under their real names.
 func (d *Dir) ListParked() (parked render.Manifests, err error) {
 	entries, err := os.ReadDir(d.path)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/standin"
@@ -47,6 +48,8 @@ type StandInManager struct {
 	volumes    VolumeManager
 	normalPods func(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
 	ledger     ledger
+	// isRestoring is true if a restore of etcd owns the state, which must then not be written.
+	isRestoring bool
 }
 
 // StandInManager returns the component that starts and stops stand-ins.
@@ -66,6 +69,14 @@ func (r *Rollout) StandInManager() StandInManager {
 // Call it every ten seconds. During a change, call it only from Options.CheckStandIns.
 func (s StandInManager) SyncStandIns(ctx context.Context) []state.StandIn {
 	return s.syncAll(ctx, s.desiredStandIns())
+}
+
+// SyncStandInsDuringRestore is like SyncStandIns for a suspended agent. It leaves the control plane to the restore, which
+// decides when an API server may start.
+func (s StandInManager) SyncStandInsDuringRestore(ctx context.Context) {
+	s.isRestoring = true
+	owned, _ := s.ledger.ownedRevision() // The agent reports the error once it runs again.
+	s.syncAll(ctx, slices.DeleteFunc(filterStandIns(owned.Manifests), func(m render.Manifest) bool { return len(controlplane.Detect(m.Pod)) > 0 }))
 }
 
 // desiredStandIns returns the stand-ins of the revision that the node should run. It ignores errors, because the next
@@ -169,18 +180,21 @@ func (s StandInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) e
 	if err := s.volumes.writeVolumes(set); err != nil { // They may have been deleted while no Pod mounted them.
 		return err
 	}
-	attempt, err := s.ledger.newAttempt(scan, 1)
-	if err != nil {
-		s.log.WithError(err).Warn("failed to save the state; starting the stand-in anyway")
+	attempt := max(s.store.State().Attempt, scan.HighestAttempt()) + 1
+	if !s.isRestoring {
+		var err error
+		if attempt, err = s.ledger.newAttempt(scan, 1); err != nil {
+			s.log.WithError(err).Warn("failed to save the state; starting the stand-in anyway")
+		}
 	}
 	return s.dir.Apply(manifestdir.Change{Action: manifestdir.Add, File: m.File, New: &m}, attempt)
 }
 
-// isHeld reports whether the node or this Pod is held for manual work. A node that is held at a revision keeps managing
-// the stand-ins of that revision.
+// isHeld reports whether the node or this Pod is held for manual work. A node that is held at a revision, or by a
+// restore, keeps managing its stand-ins.
 func (s StandInManager) isHeld(m render.Manifest) bool {
 	holds := s.store.Holds()
-	isNodeHeld := holds.Node != nil && holds.Node.Revision == ""
+	isNodeHeld := holds.Node != nil && holds.Node.Revision == "" && !holds.Node.KeepsStandIns
 	return isNodeHeld || len(holds.FilterHeld([]string{m.String()})) > 0
 }
 

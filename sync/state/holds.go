@@ -44,6 +44,8 @@ type Hold struct {
 	Revision string `json:"revision,omitempty"`
 	// Overrides lists the guard overrides for that revision.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
+	// KeepsStandIns is true for the hold of a restore, which stops only changes. An operator's hold also stops stand-ins.
+	KeepsStandIns bool `json:"keepsStandIns,omitempty"`
 	// File is the path of the file that causes the hold. It is empty if a command has set the hold.
 	File string `json:"file,omitempty"`
 }

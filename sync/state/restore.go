@@ -37,8 +37,12 @@ type Restore struct {
 	Started time.Time    `json:"started"`
 	// Command holds the arguments that identify the operator's request, so that the same command continues it.
 	Command string `json:"command"`
-	// IsUndo is true if the restore is being undone, or has been.
+	// IsUndo is true if Incoming is the member's own earlier data rather than a restored snapshot. An undo that raises the
+	// revision ends with a journal in which this is false.
 	IsUndo bool `json:"undo,omitempty"`
+	// WasServed is true if clients may have seen a higher revision than that of the data in Original. A finished restore
+	// implies it.
+	WasServed bool `json:"served,omitempty"`
 	// Revision is the revision at which the restored cluster starts.
 	Revision int64 `json:"revision"`
 	// ClusterID is the ID of the restored cluster.
@@ -46,6 +50,8 @@ type Restore struct {
 	// Members lists the members of the restored cluster, and LeftOut the earlier ones that are not among them.
 	Members []EtcdMember `json:"members"`
 	LeftOut []EtcdMember `json:"leftOut,omitempty"`
+	// ConfirmedOff names the members that an undo does not wait for, because the restore has left them out.
+	ConfirmedOff []string `json:"confirmedOff,omitempty"`
 
 	// DataDir is etcd's data directory on the host. WALDir is empty unless the write-ahead log is elsewhere.
 	DataDir string `json:"dataDir"`

@@ -41,6 +41,8 @@ type Runner struct {
 	temppod.Runner
 	// HasStarted reports whether a container of a temporary Pod is running or has exited.
 	HasStarted func(context.Context, render.Manifest) bool
+	// CheckCanStart returns an error if the kubelet has failed to create a container of a temporary Pod.
+	CheckCanStart func(context.Context, render.Manifest) error
 }
 
 // Request describes a restore drill.
@@ -61,8 +63,8 @@ type Request struct {
 	// IsInOutage starts the Pods even if the kubelet would not terminate them, as is the case until it has reached an API
 	// server. They never restart, and the drill kills their containers itself.
 	IsInOutage bool
-	// Visit, if not nil, receives each object with its path below the API server's prefix.
-	Visit func(path string, value []byte)
+	// OnWait, if not nil, receives the reason if the temporary Pod is slow to start.
+	OnWait func(reason string)
 }
 
 // Run restores a snapshot in a temporary Pod, starts etcd on it and reads it. A temporary API server must then read a
@@ -82,7 +84,7 @@ func (r *Runner) Run(ctx context.Context, d Request) temppod.Result {
 }
 
 func (r *Runner) run(ctx context.Context, d Request) (string, error) {
-	lock, err := r.Lock(ctx, temppod.LongLockTimeout)
+	lock, err := r.lock(ctx, d)
 	if err != nil {
 		return "", err
 	}
@@ -108,9 +110,7 @@ func (r *Runner) run(ctx context.Context, d Request) (string, error) {
 		}
 		return summary + "; this node has no API server to read them", nil
 	}
-	keys := keyring.Read(server.Settings, func(file string) ([]byte, error) {
-		return r.RealVolumes.ReadMountedFile(server.Manifest, server.Container, file)
-	})
+	keys := r.readKeys(server)
 	if err := checkKeys(d, server, keys, data); err != nil {
 		return "", err
 	}
@@ -156,6 +156,7 @@ func (r *Runner) readRestoredData(ctx context.Context, lock *manifestdir.Rehears
 	}
 	defer stop()
 	socket := etcd.Socket(filepath.Join(d.Dir, clientSocket))
+	start := r.newStartWatcher(d, pod)
 	for pingErr := socket.Ping(ctx); pingErr != nil; pingErr = socket.Ping(ctx) {
 		if errors.Is(pingErr, etcd.ErrAuthEnabled) {
 			return nil, temppod.NewVerdictError(temppod.Inconclusive, "etcd restored the snapshot, but its authentication is enabled, and denies the drill's reads")
@@ -163,17 +164,15 @@ func (r *Runner) readRestoredData(ctx context.Context, lock *manifestdir.Rehears
 		if err := r.checkExits(ctx, pod); err != nil {
 			return nil, err
 		}
+		if err := start.check(ctx); err != nil {
+			return nil, err
+		}
 		if !wait.Sleep(ctx, pingInterval) {
 			return nil, context.Cause(ctx)
 		}
 	}
 	data := &restoredData{}
-	err = socket.VisitValues(ctx, prefix, func(key string, value []byte) {
-		data.add(strings.TrimPrefix(key, prefix), value)
-		if d.Visit != nil {
-			d.Visit(strings.TrimPrefix(key, prefix), value)
-		}
-	})
+	err = socket.VisitValues(ctx, prefix, func(key string, value []byte) { data.add(strings.TrimPrefix(key, prefix), value) })
 	if err != nil {
 		wait.Sleep(ctx, exitDelay) // The runtime reports an exit only after the connection has closed.
 		return nil, cmp.Or(r.checkExits(ctx, pod), err)

@@ -105,7 +105,7 @@ func newRunner(t *testing.T) *Runner {
 	return &Runner{Runner: temppod.Runner{
 		Dir: manifestdir.New(t.TempDir()), Node: node, Host: node, Log: log, MaxPods: 110,
 		RealVolumes: volumes.New(t.TempDir()), VolumesDir: node.volumesDir, Heartbeat: func() {},
-	}}
+	}, HasStarted: func(context.Context, render.Manifest) bool { return true }}
 }
 
 const drillServerYAML = `apiVersion: v1

@@ -23,7 +23,7 @@ const RestoredDir = "restored"
 // RestoreSnapshot runs "snapshot restore" with the given arguments on the snapshot of a drill. An operator needs this in
 // an outage, so it has no memory limit, and does not depend on the kubelet's API server.
 func (r *Runner) RestoreSnapshot(ctx context.Context, d Request, arguments []string) error {
-	lock, err := r.Lock(ctx, temppod.LongLockTimeout)
+	lock, err := r.lock(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -45,6 +45,7 @@ func (r *Runner) RestoreSnapshot(ctx context.Context, d Request, arguments []str
 		return err
 	}
 	defer r.Kill(ctx, []*temppod.Pod{pod})
+	start := r.newStartWatcher(d, pod)
 	for started := time.Now(); wait.Sleep(ctx, temppod.PollInterval); {
 		exits, _ := r.Node.ExitedContainers(ctx, pod.Manifest) // The next round asks again.
 		if exit, hasExited := exits[restoreContainer]; hasExited && exit.Code == 0 {
@@ -52,9 +53,11 @@ func (r *Runner) RestoreSnapshot(ctx context.Context, d Request, arguments []str
 		} else if hasExited {
 			return errors.New(describeExit(pod, pod.Steps[0], exit).Message)
 		}
-		hasNotStarted := time.Since(started) > drillTimeout && !r.HasStarted(ctx, pod.Manifest)
-		if hasNotStarted || time.Since(started) > restoreTimeout {
-			return fmt.Errorf("the temporary Pod with the image %s did not start or finish; check `journalctl -u kubelet`", container.Image)
+		if err := start.check(ctx); err != nil {
+			return err
+		}
+		if time.Since(started) > restoreTimeout {
+			return fmt.Errorf("the temporary Pod did not finish within %s", restoreTimeout)
 		}
 	}
 	return context.Cause(ctx)

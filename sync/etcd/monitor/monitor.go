@@ -102,10 +102,10 @@ func (m *Monitor) compareClusters(ctx context.Context, member render.Manifest, o
 			o.Others = append(o.Others, state.EtcdMember{ID: other.ID, Name: other.Name, ClientURLs: other.ClientURLs})
 		}
 	}
-	sightings, _ := m.Etcd.Probe(ctx, member.Pod, etcd.ToMembers(o.Others)) // Without certificates, no member is seen.
+	probes, _ := m.Etcd.Probe(ctx, member.Pod, etcd.ToMembers(o.Others)) // Without certificates, no member is seen.
 	o.Foreign = nil
 	o.IsOutdated = false
-	for _, other := range sightings {
+	for _, other := range probes {
 		if clusterID != 0 && other.ClusterID != 0 && other.ClusterID != clusterID {
 			o.Foreign = append(o.Foreign, other.Name)
 			// A restore raises the revision above that of the old cluster.

@@ -53,7 +53,7 @@ func withCluster(o *cli.Options, cmd *cobra.Command, run func(*cobra.Command, ma
 		if err != nil {
 			return toExitError(err)
 		}
-		return toExitError(run(cmd, maintenance.Cluster{Etcd: manager.Etcd, Member: member, Operator: flags.newOperator(cmd), IsDryRun: flags.isDryRun}, args))
+		return toExitError(run(cmd, maintenance.Cluster{Etcd: manager.Etcd, Member: member, Operator: flags.newOperator(flags.newConsole(cmd))}, args))
 	}
 	return cmd
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/restore"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
@@ -61,22 +60,19 @@ Kubernetes only below --allow-path, which --yes does not imply.`,
 			if err := secretfile.UseServiceCredentials(); err != nil {
 				return cli.WrapFailure(err)
 			}
-			operator := flags.newOperator(cmd)
+			console := flags.newConsole(cmd)
 			if identityFiles.hasConsumedStdin(cmd) {
 				answers, err := os.Open(terminalPath)
 				if err == nil { // Without a terminal, only --yes can confirm.
 					defer answers.Close() //nolint:errcheck // The terminal is only read.
-					operator.answers.Reset(answers)
+					console.answers.Reset(answers)
 				}
 			}
 			request.IdentityFiles = identityFiles.listReusable()
-			request.IsDryRun = flags.isDryRun
-			runner := &restore.Runner{
-				LoadConfig: func() (config.AgentConfiguration, error) { return config.Load(o.ConfigPath) },
-				Version:    cli.Version,
-				Operator:   operator,
-				Log:        newLogger(o, cmd),
-			}
+			log := newLogger(o, cmd)
+			loader := &machineLoader{configPath: o.ConfigPath, log: log}
+			defer loader.close()
+			runner := &restore.Runner{Load: loader.load, Version: cli.Version, Operator: flags.newOperator(console), Log: log}
 			return toExitError(runner.Run(cmd.Context(), request))
 		},
 	}

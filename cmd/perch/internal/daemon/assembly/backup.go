@@ -37,18 +37,24 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 	}
 	machineID, _ := os.ReadFile("/etc/machine-id") // Without one, the state directory identifies the machine.
 	return &backup.Manager{
-		MachineID:      strings.TrimSpace(string(machineID)),
-		Config:         c.Backup,
-		Node:           c.Node.Name,
-		Version:        version,
-		StateDir:       c.State.Dir,
-		ManifestDir:    c.Kubelet.StaticPodPath,
-		Host:           c.BackupHost(),
-		Volumes:        volumes.New(c.State.Volumes),
-		Etcd:           members,
-		Etcdutl:        c.Etcd.Etcdutl,
-		Space:          c.BackupSpace(),
-		NewDrillRunner: func() (*drill.Runner, func() error, error) { return NewDrillRunner(c, log) },
+		MachineID:   strings.TrimSpace(string(machineID)),
+		Config:      c.Backup,
+		Node:        c.Node.Name,
+		Version:     version,
+		StateDir:    c.State.Dir,
+		ManifestDir: c.Kubelet.StaticPodPath,
+		Host:        c.BackupHost(),
+		Volumes:     volumes.New(c.State.Volumes),
+		Etcd:        members,
+		Etcdutl:     c.Etcd.Etcdutl,
+		Space:       c.BackupSpace(),
+		NewDrillRunner: func() (*drill.Runner, func() error, error) {
+			node, err := health.New(HealthConfig(c))
+			if err != nil {
+				return nil, nil, err
+			}
+			return NewDrillRunner(c, node, log), node.Close, nil
+		},
 		IsAgentRunning: func() bool {
 			conn, err := net.DialTimeout("unix", c.Socket, time.Second)
 			return err == nil && conn.Close() == nil
@@ -57,15 +63,11 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 	}, nil
 }
 
-// NewDrillRunner returns a runner that shares nothing with the agent's loop, and the function that releases it.
-func NewDrillRunner(c config.AgentConfiguration, log logrus.FieldLogger) (*drill.Runner, func() error, error) {
-	node, err := health.New(HealthConfig(c))
-	if err != nil {
-		return nil, nil, err
-	}
+// NewDrillRunner returns a runner that shares nothing with the agent's loop.
+func NewDrillRunner(c config.AgentConfiguration, node *health.Node, log logrus.FieldLogger) *drill.Runner {
 	n := &Node{config: c, options: Options{Log: log}}
 	runner := n.newPodRunner(manifestdir.New(c.Kubelet.StaticPodPath), localKubelet{Node: node})
-	return &drill.Runner{Runner: runner, HasStarted: node.HasStarted}, node.Close, nil
+	return &drill.Runner{Runner: runner, HasStarted: node.HasStarted, CheckCanStart: node.CheckCanStart}
 }
 
 // wireBackups makes the agent report on etcd's data and its backups. Only the daemon runs their schedule.

@@ -101,13 +101,9 @@ func (s *Service) waitForRestore(ctx context.Context, c config.AgentConfiguratio
 	}
 	s.Options.Log.WithError(err).Warn("the agent is suspended")
 	notifySystemd(daemon.SdNotifyReady)
-	for state.CheckNoRestore(c.State.Dir) != nil {
-		s.watchdog.feed(0)
-		if !wait.Sleep(ctx, restoreCheckInterval) {
-			return false
-		}
-	}
-	return true
+	options := s.Options
+	options.OnHeartbeat = s.watchdog.feed
+	return awaitRestore(ctx, c, options)
 }
 
 // runAgent runs one agent. It returns the next configuration after a reload, or nil if the context was canceled.

@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
@@ -31,11 +33,11 @@ const (
 func (c Cluster) Defragment(ctx context.Context) error {
 	status, err := c.readHealthyStatus(ctx)
 	if err != nil {
-		return refuse("%v; a member serves nothing while it is defragmented, so all others must be healthy", err)
+		return operator.Refuse("%v; a member serves nothing while it is defragmented, so all others must be healthy; %s", err, adviseOnUnhealthyCluster(status))
 	}
 	isFull := len(status.Alarms) > 0
 	if !isFull && findNext(status, nil) == nil {
-		c.Operator.Say("No member has more than %d%% of its database unused. Nothing was changed.", minUnusedPercent)
+		c.Operator.Reportf("No member has more than %d%% of its database unused. Nothing was changed.", minUnusedPercent)
 		return nil
 	}
 	if !isFull { // With a full database, the compaction comes first, because a restart needs it too.
@@ -44,12 +46,12 @@ func (c Cluster) Defragment(ctx context.Context) error {
 		}
 	}
 	c.showDefragmentation(status)
-	if isConfirmed, err := c.confirm("Defragment now? Requests to each member stall meanwhile."); !isConfirmed {
+	if isConfirmed, err := c.Operator.Approve("Defragment now? Requests to each member stall meanwhile."); !isConfirmed {
 		return err
 	}
 	if isFull {
 		// The API server cannot compact, because it starts each compaction with a write.
-		c.Operator.Say("Compacting up to revision %d.", status.Local().Revision)
+		c.Operator.Reportf("Compacting up to revision %d.", status.Local().Revision)
 		if err := c.Etcd.Compact(ctx, c.Member.Pod, status.Local().Revision); err != nil {
 			return err
 		}
@@ -90,6 +92,20 @@ func (c Cluster) readHealthyStatus(ctx context.Context) (etcd.ClusterStatus, err
 	return status, nil
 }
 
+// adviseOnUnhealthyCluster returns the next step for a cluster that cannot be defragmented. etcd changes its members even
+// while its database is full.
+func adviseOnUnhealthyCluster(status etcd.ClusterStatus) string {
+	i := slices.IndexFunc(status.Members, func(m etcd.MemberStatus) bool { return m.Error != "" || m.IsLearner })
+	switch {
+	case len(status.Members) > 0 && !status.HasQuorum:
+		return "start the members that are down, or run `perch etcd restore --from-member`"
+	case i >= 0:
+		return fmt.Sprintf("repair that member, or run `perch etcd remove-member %s` and then this command again", cmp.Or(status.Members[i].Name, status.Members[i].ID))
+	default:
+		return "see `perch etcd status`"
+	}
+}
+
 // findNext returns the member to defragment next, or nil.
 func findNext(status etcd.ClusterStatus, done []string) (next *etcd.MemberStatus) {
 	for _, m := range status.Members {
@@ -110,7 +126,7 @@ func (c Cluster) checkVersions(status etcd.ClusterStatus) error {
 	for _, m := range status.Members {
 		if !etcd.CanDefragmentOnline(m.Version, len(status.Members) == 1) {
 			v, _ := version.ParseGeneric(m.Version) // Without a version, the flag is that of the newest.
-			return refuse("member %s runs etcd %s, which can be damaged if it is defragmented while it runs; add %s to etcd's manifests instead, "+
+			return operator.Refuse("member %s runs etcd %s, which can be damaged if it is defragmented while it runs; add %s to etcd's manifests instead, "+
 				"so that each member defragments whenever it restarts, as docs/disaster.md describes", m.Name, m.Version, etcd.StartupDefragmentationFlag(v))
 		}
 	}
@@ -123,17 +139,18 @@ func (c Cluster) showDefragmentation(status etcd.ClusterStatus) {
 		members = append(members, fmt.Sprintf("%s (%s, of which %s in use)", m.Name, humanize.Bytes(m.SizeBytes), humanize.Bytes(m.InUseBytes)))
 	}
 	if len(status.Alarms) > 0 {
-		c.Operator.Show("Full", "the history is compacted first, which makes watchers list again, and the alarms are disarmed afterward")
+		c.Operator.PrintField("Full", "the history is compacted first, which makes watchers list again, and the alarms are disarmed afterward")
 	}
-	c.Operator.Show("Members", strings.Join(members, ", ")+"; one at a time, and the leader last")
+	c.Operator.PrintField("Members", strings.Join(members, ", ")+"; one at a time, and the leader last")
 	if len(status.Members) > 1 {
-		c.Operator.Show("Disks", "each member needs its size in use as free space; perch can check that only on this node")
+		c.Operator.PrintField("Disks", "each member needs its size in use as free space; perch can check that only on this node")
 	}
 }
 
 // awaitTurn waits until all members are healthy, no snapshot of the next one is being taken, and no agent is about to stop a
 // member. It returns a nil member if none is left.
 func (c Cluster) awaitTurn(ctx context.Context, done []string) (status etcd.ClusterStatus, next *etcd.MemberStatus, err error) {
+	var hasWarned bool
 	check := func() error {
 		if status, err = c.readHealthyStatus(ctx); err != nil {
 			return err
@@ -142,8 +159,9 @@ func (c Cluster) awaitTurn(ctx context.Context, done []string) (status etcd.Clus
 			return nil
 		}
 		isStreaming, err := c.Etcd.IsStreamingSnapshot(ctx, c.Member.Pod, *next)
-		if err != nil {
-			c.Operator.Say("Warning: perch cannot tell whether a backup is running: %v.", err)
+		if err != nil && !hasWarned {
+			hasWarned = true
+			c.Operator.Reportf("Warning: perch cannot tell whether a backup is running: %v.", err)
 		}
 		if isStreaming {
 			return fmt.Errorf("a snapshot of member %s is being taken", next.Name)
@@ -154,19 +172,10 @@ func (c Cluster) awaitTurn(ctx context.Context, done []string) (status etcd.Clus
 		}
 		return nil
 	}
-	var reported string
-	for deadline := time.Now().Add(readyTimeout); ; {
-		reason := check()
-		switch {
-		case reason == nil:
-			return status, next, nil
-		case time.Now().After(deadline) || !wait.Sleep(ctx, time.Second):
-			return status, nil, fmt.Errorf("stopped waiting: %w; run the command again to continue", reason)
-		case reason.Error() != reported:
-			reported = reason.Error()
-			c.Operator.Say("Waiting: %s.", reported)
-		}
+	if err := c.Operator.Await(ctx, readyTimeout, check); err != nil {
+		return status, nil, fmt.Errorf("stopped waiting: %w; run the command again to continue", err)
 	}
+	return status, next, nil
 }
 
 func (c Cluster) defragmentMember(ctx context.Context, status etcd.ClusterStatus, m etcd.MemberStatus) error {
@@ -175,15 +184,15 @@ func (c Cluster) defragmentMember(ctx context.Context, status etcd.ClusterStatus
 	}
 	// Members usually have equal disks, so this node's stands for the others until it has gained room itself.
 	if err := etcd.LocateData(c.Member).CheckRoomToDefragment(m.InUseBytes); err != nil {
-		return refuse("%v; free up space first", err)
+		return operator.Refuse("%v; free up space first", err)
 	}
-	c.Operator.Say("Defragmenting %s.", m.Name)
+	c.Operator.Reportf("Defragmenting %s.", m.Name)
 	return c.Etcd.Defragment(ctx, c.Member.Pod, m)
 }
 
 func (c Cluster) finishDefragmentation(ctx context.Context, status etcd.ClusterStatus) error {
 	for _, m := range status.Members {
-		c.Operator.Say("%s now has %s.", m.Name, humanize.Bytes(m.SizeBytes))
+		c.Operator.Reportf("%s now has %s.", m.Name, humanize.Bytes(m.SizeBytes))
 	}
 	if len(status.Alarms) == 0 {
 		return nil
@@ -195,6 +204,6 @@ func (c Cluster) finishDefragmentation(ctx context.Context, status etcd.ClusterS
 	if _, err := c.Etcd.DisarmAlarms(ctx, c.Member.Pod); err != nil {
 		return err
 	}
-	c.Operator.Say("Disarmed the alarms. etcd accepts writes again.")
+	c.Operator.Reportf("Disarmed the alarms. etcd accepts writes again.")
 	return nil
 }

@@ -2,12 +2,14 @@ package maintenance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
@@ -25,27 +27,32 @@ func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 	if target.Error != "" {
 		condition = "does not respond"
 	}
-	c.Operator.Show("Removes", fmt.Sprintf("%s (%s), which %s", target.Name, target.ID, condition))
-	c.Operator.Show("Remaining", strings.Join(remaining, ", "))
+	c.Operator.PrintField("Removes", fmt.Sprintf("%s (%s), which %s", target.Name, target.ID, condition))
+	c.Operator.PrintField("Remaining", strings.Join(remaining, ", "))
 	if len(remaining) == 2 {
-		c.Operator.Show("Warning", "with two members, the loss of either one costs the quorum; add a third one soon")
+		c.Operator.PrintField("Warning", "with two members, the loss of either one costs the quorum; add a third one soon")
 	}
-	if isConfirmed, err := c.confirm("Remove the member? It can return only with empty data."); !isConfirmed {
+	if isConfirmed, err := c.Operator.Approve("Remove the member? It can return only with empty data."); !isConfirmed {
 		return err
 	}
-	for deadline := time.Now().Add(removalTimeout); ; {
+	err = c.Operator.Await(ctx, removalTimeout, func() error {
 		// The cluster may have changed while the operator read the plan.
-		if _, _, err = c.planRemoval(ctx, target.ID); err != nil {
-			return err
+		if _, _, err := c.planRemoval(ctx, target.ID); err != nil {
+			return operator.Permanent(err)
 		}
-		if err = c.Etcd.RemoveMember(ctx, c.Member.Pod, target); err == nil {
-			break
+		err := c.Etcd.RemoveMember(ctx, c.Member.Pod, target)
+		if err != nil && !strings.Contains(err.Error(), "unhealthy cluster") {
+			return operator.Permanent(err)
 		}
-		if !strings.Contains(err.Error(), "unhealthy cluster") || time.Now().After(deadline) || !wait.Sleep(ctx, time.Second) {
-			return fmt.Errorf("remove member %s: %w; see `perch etcd status` for whether it is still listed", target.Name, err)
-		}
+		return err
+	})
+	if errors.As(err, new(*control.ConflictError)) {
+		return err
 	}
-	c.Operator.Say(`Removed %s. What is left to do:
+	if err != nil {
+		return fmt.Errorf("remove member %s: %w; see `perch etcd status` for whether it is still listed", target.Name, err)
+	}
+	c.Operator.Reportf(`Removed %s. What is left to do:
   1. If its machine still runs, run "systemctl disable --now perch" and "kubeadm reset" there.
   2. Delete its Node with kubectl. That frees its rollout slot.
   3. To replace it, join a machine with empty data as docs/disaster.md describes.
@@ -79,19 +86,19 @@ func selectRemoval(status etcd.ClusterStatus, name string) (target etcd.MemberSt
 		}
 	}
 	if matches != 1 {
-		return target, nil, refuse("%d members have the name or ID %q; the members are %s", matches, name, strings.Join(all, ", "))
+		return target, nil, operator.Refuse("%d members have the name or ID %q; the members are %s", matches, name, strings.Join(all, ", "))
 	}
 	target = status.Members[slices.IndexFunc(status.Members, isTarget)]
 	switch {
 	case !status.HasQuorum:
-		err = refuse("the cluster has no quorum, so it cannot change its members; start the others, or run `perch etcd restore --from-member`")
+		err = operator.Refuse("the cluster has no quorum, so it cannot change its members; start the others, or run `perch etcd restore --from-member`")
 	case len(remaining) == 0:
-		err = refuse("%s is the only member", target.Name)
+		err = operator.Refuse("%s is the only member", target.Name)
 	case healthy <= len(remaining)/2:
-		err = refuse("without %s, only %d of %d members would be healthy, which is no quorum; first repair or remove the ones that `perch etcd status` shows as down",
+		err = operator.Refuse("without %s, only %d of %d members would be healthy, which is no quorum; first repair or remove the ones that `perch etcd status` shows as down",
 			target.Name, healthy, len(remaining))
 	case target.IsLocal:
-		err = refuse("%s is this node's own member; run the command on a node that stays", target.Name)
+		err = operator.Refuse("%s is this node's own member; run the command on a node that stays", target.Name)
 	}
 	return target, remaining, err
 }

@@ -63,7 +63,7 @@ func wantCluster(t *testing.T, j state.Restore, subdir string, want uint64) {
 func newStoppedRunner(t *testing.T, hasSeparateWAL bool) *Runner {
 	t.Helper()
 	r := &Runner{journal: &state.Restore{DataDir: t.TempDir(), Incoming: "perch-restore-1", Outgoing: "before-1", Original: "before-1"}}
-	r.config.State.Dir = t.TempDir()
+	r.machine.Config.State.Dir = t.TempDir()
 	j := r.journal
 	if hasSeparateWAL {
 		j.WALDir = t.TempDir()
@@ -88,7 +88,7 @@ func swapUntil(t *testing.T, r *Runner, n int) (isFinished bool) {
 	err := r.swapData()
 	durable.FaultHook = nil
 	var readErr error
-	r.journal, readErr = state.ReadRestore(r.config.State.Dir)
+	r.journal, readErr = state.ReadRestore(r.machine.Config.State.Dir)
 	check(t, readErr)
 	return err == nil
 }

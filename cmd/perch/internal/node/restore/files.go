@@ -60,7 +60,7 @@ func (r *Runner) writeFile(rootPath string, file archive.File, dirs map[string]a
 		return err
 	}
 	// The kubelet rotates its certificate only if this file is a link (k8s.io/client-go/util/certificate, updateSymlink).
-	if file.Path == r.config.Kubelet.ClientCertificatePath() {
+	if file.Path == r.machine.Config.Kubelet.ClientCertificatePath() {
 		target := strings.Replace(name, "-current.pem", "-restored.pem", 1)
 		if err = dir.Rename(partial, target); err == nil {
 			err = dir.Symlink(target, name)
@@ -97,7 +97,7 @@ func (r *Runner) openDirectory(rootPath, path string, dirs map[string]archive.Di
 			return nil, err
 		}
 		// Pods read their Secrets with other users, so the files rely on the mode of the volumes directory.
-		if current == r.config.State.Volumes {
+		if current == r.machine.Config.State.Volumes {
 			if err := root.Chmod(name, 0o700); err != nil {
 				return nil, err
 			}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,17 +13,19 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 )
 
-// agreeingOperator records what a restore prints, and confirms everything, as --yes does.
-type agreeingOperator struct{ strings.Builder }
+// agreeingConsole records what a restore prints, and confirms everything, as --yes does.
+type agreeingConsole struct{ strings.Builder }
 
-func (o *agreeingOperator) Show(label, text string) { o.Say("%s: %s", label, text) }
-func (o *agreeingOperator) Say(format string, args ...any) {
+func (o *agreeingConsole) PrintField(label, text string) { o.Reportf("%s: %s", label, text) }
+func (o *agreeingConsole) Reportf(format string, args ...any) {
 	o.WriteString(fmt.Sprintf(format+"\n", args...))
 }
-func (o *agreeingOperator) Confirm(string) error { return nil }
+func (o *agreeingConsole) Confirm(string) error { return nil }
 
 const balancerManifest = `apiVersion: v1
 kind: Pod
@@ -39,7 +42,7 @@ spec:
 `
 
 // newMachine returns the runner of an empty machine below host, with a backup whose Pod and kubelet use files elsewhere there.
-func newMachine(t *testing.T, host string) (*Runner, *agreeingOperator) {
+func newMachine(t *testing.T, host string) (*Runner, *agreeingConsole) {
 	t.Helper()
 	uid, gid := os.Getuid(), os.Getgid()
 	description := archive.Description{Node: "cp-1", ManifestDir: host + "/kubernetes/manifests", DropInDir: host + "/drop-ins", Directories: map[string]archive.Directory{}}
@@ -69,12 +72,12 @@ func newMachine(t *testing.T, host string) (*Runner, *agreeingOperator) {
 	c.Node.Name = "cp-1"
 	c.Kubelet.KubeconfigPath = host + "/kubernetes/kubelet.conf"
 	c.Kubelet.StaticPodPath = description.ManifestDir
-	c.Kubelet.Restart = []string{"true"}
-	operator := &agreeingOperator{}
-	r := &Runner{Operator: operator, LoadConfig: func() (config.AgentConfiguration, error) { return c, nil }}
+	console := &agreeingConsole{}
+	machine := Machine{Config: c, Backups: &backup.Manager{ManifestDir: description.ManifestDir}, RestartKubelet: func(context.Context) error { return nil }}
+	r := &Runner{Operator: operator.Operator{Console: console}, Load: func() (Machine, error) { return machine, nil }}
 	r.request = Request{Backup: path, CommandLine: []string{"perch", "etcd", "restore", "my backup", "--yes"}}
-	check(t, r.loadConfig())
-	return r, operator
+	check(t, r.load())
+	return r, console
 }
 
 func allowMounts(r *Runner, host string) {
@@ -83,14 +86,14 @@ func allowMounts(r *Runner, host string) {
 
 func TestRunner_WritesMountedFilesOnlyWhereTheOperatorAllows(t *testing.T) {
 	host := t.TempDir()
-	r, operator := newMachine(t, host)
+	r, console := newMachine(t, host)
 	wantError(t, r.installFiles(t.Context()), "nothing was written")
 	if entries, err := os.ReadDir(host); err != nil || len(entries) > 0 {
 		t.Fatalf("the machine has %v, %v; want nothing", entries, err)
 	}
 	allowMounts(r, host)
-	if want := "perch etcd restore 'my backup' --yes --allow-path " + strings.Join(r.request.AllowedPaths, " --allow-path ") + "\n"; !strings.Contains(operator.String(), want) {
-		t.Errorf("the output lacks %q:\n%s", want, operator)
+	if want := "perch etcd restore 'my backup' --yes --allow-path " + strings.Join(r.request.AllowedPaths, " --allow-path ") + "\n"; !strings.Contains(console.String(), want) {
+		t.Errorf("the output lacks %q:\n%s", want, console)
 	}
 
 	check(t, os.Mkdir(host+"/tls", 0o755)) // A package may have created it.

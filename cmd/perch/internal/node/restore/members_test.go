@@ -51,21 +51,21 @@ func TestRunner_ChecksTheMembersThatAreLeftOut(t *testing.T) {
 	off := []string{"b"}
 	for name, test := range map[string]struct {
 		request Request
-		other   etcd.Sighting
+		other   etcd.ProbeResult
 		want    string
 	}{
 		"an unreachable one needs a confirmation": {want: "add --confirm-off b"},
 		"a confirmed one is accepted":             {request: Request{ConfirmedOff: off}},
-		"a running one cannot be confirmed":       {request: Request{ConfirmedOff: off}, other: etcd.Sighting{IsRunning: true}, want: "still runs"},
+		"a running one cannot be confirmed":       {request: Request{ConfirmedOff: off}, other: etcd.ProbeResult{IsRunning: true}, want: "still runs"},
 		"a misspelled name is refused":            {request: Request{ConfirmedOff: []string{"b", "x"}}, want: `"x" is not another member`},
-		"a quorum is not replaced":                {request: Request{FromMember: true}, other: etcd.Sighting{IsRunning: true, HasLeader: true}, want: "still has a quorum"},
-		"newer data is not discarded":             {request: Request{FromMember: true}, other: etcd.Sighting{IsRunning: true, Revision: 8}, want: "member b has newer data"},
+		"a quorum is not replaced":                {request: Request{FromMember: true}, other: etcd.ProbeResult{IsRunning: true, HasLeader: true}, want: "still has a quorum"},
+		"newer data is not discarded":             {request: Request{FromMember: true}, other: etcd.ProbeResult{IsRunning: true, Revision: 8}, want: "member b has newer data"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.other.Name = "b"
-			p := &plan{name: "a", known: newMembers("a", "b"), members: newMembers("a"), sightings: []etcd.Sighting{{Name: "a"}, test.other}}
+			p := &plan{name: "a", known: newMembers("a", "b"), members: newMembers("a"), probes: []etcd.ProbeResult{{Name: "a"}, test.other}}
 			p.source.Revision = 7
-			wantError(t, (&Runner{request: test.request}).checkMembers(t.Context(), p, ""), test.want)
+			wantError(t, (&Runner{request: test.request, confirmedOff: test.request.ConfirmedOff}).checkMembers(t.Context(), p, ""), test.want)
 		})
 	}
 }
@@ -74,7 +74,7 @@ func TestRunner_ChoosesOneIDForAllNodes(t *testing.T) {
 	// This revision is ahead of the clock, as it is soon after another restore.
 	current := time.Now().UnixMilli() + 5*etcd.MinRevisionBump
 	newPlan := func(hash string, revision int64, members ...string) *plan {
-		return &plan{name: "a", source: backup.Unpacked{Hash: hash}, known: newMembers("a"), members: newMembers(members...), sightings: []etcd.Sighting{{Revision: revision}}}
+		return &plan{name: "a", source: backup.Unpacked{Hash: hash}, known: newMembers("a"), members: newMembers(members...), probes: []etcd.ProbeResult{{Revision: revision}}}
 	}
 	first := newPlan("hash", current, "a", "b")
 	check(t, (&Runner{}).chooseID(t.Context(), first, ""))
@@ -113,34 +113,34 @@ func TestRunner_ChoosesOneIDForAllNodes(t *testing.T) {
 func TestCheckClusterIsComplete(t *testing.T) {
 	j := state.Restore{ClusterID: restoredCluster, Members: []state.EtcdMember{{Name: "0"}, {Name: "1"}}, LeftOut: []state.EtcdMember{{Name: "2"}}}
 	var (
-		restored = etcd.Sighting{IsRunning: true, ClusterID: restoredCluster, HasLeader: true}
-		old      = etcd.Sighting{IsRunning: true, ClusterID: oldCluster}
-		mute     = etcd.Sighting{IsRunning: true}
-		silent   = etcd.Sighting{}
+		restored = etcd.ProbeResult{IsRunning: true, ClusterID: restoredCluster, HasLeader: true}
+		old      = etcd.ProbeResult{IsRunning: true, ClusterID: oldCluster}
+		mute     = etcd.ProbeResult{IsRunning: true}
+		silent   = etcd.ProbeResult{}
 	)
 	for name, test := range map[string]struct {
-		sightings    []etcd.Sighting
+		probes       []etcd.ProbeResult
 		confirmedOff []string
 		want         string
 	}{
-		"all are restored":             {sightings: []etcd.Sighting{restored, restored, silent}},
-		"one still has the old data":   {sightings: []etcd.Sighting{restored, old, silent}, confirmedOff: []string{"1"}, want: "old cluster still answers on 1"},
-		"one that is left out is back": {sightings: []etcd.Sighting{restored, restored, mute}, want: "old cluster still answers on 2"},
-		"one may be cut off":           {sightings: []etcd.Sighting{restored, silent, silent}, want: "lacks 1"},
-		"one is confirmed to be off":   {sightings: []etcd.Sighting{restored, silent, silent}, confirmedOff: []string{"1"}},
-		"a confirmed one runs":         {sightings: []etcd.Sighting{restored, mute, silent}, confirmedOff: []string{"1"}, want: "lacks 1"},
+		"all are restored":             {probes: []etcd.ProbeResult{restored, restored, silent}},
+		"one still has the old data":   {probes: []etcd.ProbeResult{restored, old, silent}, confirmedOff: []string{"1"}, want: "old cluster still answers on 1"},
+		"one that is left out is back": {probes: []etcd.ProbeResult{restored, restored, mute}, want: "old cluster still answers on 2"},
+		"one may be cut off":           {probes: []etcd.ProbeResult{restored, silent, silent}, want: "lacks 1"},
+		"one is confirmed to be off":   {probes: []etcd.ProbeResult{restored, silent, silent}, confirmedOff: []string{"1"}},
+		"a confirmed one runs":         {probes: []etcd.ProbeResult{restored, mute, silent}, confirmedOff: []string{"1"}, want: "lacks 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for i := range test.sightings {
-				test.sightings[i].Name = strconv.Itoa(i)
+			for i := range test.probes {
+				test.probes[i].Name = strconv.Itoa(i)
 			}
-			wantError(t, checkClusterIsComplete(j, test.sightings, test.confirmedOff), test.want)
+			wantError(t, checkClusterIsComplete(j, test.probes, test.confirmedOff), test.want)
 		})
 	}
 	t.Run("an undo waits for the restored cluster to stop", func(t *testing.T) {
 		j.IsUndo = true
-		wantError(t, checkOtherClusterIsSilent(j, []etcd.Sighting{silent, restored}, nil), "restored cluster still answers")
-		wantError(t, checkOtherClusterIsSilent(j, []etcd.Sighting{silent, old}, nil), "")
+		wantError(t, checkOtherClusterIsSilent(j, []etcd.ProbeResult{silent, restored}), "restored cluster still answers")
+		wantError(t, checkOtherClusterIsSilent(j, []etcd.ProbeResult{silent, old}), "")
 	})
 }
 
@@ -150,6 +150,6 @@ func TestRunner_RefusesDataFromANewerEtcd(t *testing.T) {
 	for version, want := range map[string]string{"3.5.0": "", "3.6.0": "", "3.7.0": "the data is from etcd 3.7"} {
 		p := &plan{member: member}
 		p.source.ClusterVersion = version
-		wantError(t, (&Runner{}).checkSource(t.Context(), p, ""), want)
+		wantError(t, checkVersion(p), want)
 	}
 }

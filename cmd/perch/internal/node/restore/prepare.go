@@ -1,9 +1,7 @@
 package restore
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,21 +10,18 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
-	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup"
-	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/drill"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
-// rootCAPath is the object in which the controller manager publishes the cluster's CA.
-const rootCAPath = "configmaps/kube-system/kube-root-ca.crt"
+// kubeletTimeout covers a kubelet that has just been restarted.
+const kubeletTimeout = 20 * time.Second
 
 // plan is a restore whose new data is ready.
 type plan struct {
@@ -39,28 +34,38 @@ type plan struct {
 	source backup.Unpacked
 	// known lists all members that the snapshot or this node knows of, and members those of the new cluster.
 	known, members []etcd.Member
-	// sightings holds what answers at the addresses of the known members.
-	sightings []etcd.Sighting
+	// probes holds a result for each of the known members.
+	probes []etcd.ProbeResult
 	// localRevision is the revision of the data that is replaced, or zero.
 	localRevision int64
 	drill         temppod.Result
+	// isFrozen is true if the source is this member's copy of a cluster that an undo has frozen.
+	isFrozen bool
 }
 
 // prepare checks the request, and restores the snapshot beside the old data. It stops nothing.
 func (r *Runner) prepare(ctx context.Context) (*plan, error) {
-	p := &plan{}
-	var err error
-	if p.manifests, p.member, err = r.listManifests(); err != nil {
+	p, err := r.newPlan()
+	if err != nil {
 		return nil, err
 	}
-	if err := r.locateData(p); err != nil {
+	p.isFrozen = r.request.Undo && r.request.Backup == ""
+	r.nameDirectories(ctx, p)
+	if err := r.checkKubelet(ctx, p); err != nil {
+		return nil, err
+	}
+	if err := createDataDirs(p.journal, findOwner(p)); err != nil {
 		return nil, err
 	}
 	work := filepath.Join(p.journal.DataDir, p.journal.Incoming, "work")
 	if err := os.MkdirAll(work, 0o700); err != nil {
 		return nil, err
 	}
-	r.Operator.Say("Reading and checking the snapshot. Nothing is stopped yet.")
+	if r.journal.IsUnfinished() {
+		r.Operator.Reportf("Reading and checking the snapshot.")
+	} else {
+		r.Operator.Reportf("Reading and checking the snapshot. Nothing is stopped yet.")
+	}
 	steps := []func(context.Context, *plan, string) error{r.readSource, r.checkSource, r.findMembers, r.checkMembers, r.chooseID, r.buildData}
 	for _, step := range steps {
 		if err := step(ctx, p, work); err != nil {
@@ -70,6 +75,32 @@ func (r *Runner) prepare(ctx context.Context) (*plan, error) {
 	return p, nil
 }
 
+// newPlan returns a plan with this node's manifests and directories.
+func (r *Runner) newPlan() (p *plan, err error) {
+	p = &plan{}
+	if p.manifests, p.member, err = r.listManifests(); err != nil {
+		return nil, err
+	}
+	if err := r.checkOnlyManifest(p.manifests, p.member); err != nil {
+		return nil, err
+	}
+	return p, r.locateData(p)
+}
+
+// checkKubelet refuses a restore whose temporary Pod cannot run. It does not start the kubelet, which might start an etcd whose
+// data the operator has moved away.
+func (r *Runner) checkKubelet(ctx context.Context, p *plan) error {
+	err := r.Operator.Await(ctx, kubeletTimeout, func() error { return r.machine.Node.CheckRunning(ctx) })
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	advice := "start it with `" + quoteCommand(r.machine.Config.Kubelet.Restart) + "`"
+	if p.data.IsEmpty() && exists(filepath.Join(r.dir.Path(), p.member.File)) {
+		advice = "first put etcd's data back, or it will start empty, and then " + advice
+	}
+	return operator.Refuse("a restore needs the kubelet and the container runtime for a temporary Pod: %v; nothing was changed; %s, and run this command again", err, advice)
+}
+
 // locateData starts the journal with the directories of the member.
 func (r *Runner) locateData(p *plan) error {
 	p.data = etcd.LocateData(p.member)
@@ -77,117 +108,61 @@ func (r *Runner) locateData(p *plan) error {
 	dataDir, isDataDir := strings.CutSuffix(p.data.DatabaseDir, "/member/snap")
 	switch {
 	case !isDataDir || p.data.IsOpaque || !controlplane.IsResolved(p.name):
-		return refuse("perch cannot tell from the manifest of Pod %s what its member is called and where it has its data; "+
+		return operator.Refuse("perch cannot tell from the manifest of Pod %s what its member is called and where it has its data; "+
 			"give it a literal --name and a --data-dir in a hostPath volume, or restore it by hand as docs/disaster.md describes", p.member)
 	case p.data.ForcesNewCluster:
-		return refuse("Pod %s has --force-new-cluster, which would evict the other members; remove that flag first", p.member)
+		return operator.Refuse("Pod %s has --force-new-cluster, which would evict the other members; remove that flag first", p.member)
 	}
 	p.journal = state.Restore{Started: now(), Command: r.request.identify(), DataDir: dataDir}
 	if p.data.WALDir != filepath.Join(dataDir, memberDir, "wal") {
 		p.journal.WALDir = p.data.WALDir
 	}
 	if p.journal.WALDir == dataDir || strings.HasPrefix(p.journal.WALDir+"/", filepath.Join(dataDir, memberDir)+"/") {
-		return refuse("the --wal-dir of Pod %s overlaps its other data; restore it by hand as docs/disaster.md describes", p.member)
-	}
-	p.journal.Incoming = newDirName(dataDir, stagingPrefix)
-	p.journal.Outgoing = newDirName(dataDir, "before")
-	p.journal.Original = p.journal.Outgoing
-	// The data of a restore that has never served is not the one to return to.
-	if last := r.journal; last.IsUnfinished() && !last.IsUndo && (last.Phase != state.RestoreBegun || last.Original != last.Outgoing) {
-		p.journal.Original = last.Original
-		p.journal.Outgoing = newDirName(dataDir, "abandoned")
+		return operator.Refuse("the --wal-dir of Pod %s overlaps its other data; restore it by hand as docs/disaster.md describes", p.member)
 	}
 	return nil
 }
 
-// readSource writes the snapshot to the directory work.
-func (r *Runner) readSource(ctx context.Context, p *plan, work string) (err error) {
-	if !r.request.FromMember {
-		p.source, err = r.backups.Unpack(ctx, r.request.Backup, r.request.Identities, work)
-		if errors.As(err, new(*archive.FormatError)) {
-			return refuse("%s: %v; choose another backup from `perch etcd backups`", p.source.Location, err)
+// nameDirectories chooses the subdirectories for the new and the old data, and the one to which an undo would return.
+func (r *Runner) nameDirectories(ctx context.Context, p *plan) {
+	j, last := &p.journal, r.journal
+	j.Incoming = newDirName(j.DataDir, stagingPrefix)
+	j.Outgoing = newDirName(j.DataDir, keptPrefix)
+	j.Original = j.Outgoing
+	j.WasServed = last.IsUnfinished() && r.mayHaveServed(ctx, p)
+	switch {
+	case r.undone != "":
+		j.Outgoing = newDirName(j.DataDir, "undone")
+		j.Original = r.undone
+	case p.isFrozen:
+		j.Outgoing = newDirName(j.DataDir, "frozen")
+		j.Original = ""
+		if last != nil {
+			j.Original = last.Original
+			j.ConfirmedOff = last.ConfirmedOff
 		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", p.source.Location, err)
-		}
-		return nil
+	// The data of an unfinished restore is not the one to return to.
+	case last.IsUnfinished() && last.Command != undoCommand && (last.Phase != state.RestoreBegun || last.Original != last.Outgoing):
+		j.Outgoing = newDirName(j.DataDir, "abandoned")
+		j.Original = last.Original
 	}
-	if err := r.backups.Space.Check(work, 2*p.data.DatabaseSize()); err != nil {
-		return err
-	}
-	path := filepath.Join(work, drill.SnapshotFile)
-	if _, statusErr := r.backups.Etcd.Usage(ctx, p.member.Pod); statusErr == nil {
-		p.source.Location = "a snapshot of member " + p.name
-		_, err = r.backups.Etcd.SaveTemporarySnapshot(ctx, p.member.Pod, path)
-	} else {
-		p.source.Location = "the database file of member " + p.name + ", which may lack its last writes"
-		err = copyDatabase(p.data, path)
-	}
-	if err == nil {
-		err = p.source.VerifySnapshot(path)
-	}
-	if err != nil {
-		return fmt.Errorf("read the data of member %s: %w; nothing was changed; if the data is lost, restore a backup", p.name, err)
-	}
-	return nil
-}
-
-func copyDatabase(data etcd.Data, path string) error {
-	snapshot, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(data.WriteSnapshot(snapshot), snapshot.Close())
-}
-
-// checkSource refuses data that this node's control plane could not use.
-func (r *Runner) checkSource(_ context.Context, p *plan, _ string) error {
-	if contents := p.source.Contents; contents != nil {
-		if err := r.checkCA(p, []string{contents.Description.Cluster}); err != nil {
-			return err
-		}
-	}
-	component, _ := controlplane.Find(p.member.Pod, controlplane.Etcd)
-	own := component.Version()
-	needed, err := version.ParseGeneric(p.source.ClusterVersion)
-	if err == nil && own != nil && own.LessThan(version.MajorMinor(needed.Major(), needed.Minor())) {
-		return refuse("the data is from etcd %d.%d, and this node's etcd %s cannot open it; first give Pod %s an image of that version, or choose an older backup",
-			needed.Major(), needed.Minor(), own, p.member)
-	}
-	return nil
-}
-
-// checkCA refuses the data of a cluster whose CAs this node does not have.
-func (r *Runner) checkCA(p *plan, ids []string) error {
-	own := r.backups.ListClusterIDs(p.manifests)
-	if len(own) == 0 || len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(own, id) }) {
-		return nil
-	}
-	return refuse("%s is from a cluster with another CA, whose kubelets and tokens would not work here; choose a backup of cluster %.8s, "+
-		"or restore it on a machine without a control plane as docs/disaster.md describes", p.source.Location, own[0])
 }
 
 // buildData runs the drill, and then restores the snapshot for the new cluster.
 func (r *Runner) buildData(ctx context.Context, p *plan, work string) error {
-	runner, release, err := assembly.NewDrillRunner(r.config, r.Log)
-	if err != nil {
-		return err
-	}
-	defer release() //nolint:errcheck // It closes only connections.
-	request := drill.Request{
-		Dir: work, SizeBytes: p.source.SizeBytes, Member: p.member, Installed: p.manifests, Etcdutl: r.config.Etcd.Etcdutl, IsInOutage: true,
-	}
+	request := r.newDrillRequest(p, work)
 	if reason := p.explainSkippedDrill(r.request); reason != "" {
 		p.drill = temppod.Result{Verdict: temppod.Skipped, Message: reason}
-	} else if err := r.runDrill(ctx, p, runner, request); err != nil {
+	} else if err := r.runDrill(ctx, p, request); err != nil {
 		return err
 	}
-	if err := runner.RestoreSnapshot(ctx, request, p.listRestoreArguments()); err != nil {
-		return fmt.Errorf("restore the snapshot: %w; nothing was changed", err)
+	r.Operator.Reportf("Restoring the snapshot beside the old data, in a temporary Pod.")
+	if err := r.machine.Drills.RestoreSnapshot(ctx, request, p.listRestoreArguments()); err != nil {
+		return fmt.Errorf("restore the snapshot: %w; etcd's data was not changed", err)
 	}
 	restored := filepath.Join(work, drill.RestoredDir, memberDir)
 	if p.journal.ClusterID = etcd.ReadClusterID(filepath.Join(restored, "wal")); p.journal.ClusterID == 0 {
-		return fmt.Errorf("restore the snapshot: %s has no write-ahead log; nothing was changed", restored)
+		return fmt.Errorf("restore the snapshot: %s has no write-ahead log; etcd's data was not changed", restored)
 	}
 	if err := stageData(p.journal, restored, findOwner(p)); err != nil {
 		return err
@@ -195,15 +170,29 @@ func (r *Runner) buildData(ctx context.Context, p *plan, work string) error {
 	return os.RemoveAll(work)
 }
 
+func (r *Runner) newDrillRequest(p *plan, work string) drill.Request {
+	return drill.Request{
+		Dir:        work,
+		SizeBytes:  p.source.SizeBytes,
+		Member:     p.member,
+		Installed:  p.manifests,
+		Etcdutl:    r.machine.Config.Etcd.Etcdutl,
+		IsInOutage: true,
+		OnWait:     func(reason string) { r.Operator.Reportf("Waiting: %s.", reason) },
+	}
+}
+
 // explainSkippedDrill returns why data that is known to be good gets no drill in an outage, or "". An API server without a
 // quorum hangs, and the kubelet waits for it before it starts each temporary Pod (pkg/kubelet/kubelet.go,
 // tryReconcileMirrorPods).
 func (p *plan) explainSkippedDrill(request Request) string {
-	var own etcd.Sighting
-	if i := slices.IndexFunc(p.sightings, func(seen etcd.Sighting) bool { return seen.Name == p.name }); i >= 0 {
-		own = p.sightings[i]
+	var own etcd.ProbeResult
+	if i := slices.IndexFunc(p.probes, func(probe etcd.ProbeResult) bool { return probe.Name == p.name }); i >= 0 {
+		own = p.probes[i]
 	}
 	switch {
+	case p.isFrozen:
+		return "this member has just run on the data"
 	case own.HasLeader:
 		return ""
 	case request.Join != "":
@@ -215,28 +204,21 @@ func (p *plan) explainSkippedDrill(request Request) string {
 	}
 }
 
-// runDrill refuses a snapshot that fails the drill, or that belongs to a cluster with another CA.
-func (r *Runner) runDrill(ctx context.Context, p *plan, runner *drill.Runner, request drill.Request) error {
-	var publishedCAs []string
-	request.Visit = func(path string, value []byte) {
-		if path == rootCAPath {
-			publishedCAs = backup.IdentifyCAs(value[max(0, bytes.Index(value, []byte("-----BEGIN"))):])
-		}
-	}
-	r.Operator.Say("Running a restore drill with this node's manifests.")
-	p.drill = runner.Run(ctx, request)
+// runDrill refuses a snapshot that fails the drill.
+func (r *Runner) runDrill(ctx context.Context, p *plan, request drill.Request) error {
+	r.Operator.Reportf("Running a restore drill with this node's manifests.")
+	p.drill = r.machine.Drills.Run(ctx, request)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if p.source.Contents == nil { // A plain snapshot has no description that names its CA.
-		if err := r.checkCA(p, publishedCAs); err != nil {
-			return err
-		}
-	}
 	if p.drill.Verdict == temppod.Failed && !r.request.IgnoresDrill {
-		return refuse("%s has failed the drill: %s; nothing was changed; to restore it anyway, add --ignore-drill", p.source.Location, p.drill.Message)
+		return refuseAfterDrill(p, p.drill.Message)
 	}
 	return os.RemoveAll(filepath.Join(request.Dir, drill.DataDir))
+}
+
+func refuseAfterDrill(p *plan, message string) error {
+	return operator.Refuse("%s has failed the drill: %s; nothing was changed; to restore it anyway, add --ignore-drill", p.source.Location, message)
 }
 
 // listRestoreArguments returns the flags of "snapshot restore". With a new token, no member of the old cluster can join the

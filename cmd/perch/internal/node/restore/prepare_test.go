@@ -8,13 +8,13 @@ import (
 
 func TestPlan_SkipsTheDrillOnlyForKnownDataInAnOutage(t *testing.T) {
 	var (
-		serving  = etcd.Sighting{Name: "cp-1", IsRunning: true, ClusterID: 1, HasLeader: true}
-		isolated = etcd.Sighting{Name: "cp-1", IsRunning: true, ClusterID: 1}
-		stopped  = etcd.Sighting{Name: "cp-1"}
+		serving  = etcd.ProbeResult{Name: "cp-1", IsRunning: true, ClusterID: 1, HasLeader: true}
+		isolated = etcd.ProbeResult{Name: "cp-1", IsRunning: true, ClusterID: 1}
+		stopped  = etcd.ProbeResult{Name: "cp-1"}
 	)
 	for name, test := range map[string]struct {
 		request  Request
-		own      etcd.Sighting
+		own      etcd.ProbeResult
 		wantSkip bool
 	}{
 		"the first node always runs it":            {request: Request{Backup: "b"}, own: isolated},
@@ -24,7 +24,7 @@ func TestPlan_SkipsTheDrillOnlyForKnownDataInAnOutage(t *testing.T) {
 		"the file of a stopped member needs it":    {request: Request{FromMember: true}, own: stopped},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := &plan{name: "cp-1", sightings: []etcd.Sighting{{Name: "cp-2", HasLeader: true}, test.own}}
+			p := &plan{name: "cp-1", probes: []etcd.ProbeResult{{Name: "cp-2", HasLeader: true}, test.own}}
 			if reason := p.explainSkippedDrill(test.request); (reason != "") != test.wantSkip {
 				t.Errorf("explainSkippedDrill() = %q, want a reason: %t", reason, test.wantSkip)
 			}

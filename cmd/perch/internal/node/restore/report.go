@@ -2,7 +2,9 @@ package restore
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
@@ -10,13 +12,14 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 func (r *Runner) showPlan(p *plan) {
-	show := r.Operator.Show
+	show := r.Operator.PrintField
 	show("Source", p.source.Location)
 	show("Note", p.source.Caveat())
 	if contents := p.source.Contents; contents != nil {
@@ -37,8 +40,28 @@ func (r *Runner) showPlan(p *plan) {
 	for _, m := range selectControlPlane(p.manifests, p.member) {
 		pods = append(pods, m.Name)
 	}
+	show("Keeps", r.describeOwnManifests(p))
 	show("Stops", strings.Join(pods, ", "))
 	show("Old data", "is kept in "+filepath.Join(p.journal.DataDir, p.journal.Outgoing)+"; the cluster loses all writes that the source lacks")
+}
+
+// describeOwnManifests names the manifests that differ from those in a backup of this node, or returns an empty string.
+func (r *Runner) describeOwnManifests(p *plan) string {
+	contents := p.source.Contents
+	if contents == nil || contents.Description.Node != r.machine.Config.Node.Name {
+		return ""
+	}
+	var files []string
+	for _, m := range p.manifests {
+		file, isSaved := contents.FindFile(filepath.Join(contents.Description.ManifestDir, m.File))
+		if saved, err := render.Parse(m.File, file.Data); isSaved && (err != nil || saved.Digest != m.Digest) {
+			files = append(files, m.File)
+		}
+	}
+	if len(files) == 0 {
+		return ""
+	}
+	return "this node's own " + strings.Join(files, ", ") + ", although the backup has other versions"
 }
 
 func joinNames(members []state.EtcdMember, separator string) string {
@@ -49,23 +72,34 @@ func joinNames(members []state.EtcdMember, separator string) string {
 	return strings.Join(names, separator)
 }
 
-// sayCommandForOthers prints the command with which the other members join the restore.
-func (r *Runner) sayCommandForOthers() {
+// printCommandForOthers prints the command with which the other members join the restore.
+func (r *Runner) printCommandForOthers() {
 	j, request := r.journal, r.request
-	if len(j.Members) < 2 || request.Join != "" || j.IsUndo {
+	if len(j.Members) < 2 || request.Join != "" {
+		return
+	}
+	if request.Undo {
+		if j.IsUndo && j.WasServed {
+			r.Operator.Reportf("\nRun this command on all other members now, if it does not run there yet.\n\n  %s\n", quoteCommand(r.appendOptions("perch", "etcd", "restore", "--undo")))
+		}
 		return
 	}
 	words := []string{"perch", "etcd", "restore", request.Backup, "--join", j.ID, "--members", formatMembers(etcd.ToMembers(j.Members))}
-	for _, file := range request.IdentityFiles {
+	r.Operator.Reportf("\nRun this command on all other members now, at the same time. Copy any file that it needs there first.\n\n  %s\n", quoteCommand(r.appendOptions(words...)))
+}
+
+// appendOptions adds the flags of the request that the other nodes need too.
+func (r *Runner) appendOptions(words ...string) []string {
+	for _, file := range r.request.IdentityFiles {
 		words = append(words, "--identity", file)
 	}
-	if len(request.ConfirmedOff) > 0 {
-		words = append(words, "--confirm-off", strings.Join(request.ConfirmedOff, ","))
+	if len(r.request.ConfirmedOff) > 0 {
+		words = append(words, "--confirm-off", strings.Join(r.request.ConfirmedOff, ","))
 	}
-	if request.IgnoresDrill {
+	if r.request.IgnoresDrill {
 		words = append(words, "--ignore-drill")
 	}
-	r.Operator.Say("\nRun this command on all other members now, at the same time. Copy any file that it needs there first.\n\n  %s\n", quoteCommand(words))
+	return words
 }
 
 func quoteCommand(words []string) string {
@@ -79,26 +113,45 @@ func quoteCommand(words []string) string {
 	return strings.Join(quoted, " ")
 }
 
-func (r *Runner) sayNextSteps(todo []string) {
+func (r *Runner) printNextSteps(steps []string) {
 	j := r.journal
-	todo = append(todo, "Restart the kubelet on every worker, and any controller that misbehaves. They have cached the data from before.")
+	steps = append(steps, "Restart the kubelet on every worker, and any controller that misbehaves. They have cached the data from before.")
 	if len(j.LeftOut) > 0 && !j.IsUndo {
-		todo = append(todo, "Keep "+joinNames(j.LeftOut, " and ")+" off. Delete their Nodes, and add them again with empty data as docs/disaster.md describes.")
+		steps = append(steps, "Keep "+joinNames(j.LeftOut, " and ")+" off. Delete their Nodes, and add them again with empty data as docs/disaster.md describes.")
 	}
-	todo = append(todo, "Run `perch plan` and `perch fleet status`, and repeat any pause that is missing. Then run `perch release` on each control-plane node.")
-	if j.Incoming != "" {
-		kept := filepath.Join(j.DataDir, j.Outgoing)
-		if j.WALDir != "" {
-			kept += " and " + filepath.Join(j.WALDir, j.Outgoing)
+	for _, m := range j.Members {
+		if !j.IsUndo && slices.Contains(r.listConfirmedOff(), m.Name) {
+			steps = append(steps, "If `perch etcd status` shows "+m.Name+" as down, keep it off, "+replaceMemberAdvice+".")
 		}
-		todo = append(todo, "When you have verified the cluster, remove "+kept+".")
 	}
-	if j.IsUndo {
-		r.Operator.Say("\nRestore %s is undone on this node, which stays held. What is left to do:", j.ID)
+	steps = append(steps, "Run `perch plan` and `perch fleet status`, and repeat any pause that is missing. Then run `perch release` on each control-plane node.")
+	if r.isFleetPaused {
+		steps = append(steps, "The fleet is paused. If the other nodes may apply the newest commit, run `perch fleet resume`.")
+	}
+	if kept := listKeptDirs(*j); len(kept) > 0 {
+		steps = append(steps, "When you have verified the cluster, remove "+strings.Join(kept, " and ")+".")
+	}
+	if r.request.Undo {
+		r.Operator.Reportf("\nThe restore is undone on this node, which stays held. What is left to do:")
 	} else {
-		r.Operator.Say("\netcd is restored on this node, which stays held. What is left to do:")
+		r.Operator.Reportf("\netcd is restored on this node, which stays held. What is left to do:")
 	}
-	for i, step := range todo {
-		r.Operator.Say("  %d. %s", i+1, step)
+	for i, step := range steps {
+		r.Operator.Reportf("  %d. %s", i+1, step)
 	}
+}
+
+// listKeptDirs returns the paths of all directories in which restores have kept data.
+func listKeptDirs(j state.Restore) (paths []string) {
+	entries, _ := os.ReadDir(j.DataDir) // The list is only advice.
+	for _, entry := range entries {
+		if !datedDirPattern.MatchString(entry.Name()) || !exists(filepath.Join(j.DataDir, entry.Name(), memberDir)) {
+			continue
+		}
+		paths = append(paths, filepath.Join(j.DataDir, entry.Name()))
+		if j.WALDir != "" {
+			paths = append(paths, filepath.Join(j.WALDir, entry.Name()))
+		}
+	}
+	return paths
 }

@@ -17,17 +17,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"filippo.io/age"
 	"github.com/gofrs/flock"
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
-	"github.com/perch-gitops/perch/internal/headroom"
-	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/sync/backup"
-	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
@@ -54,14 +52,13 @@ type Request struct {
 	// CommandLine holds the words of the command, for a message that repeats it.
 	CommandLine  []string
 	IgnoresDrill bool
-	IsDryRun     bool
 }
 
 // identify returns the arguments that make two requests the same. The confirmations may grow while a restore waits.
 func (r Request) identify() string {
 	switch {
 	case r.Undo:
-		return "--undo"
+		return undoCommand
 	case r.FromMember:
 		return "--from-member"
 	default:
@@ -69,60 +66,55 @@ func (r Request) identify() string {
 	}
 }
 
-// Operator is the person who runs the command.
-type Operator interface {
-	// Show displays one fact of a plan.
-	Show(label, text string)
-	// Say reports progress.
-	Say(format string, args ...any)
-	// Confirm returns an error unless the operator agrees to the plan.
-	Confirm(question string) error
-}
-
 // Runner restores etcd on this node.
 type Runner struct {
-	// LoadConfig returns the valid part of the agent configuration even if it returns an error.
-	LoadConfig func() (config.AgentConfiguration, error)
-	Version    string
-	Operator   Operator
-	Log        logrus.FieldLogger
+	// Load is called at the start, and again once a new machine has received its files.
+	Load     func() (Machine, error)
+	Version  string
+	Operator operator.Operator
+	Log      logrus.FieldLogger
 
 	request Request
-	config  config.AgentConfiguration
-	backups *backup.Manager
+	machine Machine
 	dir     *manifestdir.Dir
 	// journal is the last restore on this node, or nil.
 	journal *state.Restore
+	// confirmedOff holds the request's confirmations, and those that an undo takes over from its restore.
+	confirmedOff []string
+	// undone is the subdirectory whose database an undo restores as Request.Backup, or empty.
+	undone string
+	// isFleetPaused is true if the restored cluster has a pause that the operator must end.
+	isFleetPaused bool
 }
 
 // Run shows the plan for a request, and carries it out once the operator has agreed. A *control.ConflictError means that
 // the request was refused.
 func (r *Runner) Run(ctx context.Context, request Request) error {
 	r.request = request
-	configErr := r.loadConfig()
-	if configErr != nil && !config.LacksOnlyTheKubelet(configErr) {
-		return &assembly.ConfigError{Err: configErr}
+	r.confirmedOff = slices.Clone(request.ConfirmedOff)
+	if err := r.load(); err != nil {
+		return err
 	}
 	unlock, err := r.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock() //nolint:errcheck // The lock ends with the process.
-	if r.journal, err = state.ReadRestore(r.config.State.Dir); err != nil {
+	if r.journal, err = state.ReadRestore(r.machine.Config.State.Dir); err != nil {
 		return err
 	}
-	if len(r.config.Kubelet.Restart) == 0 {
-		return refuse("a restore must restart the kubelet; set kubelet.restart in the agent configuration")
+	if len(r.machine.Config.Kubelet.Restart) == 0 {
+		return operator.Refuse("a restore must restart the kubelet; set kubelet.restart in the agent configuration")
 	}
-	if request.Backup != "" && r.isNewMachine() {
-		if err := r.installFiles(ctx); err != nil || request.IsDryRun {
+	if request.Backup != "" && (r.isNewMachine() || r.hasAbandonedInstallation()) {
+		if err := r.installFiles(ctx); err != nil || r.Operator.IsDryRun {
 			return err
 		}
-	} else if configErr != nil {
-		return &assembly.ConfigError{Err: configErr}
 	}
 	switch {
-	case r.journal.IsUnfinished() && r.journal.Command == request.identify():
+	case r.machine.KubeletErr != nil:
+		return r.machine.KubeletErr
+	case r.journal.IsUnfinished() && r.journal.Command == request.identify() && !r.isFileReplaced(ctx):
 		return r.resume(ctx)
 	case request.Undo:
 		return r.undo(ctx)
@@ -131,26 +123,21 @@ func (r *Runner) Run(ctx context.Context, request Request) error {
 	}
 }
 
-func (r *Runner) loadConfig() error {
-	var configErr, err error
-	r.config, configErr = r.LoadConfig()
-	r.dir = manifestdir.New(r.config.Kubelet.StaticPodPath)
-	if r.backups, err = assembly.NewBackupManager(r.config, r.Version, r.Log); err != nil {
-		return err
-	}
-	r.backups.Space = headroom.Disk{HasNoReserve: true}
-	return configErr
+func (r *Runner) load() (err error) {
+	r.machine, err = r.Load()
+	r.dir = manifestdir.New(r.machine.Config.Kubelet.StaticPodPath)
+	return err
 }
 
 // lock excludes another restore. The agent may still be running.
 func (r *Runner) lock() (unlock func() error, err error) {
-	if err := os.MkdirAll(r.config.State.Dir, 0o700); err != nil {
+	if err := os.MkdirAll(r.machine.Config.State.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	lock := flock.New(filepath.Join(r.config.State.Dir, "restore.lock"))
+	lock := flock.New(filepath.Join(r.machine.Config.State.Dir, "restore.lock"))
 	isLocked, err := lock.TryLock()
 	if err == nil && !isLocked {
-		err = refuse("another `perch etcd restore` is running on this node")
+		err = operator.Refuse("another `perch etcd restore` is running on this node")
 	}
 	return lock.Unlock, err
 }
@@ -163,69 +150,43 @@ func (r *Runner) restore(ctx context.Context) error {
 		return err
 	}
 	r.showPlan(p)
-	if r.request.IsDryRun {
-		r.Operator.Say("This was a dry run, and nothing was changed.")
-		return nil
-	}
-	if err := r.Operator.Confirm("Stop the control plane on this node, and replace etcd's data?"); err != nil {
+	if isApproved, err := r.Operator.Approve("Stop the control plane on this node, and replace etcd's data?"); !isApproved {
 		return err
 	}
 	if err := r.begin(p.journal); err != nil {
 		return err
 	}
-	r.sayCommandForOthers()
 	return r.proceed(ctx)
+}
+
+// isFileReplaced reports whether the file of the unfinished restore now has another snapshot than the one that was prepared.
+func (r *Runner) isFileReplaced(ctx context.Context) bool {
+	j := r.journal
+	path, _ := filepath.Abs(r.request.Backup)                                                 // A name or a URL is not in etcd's directory either.
+	if r.request.Backup == "" || backup.IsWithin(path, filepath.Join(j.DataDir, memberDir)) { // The restore itself replaces that.
+		return false
+	}
+	r.Operator.Reportf("Comparing %s with the unfinished restore.", r.request.Backup)
+	hash, err := r.machine.Backups.ReadHash(ctx, r.request.Backup, r.request.Identities)
+	switch {
+	case err != nil && !errors.As(err, new(*archive.FormatError)):
+		r.Operator.Reportf("Warning: the file cannot be read again (%v), so the restore continues with the data that it has read at %s.", err, j.Started.Format(time.RFC3339))
+		return false
+	case err == nil && deriveID(j.Revision, hash, etcd.ToMembers(j.Members)) == j.ID:
+		return false
+	default:
+		r.Operator.Reportf("The file has changed since restore %s began, so this is a new restore.", j.ID)
+		return true
+	}
 }
 
 // resume continues the restore in the journal, to which the operator has agreed before.
 func (r *Runner) resume(ctx context.Context) error {
-	r.Operator.Say("Restore %s is unfinished on this node, and continues after the phase %s.", r.journal.ID, r.journal.Phase)
-	if r.request.IsDryRun {
-		return nil
-	}
-	r.sayCommandForOthers()
-	return r.proceed(ctx)
-}
-
-// undo puts the data from before the last restore back.
-func (r *Runner) undo(ctx context.Context) error {
-	if r.journal == nil || r.journal.IsUndo {
-		return refuse("there is no restore to undo on this node")
-	}
-	next := *r.journal
-	next.IsUndo = true
-	next.Command = r.request.identify()
-	next.Started = now()
-	next.Phase = state.RestoreBegun
-	next.Incoming = next.Original
-	next.Outgoing = r.newDirName("undone")
-	isUntouched := r.journal.Phase == state.RestoreBegun && r.journal.Outgoing == r.journal.Original
-	if isUntouched {
-		next.Incoming = ""
-	}
-	if !hasOriginalData(*r.journal) {
-		return refuse("this node has no complete data from before restore %s, and etcd must not start empty; restore a backup instead", next.ID)
-	}
-	if isUntouched {
-		r.Operator.Show("Data", "was not replaced yet, and stays in "+next.DataDir)
-	} else {
-		r.Operator.Show("Data", fmt.Sprintf("returns from %s; the restored data, with all writes since, is kept in %s",
-			filepath.Join(next.DataDir, next.Incoming), filepath.Join(next.DataDir, next.Outgoing)))
-	}
-	if len(next.Members) > 1 {
-		r.Operator.Show("Others", "run the same command on every node that was restored; no control plane starts before then")
-	}
-	if r.request.IsDryRun {
-		r.Operator.Say("This was a dry run, and nothing was changed.")
-		return nil
-	}
-	if err := r.Operator.Confirm("Stop the control plane on this node, and undo restore " + next.ID + "?"); err != nil {
+	r.Operator.Reportf("Restore %s is unfinished on this node, and continues after the phase %s.", r.journal.ID, r.journal.Phase)
+	if err := r.checkJournalHasQuorum(ctx); err != nil || r.Operator.IsDryRun {
 		return err
 	}
 	defer r.removeUnusedStaging()
-	if err := r.begin(next); err != nil {
-		return err
-	}
 	return r.proceed(ctx)
 }
 
@@ -233,7 +194,7 @@ func (r *Runner) undo(ctx context.Context) error {
 // that each directory holds the data of one cluster.
 func (r *Runner) begin(next state.Restore) error {
 	if r.journal != nil && (r.journal.Phase == state.RestoreStopped || r.journal.Phase == state.RestoreMovedOut) {
-		if err := r.swapData(); err != nil {
+		if err := r.finishMove(); err != nil {
 			return err
 		}
 	}
@@ -243,33 +204,18 @@ func (r *Runner) begin(next state.Restore) error {
 
 func (r *Runner) advance(phase state.RestorePhase) error {
 	r.journal.Phase = phase
-	return state.SaveRestore(r.config.State.Dir, *r.journal)
+	return state.SaveRestore(r.machine.Config.State.Dir, *r.journal)
 }
 
-// listManifests returns the parked and the installed manifests, and among them that of the etcd member.
-func (r *Runner) listManifests() (all render.Manifests, member render.Manifest, err error) {
-	scan, err := r.dir.Scan()
-	if err != nil {
-		return nil, member, err
-	}
-	parked, err := r.dir.ListParked()
-	if err != nil {
-		return nil, member, err
-	}
-	// A manifest that was written since its namesake was parked replaces that.
-	all = append(scan.Pods(), slices.DeleteFunc(parked, func(m render.Manifest) bool { return scan.Pods().Of(m.File) != nil })...)
-	member, err = etcd.SelectMember(all)
-	return all, member, err
-}
-
-func refuse(format string, args ...any) error {
-	return &control.ConflictError{Reason: fmt.Sprintf(format, args...)}
-}
-
-// wrapUnfinished tells the operator how to go on after a failure in the middle of a restore.
-func wrapUnfinished(err error) error {
+// wrapUnfinished tells the operator how to go on after a failure in the middle of a restore. The result is no refusal, which
+// would promise that nothing was changed.
+func (r *Runner) wrapUnfinished(err error) error {
 	if errors.Is(err, context.Canceled) {
 		err = errors.New("interrupted")
 	}
-	return fmt.Errorf("%w; the restore is unfinished and the agent is suspended: run the same command again to continue, or `perch etcd restore --undo`", err)
+	alternative := "`perch etcd restore --undo`"
+	if r.request.Undo {
+		alternative = "restore a backup"
+	}
+	return fmt.Errorf("%s; the restore is unfinished and the agent is suspended: run the same command again to continue, or %s", err.Error(), alternative)
 }

@@ -13,9 +13,9 @@ import (
 func TestRunner_WritesFilesOnlyBelowTheNodesDirectories(t *testing.T) {
 	root, outside := t.TempDir(), t.TempDir()
 	r := &Runner{}
-	r.config.Kubelet.KubeconfigPath = root + "/kubelet.conf"
-	r.config.Kubelet.CertDir = root + "/pki"
-	r.config.State.Volumes = root + "/volumes"
+	r.machine.Config.Kubelet.KubeconfigPath = root + "/kubelet.conf"
+	r.machine.Config.Kubelet.CertDir = root + "/pki"
+	r.machine.Config.State.Volumes = root + "/volumes"
 	check(t, errors.Join(os.Symlink(outside, root+"/link"), os.WriteFile(root+"/admin.conf", []byte("mine"), 0o600)))
 	newFile := func(path, content string) archive.File {
 		return archive.File{Path: path, Mode: 0o640, UID: os.Getuid(), GID: os.Getgid(), Data: []byte(content)}

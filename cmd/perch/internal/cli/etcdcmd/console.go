@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/control"
 )
@@ -24,16 +25,16 @@ func (f *planFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&f.isAgreed, "yes", "y", false, "do not ask for confirmation")
 }
 
-// operator is the person at a command's terminal. Failed writes are ignored: a lost connection must not stop a restore.
-type operator struct {
+// console is a command's terminal. Failed writes are ignored: a lost connection must not stop a restore.
+type console struct {
 	ctx      context.Context //nolint:containedctx // It ends a question when the command is interrupted.
 	fields   *terminal.FieldWriter
 	answers  *bufio.Reader
 	isAgreed bool
 }
 
-func (f planFlags) newOperator(cmd *cobra.Command) *operator {
-	return &operator{
+func (f planFlags) newConsole(cmd *cobra.Command) *console {
+	return &console{
 		ctx:      cmd.Context(),
 		fields:   terminal.NewFieldWriter(cmd.OutOrStdout(), 0, ""),
 		answers:  bufio.NewReader(cmd.InOrStdin()),
@@ -41,25 +42,29 @@ func (f planFlags) newOperator(cmd *cobra.Command) *operator {
 	}
 }
 
-func (o *operator) Show(label, text string) {
-	o.fields.PrintField(label, sanitize.Message(text, maxLineBytes))
+func (f planFlags) newOperator(c *console) operator.Operator {
+	return operator.Operator{Console: c, IsDryRun: f.isDryRun}
 }
 
-func (o *operator) Say(format string, args ...any) {
+func (c *console) PrintField(label, text string) {
+	c.fields.PrintField(label, sanitize.Message(text, maxLineBytes))
+}
+
+func (c *console) Reportf(format string, args ...any) {
 	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
 		text := strings.TrimLeft(line, " ")
-		o.fields.Printf("%s%s\n", line[:len(line)-len(text)], sanitize.Message(text, maxLineBytes))
+		c.fields.Printf("%s%s\n", line[:len(line)-len(text)], sanitize.Message(text, maxLineBytes))
 	}
 }
 
-func (o *operator) Confirm(question string) error {
-	if o.isAgreed {
+func (c *console) Confirm(question string) error {
+	if c.isAgreed {
 		return nil
 	}
-	o.fields.Printf("\n%s [y/N] ", question)
+	c.fields.Printf("\n%s [y/N] ", question)
 	answer := make(chan string, 1)
 	go func() { // A read cannot be canceled. After an interrupt, it ends with the process.
-		line, _ := o.answers.ReadString('\n')
+		line, _ := c.answers.ReadString('\n')
 		answer <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {
@@ -67,8 +72,8 @@ func (o *operator) Confirm(question string) error {
 		if text == "y" || text == "yes" {
 			return nil
 		}
-	case <-o.ctx.Done():
+	case <-c.ctx.Done():
 	}
-	o.fields.Printf("\n")
+	c.fields.Printf("\n")
 	return &control.ConflictError{Reason: "not confirmed, so this step changed nothing; in a script, pass --yes"}
 }

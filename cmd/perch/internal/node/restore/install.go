@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,15 +13,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -33,8 +33,17 @@ func (r *Runner) isNewMachine() bool {
 		return true
 	}
 	_, _, err := r.listManifests()
-	_, _, installedErr := r.backups.FindMember() // An interrupted installation may have parked the API server already.
+	_, _, installedErr := r.machine.Backups.FindMember() // An interrupted installation may have parked the API server already.
 	return errors.Is(err, etcd.ErrNoMember) && !errors.Is(installedErr, etcd.ErrExternal)
+}
+
+// hasAbandonedInstallation reports whether a new machine has received the manifests of a backup, but never any data.
+func (r *Runner) hasAbandonedInstallation() bool {
+	p, err := r.newPlan()
+	if err != nil || r.journal != nil || exists(filepath.Join(r.dir.Path(), p.member.File)) {
+		return false
+	}
+	return !exists(filepath.Join(p.journal.DataDir, memberDir)) && len(listKeptDirs(p.journal)) == 0
 }
 
 // installation sorts the files of a backup by what happens to them.
@@ -52,33 +61,36 @@ type installation struct {
 
 // installFiles writes the files of the backup, and starts the kubelet. It replaces no file, and starts no control plane.
 func (r *Runner) installFiles(ctx context.Context) error {
-	contents, err := r.backups.ReadContents(ctx, r.request.Backup, r.request.Identities)
+	contents, err := r.machine.Backups.ReadContents(ctx, r.request.Backup, r.request.Identities)
+	if isOwnBackup := err == nil && contents.Description.Node == r.machine.Config.Node.Name; !isOwnBackup && !r.isNewMachine() {
+		return nil // The files of the abandoned backup serve for a snapshot, or for the backup of another node.
+	}
 	if err != nil {
 		return fmt.Errorf("this node has no etcd manifest, so it needs the files of a backup: %s: %w", r.request.Backup, err)
 	}
 	description := contents.Description
-	if description.Node != r.config.Node.Name {
-		return refuse("this node has no etcd manifest, and the backup has the certificates and manifests of node %q, not of %s; "+
-			"give this machine that name and address, or choose its own backup", description.Node, r.config.Node.Name)
+	if description.Node != r.machine.Config.Node.Name {
+		return operator.Refuse("this node has no etcd manifest, and the backup has the certificates and manifests of node %q, not of %s; "+
+			"give this machine that name and address, or choose its own backup", description.Node, r.machine.Config.Node.Name)
 	}
 	roots := r.listRoots()
 	if findRoot(roots, description.ManifestDir) == "" {
-		return refuse("the backup has its manifests in %q, which is not below %s; set kubelet.staticPodPath in the agent configuration", description.ManifestDir, strings.Join(roots, ", "))
+		return operator.Refuse("the backup has its manifests in %q, which is not below %s; set kubelet.staticPodPath in the agent configuration", description.ManifestDir, strings.Join(roots, ", "))
 	}
 	roots = append(roots, r.request.AllowedPaths...)
 	plan, err := r.sortFiles(contents, roots)
 	if err != nil {
 		return err
 	}
-	explain.DescribeBackup(description, r.Operator.Show)
-	r.Operator.Show("Writes", fmt.Sprintf("%d files and %d manifests below %s", len(plan.files), len(plan.manifests), strings.Join(roots, ", ")))
-	r.Operator.Show("Keeps", strings.Join(plan.kept, ", "))
-	r.Operator.Show("Skips", strings.Join(plan.skipped, ", "))
+	explain.DescribeBackup(description, r.Operator.PrintField)
+	r.Operator.PrintField("Writes", fmt.Sprintf("%d files and %d manifests below %s", len(plan.files), len(plan.manifests), strings.Join(roots, ", ")))
+	r.Operator.PrintField("Keeps", strings.Join(plan.kept, ", "))
+	r.Operator.PrintField("Skips", strings.Join(plan.skipped, ", "))
 	if len(plan.needed) > 0 {
 		return r.askForPaths(plan.needed)
 	}
-	if r.request.IsDryRun {
-		r.Operator.Say("This was a dry run, and nothing was changed. The snapshot can be tested only once the files are in place.")
+	if r.Operator.IsDryRun {
+		r.Operator.Reportf("This was a dry run, and nothing was changed. The snapshot can be tested only once the files are in place.")
 		return nil
 	}
 	if err := r.Operator.Confirm("This node has no control plane. Install the keys and manifests of this backup, which will run as root?"); err != nil {
@@ -87,13 +99,13 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	if err := r.writeFiles(plan, roots, description.Directories); err != nil {
 		return err
 	}
-	if err := r.loadConfig(); err != nil {
-		return &assembly.ConfigError{Err: err}
+	if err := r.load(); err != nil || r.machine.KubeletErr != nil {
+		return cmp.Or(err, r.machine.KubeletErr)
 	}
 	if r.dir.Path() != description.ManifestDir {
-		return refuse("this node's kubelet reads %s, but the backup has its manifests in %q", r.dir.Path(), description.ManifestDir)
+		return operator.Refuse("this node's kubelet reads %s, but the backup has its manifests in %q", r.dir.Path(), description.ManifestDir)
 	}
-	if err := kubelet.Restart(ctx, r.config.Kubelet.Restart); err != nil {
+	if err := r.machine.RestartKubelet(ctx); err != nil {
 		return fmt.Errorf("restart the kubelet: %w", err)
 	}
 	return writeManifests(r.dir, plan.manifests)
@@ -105,15 +117,15 @@ func (r *Runner) askForPaths(paths []string) error {
 	for _, path := range paths {
 		words = append(words, "--allow-path", path)
 	}
-	r.Operator.Say("\nThe backup chose these paths, and root would write there. If they belong to this node's Pods or kubelet, run:\n\n  %s\n", quoteCommand(words))
-	return refuse("the backup's Pods or kubelet need files outside this node's own directories; nothing was written; " +
+	r.Operator.Reportf("\nThe backup chose these paths, and root would write there. If they belong to this node's Pods or kubelet, run:\n\n  %s\n", quoteCommand(words))
+	return operator.Refuse("the backup's Pods or kubelet need files outside this node's own directories; nothing was written; " +
 		"run the command above, or put those files in place yourself")
 }
 
 // listRoots returns the directories to which a backup may write without --allow-path. They come from this node's own configuration.
 func (r *Runner) listRoots() (roots []string) {
-	k := r.config.Kubelet
-	for _, dir := range []string{filepath.Dir(k.KubeconfigPath), filepath.Dir(k.Config), k.RootDir, k.CertDir, k.StaticPodPath, r.config.State.Volumes} {
+	k := r.machine.Config.Kubelet
+	for _, dir := range []string{filepath.Dir(k.KubeconfigPath), filepath.Dir(k.Config), k.RootDir, k.CertDir, k.StaticPodPath, r.machine.Config.State.Volumes} {
 		if filepath.IsAbs(dir) && dir != "/" && findRoot(roots, dir) == "" {
 			roots = append(roots, dir)
 		}
@@ -131,7 +143,7 @@ func findRoot(roots []string, path string) string {
 // locateFile returns the place of a backup's path on this node, which differs only for volumes if state.volumes is set.
 func (r *Runner) locateFile(path string) string {
 	if backup.IsWithin(path, configmap.Root) {
-		return filepath.Join(r.config.State.Volumes, strings.TrimPrefix(path, configmap.Root))
+		return filepath.Join(r.machine.Config.State.Volumes, strings.TrimPrefix(path, configmap.Root))
 	}
 	return path
 }
@@ -144,22 +156,25 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 		case filepath.Dir(file.Path) == contents.Description.ManifestDir:
 			manifest, err := render.Parse(filepath.Base(file.Path), file.Data)
 			if err != nil {
-				return plan, refuse("the backup has the invalid manifest %q: %v", file.Path, err)
+				return plan, operator.Refuse("the backup has the invalid manifest %q: %v", file.Path, err)
 			}
 			plan.manifests = append(plan.manifests, manifest)
+			if !isMissing(file.Path) && !hasContent(file.Path, file.Data) {
+				plan.kept = append(plan.kept, file.Path)
+			}
 		case isMissing(file.Path) && isAllowed:
 			plan.files = append(plan.files, file)
 		case isMissing(file.Path):
 			plan.skipped = append(plan.skipped, file.Path)
 		case hasContent(file.Path, file.Data):
 		case isAllowed && filepath.Ext(file.Path) == ".key":
-			return plan, refuse("%s differs from the key in the backup, so this machine has been part of another cluster; run `kubeadm reset` first, and move the file away if it remains", file.Path)
+			return plan, operator.Refuse("%s differs from the key in the backup, so this machine has been part of another cluster; run `kubeadm reset` first, and move the file away if it remains", file.Path)
 		default:
 			plan.kept = append(plan.kept, file.Path)
 		}
 	}
 	if _, err := etcd.SelectMember(plan.manifests); err != nil {
-		return plan, refuse("the backup has no manifest of etcd")
+		return plan, operator.Refuse("the backup has no manifest of etcd")
 	}
 	for _, dir := range listEmptyDirectories(contents) {
 		switch dir = r.locateFile(dir); {
@@ -230,6 +245,18 @@ func listNeededPaths(plan installation, dropInDir string) (paths []string) {
 func writeManifests(dir *manifestdir.Dir, manifests render.Manifests) error {
 	if err := os.MkdirAll(dir.Path(), 0o755); err != nil { //nolint:gosec // kubeadm creates it with this mode.
 		return err
+	}
+	// Those of another backup would start with this one's data.
+	parked, err := dir.ListParked()
+	if err != nil {
+		return err
+	}
+	for _, m := range parked {
+		if manifests.Of(m.File) == nil {
+			if err := dir.RemoveParked(m.File); err != nil {
+				return err
+			}
+		}
 	}
 	member, _ := etcd.SelectMember(manifests) // The plan has one.
 	for _, m := range append(slices.DeleteFunc(slices.Clone(manifests), func(m render.Manifest) bool { return m.File == member.File }), member) {
