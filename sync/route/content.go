@@ -54,15 +54,12 @@ func (p *planner) findCopies() []string {
 
 // listCandidates returns the commits at which the node may stand instead of its own, oldest first.
 func (p *planner) listCandidates() []string {
-	switch {
-	case p.position != "":
-		// Only a copy in the first-parent history counts, or else the node could go back and forth between two branches.
-		ancestors := p.findAncestors(p.position)
-		return p.list(func(commit string) bool { return p.isFirstParent(commit) && !ancestors[commit] })
-	case p.Running == "":
-		return p.list(func(commit string) bool { return commit == p.Head || p.isStep(commit) })
+	if p.position == "" { // A restored machine has no state, and the manifests of any commit.
+		return p.order[len(p.older):]
 	}
-	return p.order[len(p.older):]
+	// Only a copy in the first-parent history counts, or else the node could go back and forth between two branches.
+	ancestors := p.findAncestors(p.position)
+	return p.list(func(commit string) bool { return p.isFirstParent(commit) && !ancestors[commit] })
 }
 
 // listNewest returns the candidates that match, except those after which the history has changed and then changed back.

@@ -108,6 +108,7 @@ func TestPlan_LetsContentDecide(t *testing.T) {
 
 		"a new node goes to the head":                  {history: "a:1 b:2 c:3! d:4!", running: "new", want: "d"},
 		"a new node stands at the step that it runs":   {history: "a:1 b:2 c:3! d:4!", running: "new", content: "2", want: "b c d"},
+		"a restored node takes the steps from there":   {history: "a:1 b:2 c:3! d:4!", running: "new", content: "1", want: "b c d"},
 		"a new node that runs the head stays there":    {history: "a:1 b:2 c:3! d:4!", running: "new", content: "4", peers: controlPlane("b", "b"), want: "d"},
 		"a new node starts at the step of its cluster": {history: "a:1 b:2 c:3! d:4!", running: "new", peers: controlPlane("c", "c", "b"), want: "c d"},
 		"a new node ignores nodes of another history":  {history: "a:1 b:2 c:3! d:4!", running: "new", peers: controlPlane("d", "gone", "gone"), want: "d"},
