@@ -88,12 +88,15 @@ const labelControlPlane = "node-role.kubernetes.io/control-plane"
 // checkNamespace returns an error if the namespace is known not to exist.
 func (c *apiClient) checkNamespace(ctx context.Context) error {
 	if err := c.get(ctx, "/api/v1/namespaces/"+url.PathEscape(c.Namespace), &metav1.PartialObjectMetadata{}); hasStatusCode(err, http.StatusNotFound) {
-		return c.newNamespaceError()
+		return &NamespaceError{Namespace: c.Namespace}
 	}
 	return nil
 }
 
-func (c *apiClient) newNamespaceError() error {
-	return fmt.Errorf("namespace %s for the fleet's rollout slots does not exist; create it with `perch fleet enroll NODE` or "+
-		"`kubectl apply -f examples/cluster/namespace.yaml`, or select another one with --namespace", c.Namespace)
+// NamespaceError reports that a cluster lacks the namespace of the rollout slots, and so has no fleet.
+type NamespaceError struct{ Namespace string }
+
+func (e *NamespaceError) Error() string {
+	return fmt.Sprintf("namespace %s for the fleet's rollout slots does not exist; create it with `perch fleet enroll NODE` or "+
+		"`kubectl apply -f examples/cluster/namespace.yaml`, or select another one with --namespace", e.Namespace)
 }

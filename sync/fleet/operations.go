@@ -173,7 +173,7 @@ func editControlLease(ctx context.Context, c Config, edit func(*coordinationv1.L
 		}
 		err = client.doRequest(ctx, http.MethodPost, client.leasesPath(), l, nil)
 		if hasStatusCode(err, http.StatusNotFound) {
-			return client.newNamespaceError()
+			return &NamespaceError{Namespace: client.Namespace}
 		}
 		return wrapWriteError(err)
 	})

@@ -87,6 +87,8 @@ func TestRecovery_OnThreeNodes(t *testing.T) {
 	}
 	r.configure(fmt.Sprintf("backup: {recipients: [%s], destinations: [{directory: %s}]}\n", identity.Recipient(), r.share))
 	r.run("a backup is restored", r.restoresABackup)
+	r.run("the restore is undone", r.undoesTheRestore)
+	r.run("the other nodes join together", r.joinsTogether)
 	r.run("the manual recipe restores it too", r.restoresByHand)
 	r.run("the agents defragment without a failed request", r.defragmentsAutomatically)
 	r.run("a full database recovers", r.recoversAFullDatabase)
@@ -194,32 +196,22 @@ func (r *recovery) restoresABackup(t *testing.T) {
 	r.backUpWithAHeldSlot(ctx)
 	r.deleteNamespace(ctx)
 	watch := r.watchNamespaces(ctx)
+	if watch.has("shop") {
+		t.Fatal("the namespace still exists")
+	}
 
 	restore := []string{"etcd", "restore", r.backup, "--identity", r.identity, "--yes"}
 	r.wantRefusal(ctx, first, "member cp-3 is left out but still runs", append(restore, "--members", "cp-1,cp-2")...)
 	var commands sync.WaitGroup
 	defer commands.Wait()
-	start := func(m *cluster.Member, args ...string) (readOutput func() string) {
-		log := filepath.Join(t.TempDir(), "restore.log")
-		commands.Go(func() {
-			out, err := m.DoInto(ctx, log, m.Agent().Command(args...)...)
-			if r.Say("%s:\n%s", m.Name, out); err != nil {
-				t.Errorf("the restore on %s: %v", m.Name, err)
-			}
-		})
-		return func() string {
-			out, _ := os.ReadFile(log) // The file may not exist yet.
-			return string(out)
-		}
-	}
-	readFirst := start(first, restore...)
+	readFirst := r.startPerch(ctx, &commands, first, restore...)
 	r.await(5*time.Minute, "the first node waits for the others", func() bool { return strings.Contains(readFirst(), "the old cluster still answers on cp-2 and cp-3") })
-	printed := regexp.MustCompile(`(?m)^  perch (.*)$`).FindStringSubmatch(readFirst())[1]
-	join := append(strings.Fields(strings.ReplaceAll(printed, "'", "")), "--yes") // No word has a space.
+	join := append(findPrintedCommand(readFirst()), "--yes")
+	r.createNamespace(ctx, "newest") // The first node has stopped, so only the others keep this.
 
 	otherSnapshot := strings.Fields(r.runPerch(ctx, r.Nodes[1], "etcd", "backup"))[1]
 	r.wantRefusal(ctx, r.Nodes[1], "belongs to another snapshot", slices.Replace(slices.Clone(join), 2, 3, otherSnapshot)...)
-	readSecond := start(r.Nodes[1], join...)
+	readSecond := r.startPerch(ctx, &commands, r.Nodes[1], join...)
 	r.await(5*time.Minute, "two nodes wait for the third", func() bool { return strings.Contains(readSecond(), "the old cluster still answers on cp-3") })
 	for _, m := range r.Nodes[:2] {
 		if _, err := os.Stat(filepath.Join(m.ManifestDir, "kube-apiserver.yaml")); err == nil {
@@ -227,19 +219,16 @@ func (r *recovery) restoresABackup(t *testing.T) {
 		}
 	}
 	began := time.Now()
-	start(r.Nodes[2], join...)
+	r.startPerch(ctx, &commands, r.Nodes[2], join...)
 	r.wantSecret(ctx, "shop")
-	r.Say("RESULT with perch, the API works %.1f s after the last node's command", time.Since(began).Seconds())
+	r.Say("RESULT with the nodes in turn, the API works %.1f s after the last node's command", time.Since(began).Seconds())
 	commands.Wait()
 
 	r.await(2*time.Minute, "the watch has seen the namespace return", func() bool { return watch.has("shop") })
 	if holder := r.holder(); holder != "" {
 		t.Errorf("%s still holds a rollout slot", holder)
 	}
-	r.awaitWell(ctx, r.Nodes[:]...)
-	for _, m := range r.Nodes {
-		r.runPerch(ctx, m, "release")
-	}
+	r.releaseAll(ctx)
 	r.goesOn(ctx)
 	if status := r.runPerch(ctx, first, "fleet", "status", "--kubeconfig", r.Kubeconfig); !strings.Contains(status, "off-node copy taken") {
 		t.Errorf("perch fleet status does not show the backups:\n%s", status)
@@ -264,91 +253,6 @@ func (r *recovery) backUpWithAHeldSlot(ctx context.Context) {
 		r.t.Fatal(err)
 	}
 	r.backup = result.Name + ".age"
-}
-
-// namespaceWatch keeps a set of namespaces as an informer does: it resumes its watch, and lists only if it has to.
-type namespaceWatch struct {
-	mutex sync.Mutex
-	names map[string]bool
-}
-
-func (w *namespaceWatch) has(name string) bool {
-	w.mutex.Lock()
-	defer w.mutex.Unlock()
-	return w.names[name]
-}
-
-func (r *recovery) watchNamespaces(ctx context.Context) *namespaceWatch {
-	r.t.Helper()
-	certificate, err := node.ClientCertificate(r.Kubeconfig)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{certificate}, InsecureSkipVerify: true}}} //nolint:gosec // These are the test's own servers.
-	w := &namespaceWatch{}
-	list := func() (version string) {
-		var namespaces metav1.PartialObjectMetadataList
-		if r.Do(ctx, http.MethodGet, "/api/v1/namespaces", nil, &namespaces) != nil {
-			return ""
-		}
-		w.mutex.Lock()
-		defer w.mutex.Unlock()
-		w.names = map[string]bool{}
-		for _, namespace := range namespaces.Items {
-			w.names[namespace.Name] = true
-		}
-		return namespaces.ResourceVersion
-	}
-	version := list()
-	if version == "" || w.has("shop") {
-		r.t.Fatalf("the first list has the version %q and the namespaces %v", version, w.names)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
-			if version == "" {
-				version = list()
-			} else {
-				version = w.follow(ctx, client, r.URL, version)
-			}
-		}
-	})
-	r.t.Cleanup(func() {
-		cancel()
-		watcher.Wait()
-	})
-	return w
-}
-
-// follow applies events until the connection ends. It returns the version to resume from, which is empty if that has expired.
-func (w *namespaceWatch) follow(ctx context.Context, client *http.Client, server, version string) string {
-	request, _ := http.NewRequestWithContext(ctx, http.MethodGet, server+"/api/v1/namespaces?watch=1&resourceVersion="+version, nil) // The URL is valid.
-	response, err := client.Do(request)
-	if err != nil {
-		return version
-	}
-	defer response.Body.Close() //nolint:errcheck // The body is only read.
-	for events := json.NewDecoder(response.Body); ; {
-		var event struct {
-			Type   string
-			Object struct {
-				Metadata metav1.ObjectMeta
-				Code     int
-			}
-		}
-		switch {
-		case events.Decode(&event) != nil:
-			return version
-		case event.Object.Code == http.StatusGone:
-			return ""
-		case event.Object.Metadata.Name != "":
-			version = event.Object.Metadata.ResourceVersion
-			w.mutex.Lock()
-			w.names[event.Object.Metadata.Name] = event.Type != "DELETED"
-			w.mutex.Unlock()
-		}
-	}
 }
 
 func (r *recovery) restoresByHand(t *testing.T) {

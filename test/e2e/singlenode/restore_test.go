@@ -134,8 +134,11 @@ func (s *backupStage) testRestore(r *rig) {
 }
 
 func (s *backupStage) testUndo(r *rig) {
+	before := r.wantMarker("later", false)
 	r.wantPerch(0, restoreArgs("--undo", "--yes"), "is undone on this node")
-	r.wantMarker("later", true)
+	if after := r.wantMarker("later", true); after <= before {
+		r.Errorf("the undo took the revision from %d back to %d", before, after)
+	}
 	r.wantPerch(4, restoreArgs("--undo", "--yes"), "no restore to undo")
 }
 

@@ -68,6 +68,9 @@ func (r *Runner) resetFleet(ctx context.Context) (remaining []string) {
 	access := fleet.Config{IsOperator: true, Version: r.Version, Namespace: c.Kubernetes.Namespace, Kubeconfig: kubeconfigs[i]}
 	err := r.Operator.Await(ctx, fleetTimeout, func() error {
 		current, err := fleet.Inspect(ctx, access)
+		if errors.As(err, new(*fleet.NamespaceError)) {
+			return nil
+		}
 		if err == nil {
 			err = r.pauseFleet(ctx, access, current)
 		}
