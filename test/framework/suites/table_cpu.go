@@ -33,6 +33,11 @@ func cpuShards() []Shard {
 				quick: &variant{args: "-every=32"},
 			},
 			Shard{
+				Name: "crash-restores", tests: []string{"TestRestore_SurvivesEveryFault"},
+				smoke: variant{args: "-every=50", tests: subtests("TestRestore_SurvivesEveryFault", "restore")},
+				quick: &variant{args: "-every=20"},
+			},
+			Shard{
 				Name: "crash-other", tests: []string{matrix, "TestAMissingSyncIsFound"},
 				smoke: variant{args: "-every=50", tests: subtests(matrix, "heal/power_cut")},
 				quick: &variant{args: "-every=16"},

@@ -39,7 +39,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a folder of ours in a folder for such
-	if subject, err = build(dir); err != nil {
+	if subject, err = build(dir, "subject", "internal"); err != nil {
 		fmt.Println("build the subject:", err)
 		return 1
 	}
@@ -47,23 +47,31 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// build compiles the subject as a package of the product's module, where it does not lie: this module has other
-// dependencies, and the matrix is about the product with its own.
-func build(dir string) (string, error) {
+// build compiles a program in testdata as a package below parent in the product's module, where it does not lie: this module
+// has other dependencies, and the matrix is about the product with its own.
+func build(dir, name, parent string) (string, error) {
 	product, err := filepath.Abs("../../..")
 	if err != nil {
 		return "", err
 	}
-	place := map[string]string{filepath.Join(product, "internal/crashsubject/main.go"): filepath.Join(product, "test/integration/crash/testdata/subject/main.go")}
+	sources, err := filepath.Glob(filepath.Join(product, "test/integration/crash/testdata", name, "*.go"))
+	if err != nil {
+		return "", err
+	}
+	pkg := filepath.Join(parent, "crash"+name)
+	place := map[string]string{}
+	for _, source := range sources {
+		place[filepath.Join(product, pkg, filepath.Base(source))] = source
+	}
 	overlay, err := json.Marshal(map[string]any{"Replace": place})
 	if err != nil {
 		return "", err
 	}
-	file, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "subject")
+	file, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, name)
 	if err := os.WriteFile(file, overlay, 0o600); err != nil {
 		return "", err
 	}
-	command := exec.Command("go", "build", "-overlay", file, "-o", program, "./internal/crashsubject")
+	command := exec.Command("go", "build", "-overlay", file, "-o", program, "./"+pkg)
 	command.Dir, command.Env = product, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := command.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)

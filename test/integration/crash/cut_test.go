@@ -21,6 +21,7 @@ var losses = []powercut.Loss{
 	{Name: "names that were not synced are lost", In: func(string) bool { return true }},
 	{Name: "names in the state folder that were not synced are lost", In: inState},
 	{Name: "names among the files of ConfigMaps that were not synced are lost", In: func(folder string) bool { return strings.HasPrefix(folder, "volumes") }},
+	{Name: "names in etcd's directories that were not synced are lost", In: func(dir string) bool { return strings.HasPrefix(dir, "etcd") }},
 	{Name: "names in the manifest folder that were not synced are lost", In: func(folder string) bool { return folder == "manifests" }},
 }
 
@@ -67,6 +68,7 @@ func (recorded recording) until(r *rig, number int) (*powercut.Disk, error) {
 	if err != nil {
 		return nil, err
 	}
+	disk.HasAtomicRenames = r.movesDirectories
 	for _, s := range recorded.steps {
 		if s.Number >= number {
 			continue

@@ -111,7 +111,7 @@ func (s step) apply(disk *powercut.Disk) error {
 		disk.Remove(s.Path)
 	case "mkdir", "mkdirat":
 		disk.Mkdir(s.Path)
-	case "chmod", "fchmod", "fchmodat":
+	case "chmod", "fchmod", "fchmodat", "fchown", "fchownat":
 	default:
 		return fmt.Errorf("the model of the disk does not know %s", s.Call)
 	}

@@ -21,6 +21,10 @@ type rig struct {
 	dir        string // without symbolic links
 	repository repository
 	rehearses  bool // The subject rehearses changes.
+	// args, if not nil, is the command to run instead of the subject.
+	args []string
+	// movesDirectories is true if that command moves directories to another parent.
+	movesDirectories bool
 }
 
 func newRig(t *testing.T, dir string) *rig {
@@ -112,6 +116,9 @@ func (r *rig) runProgram(program tracer.Program, syncs int, observer *tracer.Obs
 	}
 	defer output.Close() //nolint:errcheck // it is read again below
 	program.Args = []string{subject, r.repository.Dir, r.state(), r.manifests(), strconv.Itoa(syncs), strconv.FormatBool(r.rehearses)}
+	if r.args != nil {
+		program.Args = r.args
+	}
 	program.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off") // faster: it is short
 	program.Output = output
 	var status unix.WaitStatus

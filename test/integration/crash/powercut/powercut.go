@@ -16,7 +16,21 @@ import (
 )
 
 // Disk is a folder and all below it. Paths are relative to it.
-type Disk struct{ root *node }
+type Disk struct {
+	// HasAtomicRenames makes a sync of either directory of a rename persist both of its halves. A journaling file system
+	// commits them in one transaction, and never leaves a directory with two names.
+	HasAtomicRenames bool
+
+	root    *node
+	renames []rename
+}
+
+// rename is a rename between two directories, neither of which has been synced since.
+type rename struct {
+	from, to         *node
+	oldName, newName string
+	moved            *node
+}
 
 // node is a file or a folder.
 type node struct {
@@ -88,6 +102,9 @@ func (d *Disk) Rename(from, to string) {
 	moved := d.at(from)
 	delete(d.parent(from).names, filepath.Base(from))
 	d.parent(to).names[filepath.Base(to)] = moved
+	if d.HasAtomicRenames && d.parent(from) != d.parent(to) {
+		d.renames = append(d.renames, rename{d.parent(from), d.parent(to), filepath.Base(from), filepath.Base(to), moved})
+	}
 }
 
 // Remove takes a name away.
@@ -99,6 +116,14 @@ func (d *Disk) Sync(path string) {
 	if synced == nil {
 		return
 	}
+	d.renames = slices.DeleteFunc(d.renames, func(r rename) bool {
+		if r.from != synced && r.to != synced {
+			return false
+		}
+		delete(r.from.safeNames, r.oldName)
+		r.to.safeNames[r.newName] = r.moved
+		return true
+	})
 	synced.safe = synced.data
 	synced.safeNames = maps.Clone(synced.names)
 }

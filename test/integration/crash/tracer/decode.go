@@ -42,6 +42,8 @@ var calls = map[int]decoder{
 	unix.SYS_LINKAT:          {"linkat", func(a args) Call { return Call{Path: a.pathAt(0, 1), To: a.pathAt(2, 3)} }},
 	unix.SYS_SYMLINKAT:       {"symlinkat", func(a args) Call { return Call{Path: a.pathAt(1, 2)} }},
 	unix.SYS_FCHMOD:          {"fchmod", func(a args) Call { return Call{Path: a.file(0)} }},
+	unix.SYS_FCHOWN:          {"fchown", func(a args) Call { return Call{Path: a.file(0)} }},
+	unix.SYS_FCHOWNAT:        {"fchownat", func(a args) Call { return Call{Path: a.pathAt(0, 1)} }},
 	unix.SYS_FCHMODAT:        {"fchmodat", func(a args) Call { return Call{Path: a.pathAt(0, 1)} }},
 }
 

@@ -54,6 +54,7 @@ func (r *Runner) replaceDataAndStart(ctx context.Context) error {
 			return err
 		}
 	}
+	r.machine.Drills.RemoveLeftovers() // The manifest of a temporary Pod may have survived an error or a power loss.
 	return r.startControlPlane(ctx)
 }
 
