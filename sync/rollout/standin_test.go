@@ -296,6 +296,7 @@ func TestNoStandInStartsWhereAnOperatorWorksByHand(t *testing.T) {
 	}{
 		{"the node is held", state.Holds{Node: &state.Hold{}}, false},
 		{"the Pod is held", state.Holds{Pods: map[string]state.Hold{"kube-system/dns": {}}}, false},
+		{"the node was restored", state.Holds{Node: &state.Hold{KeepsStandIns: true}}, true},
 		{"the node was rolled back", state.Holds{Node: &state.Hold{Revision: "x"}}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

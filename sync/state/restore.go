@@ -17,7 +17,7 @@ type RestorePhase string
 
 // These are the phases in their order. Each step can be repeated.
 const (
-	// RestoreBegun means that the new data is ready beside the old. From here on, no agent runs.
+	// RestoreBegun means that the new data is ready beside the old. From here on, the agent is suspended.
 	RestoreBegun RestorePhase = "Begun"
 	// RestoreStopped means that the control plane is stopped, and the kubelet no longer sees its manifests.
 	RestoreStopped RestorePhase = "Stopped"

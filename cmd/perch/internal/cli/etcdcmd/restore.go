@@ -31,6 +31,9 @@ in a drill, and shows its plan. It then suspends the agent, stops the control pl
 and keeps the old data under a dated name. No API server starts while a member of
 the old cluster answers. Afterward, the node stays held until "perch release".
 
+Run --undo on every restored node. It raises the revision if clients have seen the
+restored data. Repeat it to go back one more restore.
+
 After a failure or a reboot, run the same command again to continue. On a new
 machine, it first installs the certificates and manifests from the backup. It
 replaces no file, and writes outside the directories of the kubelet and of

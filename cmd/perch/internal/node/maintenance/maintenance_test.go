@@ -70,3 +70,14 @@ func TestCluster_RefusesToDefragmentUnsafeVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviseOnUnhealthyCluster_NamesTheNextCommand(t *testing.T) {
+	if advice := adviseOnUnhealthyCluster(newStatus("a", "b", "down")); !strings.Contains(advice, "`perch etcd remove-member down`") {
+		t.Errorf("advice with a quorum = %q", advice)
+	}
+	status := newStatus("a", "down1", "down2")
+	status.HasQuorum = false
+	if advice := adviseOnUnhealthyCluster(status); !strings.Contains(advice, "--from-member") {
+		t.Errorf("advice without a quorum = %q", advice)
+	}
+}

@@ -145,3 +145,34 @@ func TestRunner_FollowsNoLinkOutOfAnAllowedPath(t *testing.T) {
 		t.Errorf("a link has led to %q, error = %v", written, err)
 	}
 }
+
+func TestRunner_ReplacesTheManifestsOfAnAbandonedBackup(t *testing.T) {
+	host := t.TempDir()
+	r, console := newMachine(t, host)
+	allowMounts(r, host)
+	manifests := host + "/kubernetes/manifests"
+	member := fmt.Sprintf("apiVersion: v1\nkind: Pod\nmetadata: {name: etcd}\nspec: {containers: [{name: etcd, image: abandoned, command: [etcd, --name=cp-1, --data-dir=/data], "+
+		"volumeMounts: [{name: data, mountPath: /data}]}], volumes: [{name: data, hostPath: {path: %s/data}}]}", host)
+	check(t, errors.Join(
+		os.MkdirAll(manifests, 0o700),
+		r.dir.WriteParked("etcd.yaml", []byte(member)),
+		r.dir.WriteParked("extra.yaml", []byte("apiVersion: v1\nkind: Pod\nmetadata: {name: extra}\nspec: {containers: [{name: a, image: a}]}")),
+		os.WriteFile(manifests+"/haproxy.yaml", []byte(strings.ReplaceAll(balancerManifest, "HOST", "/abandoned")), 0o600),
+		os.MkdirAll(host+"/data/member", 0o700),
+	))
+	if r.hasAbandonedInstallation() {
+		t.Error("the parked manifests of a node with data would be replaced")
+	}
+	check(t, os.Remove(host+"/data/member"))
+	if !r.hasAbandonedInstallation() {
+		t.Fatal("the abandoned installation is not recognized")
+	}
+	check(t, r.installFiles(t.Context()))
+	parked, err := r.dir.ListParked()
+	if err != nil || len(parked) != 1 || bytes.Contains(parked[0].Data, []byte("abandoned")) {
+		t.Errorf("parked manifests = %v, %v; want only the backup's etcd", parked, err)
+	}
+	if !strings.Contains(console.String(), "Keeps: "+manifests+"/haproxy.yaml") {
+		t.Errorf("the output does not name the manifest that is kept:\n%s", console)
+	}
+}

@@ -59,14 +59,23 @@ func TestRunner_ChecksTheMembersThatAreLeftOut(t *testing.T) {
 		"a running one cannot be confirmed":       {request: Request{ConfirmedOff: off}, other: etcd.ProbeResult{IsRunning: true}, want: "still runs"},
 		"a misspelled name is refused":            {request: Request{ConfirmedOff: []string{"b", "x"}}, want: `"x" is not another member`},
 		"a quorum is not replaced":                {request: Request{FromMember: true}, other: etcd.ProbeResult{IsRunning: true, HasLeader: true}, want: "still has a quorum"},
+		"another cluster's quorum does not count": {request: Request{FromMember: true}, other: etcd.ProbeResult{IsRunning: true, HasLeader: true, ClusterID: restoredCluster}, want: "member b is in another cluster"},
 		"newer data is not discarded":             {request: Request{FromMember: true}, other: etcd.ProbeResult{IsRunning: true, Revision: 8}, want: "member b has newer data"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.other.Name = "b"
-			p := &plan{name: "a", known: newMembers("a", "b"), members: newMembers("a"), probes: []etcd.ProbeResult{{Name: "a"}, test.other}}
+			p := &plan{name: "a", known: newMembers("a", "b"), members: newMembers("a"), probes: []etcd.ProbeResult{{Name: "a", ClusterID: oldCluster}, test.other}}
 			p.source.Revision = 7
 			wantError(t, (&Runner{request: test.request, confirmedOff: test.request.ConfirmedOff}).checkMembers(t.Context(), p, ""), test.want)
 		})
+	}
+}
+
+func TestRunner_RefusesAClusterWithoutAQuorum(t *testing.T) {
+	for off, want := range map[string]string{"c": "", "b,c": "no quorum without b and c; to leave them out, repeat the command with --members a"} {
+		members := newMembers("a", "b", "c")
+		p := &plan{name: "a", known: members, members: members, probes: []etcd.ProbeResult{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
+		wantError(t, (&Runner{confirmedOff: strings.Split(off, ",")}).checkMembers(t.Context(), p, ""), want)
 	}
 }
 

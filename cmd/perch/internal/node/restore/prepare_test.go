@@ -1,9 +1,15 @@
 package restore
 
 import (
+	"context"
+	"errors"
+	"strings"
 	"testing"
+	"testing/synctest"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
 func TestPlan_SkipsTheDrillOnlyForKnownDataInAnOutage(t *testing.T) {
@@ -30,4 +36,23 @@ func TestPlan_SkipsTheDrillOnlyForKnownDataInAnOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+// stoppedNode is a node whose kubelet does not respond.
+type stoppedNode struct{ Node }
+
+func (stoppedNode) CheckRunning(context.Context) error {
+	return errors.New("the kubelet does not respond")
+}
+
+func TestRunner_RefusesToWaitForAStoppedKubelet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		console := &agreeingConsole{}
+		r := &Runner{Operator: operator.Operator{Console: console}, machine: Machine{Node: stoppedNode{}}, dir: manifestdir.New(t.TempDir())}
+		r.machine.Config.Kubelet.Restart = []string{"systemctl", "restart", "kubelet"}
+		wantError(t, r.checkKubelet(t.Context(), &plan{}), "start it with `systemctl restart kubelet`")
+		if !strings.Contains(console.String(), "Waiting: the kubelet does not respond.") {
+			t.Errorf("output = %q, want the reason for the wait", console)
+		}
+	})
 }

@@ -27,6 +27,7 @@ type content struct {
 	Revision       int64
 	FrozenRevision int64
 	Members        []string
+	IsEncrypted    bool
 }
 
 var contentPattern = regexp.MustCompile(`\{"Objects".*?\}`)
@@ -65,6 +66,10 @@ func (n *node) encodeDatabase(c content) ([]byte, error) {
 		"key":     {string(revision): mustEncode(proto.Marshal(&mvccpb.KeyValue{Key: []byte("/content"), Value: mustEncode(json.Marshal(c))}))},
 		"members": {},
 		"alarm":   {},
+	}
+	if c.IsEncrypted {
+		secret := &mvccpb.KeyValue{Key: []byte("/registry/secrets/default/a"), Value: []byte("k8s:enc:secretbox:v1:old:data")}
+		buckets["key"][string(make([]byte, len(revision)))] = mustEncode(proto.Marshal(secret))
 	}
 	for _, m := range c.listMembers() {
 		buckets["members"][m.Name] = fmt.Appendf(nil, `{"name": %q, "peerURLs": [%q]}`, m.Name, m.PeerURLs[0])

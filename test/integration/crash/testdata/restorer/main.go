@@ -3,9 +3,10 @@
 //
 // Usage:
 //
-//	restorer DIR create|restore|from-member|undo [-members N] [-wal-dir]
+//	restorer DIR create|snapshot|restore|from-member|undo [FLAGS]
 //
-// The node is in DIR/node. The command create gives it a control plane, and writes DIR/snapshot.db.
+// The node is in DIR/node. The command create gives it a control plane, and writes DIR/snapshot.db, which the
+// command snapshot replaces.
 package main
 
 import (
@@ -41,13 +42,20 @@ func run(dir, command string, args []string) error {
 	flags := flag.NewFlagSet(command, flag.ContinueOnError)
 	flags.IntVar(&n.memberCount, "members", 1, "number of members")
 	flags.BoolVar(&n.hasWALDir, "wal-dir", false, "keep the write-ahead log in a directory of its own")
+	flags.BoolVar(&n.isKubeletOff, "kubelet-off", false, "start no temporary Pod")
+	snapshot := content{Revision: 100}
+	flags.StringVar(&snapshot.Objects, "objects", "backup", "name of the snapshot's data")
+	flags.BoolVar(&snapshot.IsEncrypted, "encrypted", false, "give the snapshot an encrypted Secret")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+	snapshot.Members = n.listMembers()
 	var request restore.Request
 	switch command {
 	case "create":
-		return n.create()
+		return errors.Join(n.create(), n.writeSnapshot(snapshot))
+	case "snapshot":
+		return n.writeSnapshot(snapshot)
 	case "restore":
 		request.Backup = filepath.Join(dir, "snapshot.db")
 	case "from-member":
@@ -99,15 +107,17 @@ metadata: {name: kube-apiserver, namespace: kube-system}
 spec: {containers: [{name: kube-apiserver, image: "registry.k8s.io/kube-apiserver:v1.37.2", command: [kube-apiserver]}]}
 `
 
+func (n *node) writeSnapshot(c content) error {
+	database, err := n.encodeDatabase(c)
+	return errors.Join(err, os.WriteFile(filepath.Join(n.dir, "snapshot.db"), appendHash(database), 0o600))
+}
+
 func (n *node) create() error {
 	var walFlag string
 	if n.hasWALDir {
 		walFlag = ", --wal-dir=/wal"
 	}
-	snapshot, err := n.encodeDatabase(content{Objects: "backup", Revision: 100, Members: n.listMembers()})
 	return errors.Join(
-		err,
-		os.WriteFile(filepath.Join(n.dir, "snapshot.db"), appendHash(snapshot), 0o600),
 		os.WriteFile(n.path("manifests/etcd.yaml"), []byte(strings.NewReplacer("WAL", walFlag, "NODE", n.path("")).Replace(etcdManifest)), 0o600),
 		os.WriteFile(n.path("manifests/kube-apiserver.yaml"), []byte(apiServerManifest), 0o600),
 		n.writeMember(n.path("etcd/data/member"), n.walDir(), content{Objects: "original", Cluster: originalCluster, Revision: 200, Members: n.listMembers()}),

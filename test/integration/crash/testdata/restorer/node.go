@@ -25,10 +25,11 @@ const originalCluster = 1
 
 // node plays the kubelet and etcd. The member runs while the kubelet sees its manifest, and its peers keep in step with it.
 type node struct {
-	dir         string
-	memberCount int
-	hasWALDir   bool
-	arePeersOff bool
+	dir          string
+	memberCount  int
+	hasWALDir    bool
+	arePeersOff  bool
+	isKubeletOff bool
 }
 
 func (n *node) path(name string) string { return filepath.Join(n.dir, "node", name) }
@@ -108,7 +109,13 @@ func (n *node) setFrozenRevision(revision int64) error {
 	return durable.WriteFile(n.databaseFile(), database)
 }
 
-func (*node) CheckRunning(context.Context) error                     { return nil }
+func (n *node) CheckRunning(context.Context) error {
+	if n.isKubeletOff {
+		return errors.New("the kubelet does not respond")
+	}
+	return nil
+}
+
 func (*node) CheckReachable(context.Context, render.Manifests) error { return nil }
 func (*node) CountPods(context.Context) (int, error)                 { return 2, nil }
 func (*node) StopPod(context.Context, render.Manifest) error         { return nil }
