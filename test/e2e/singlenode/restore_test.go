@@ -18,6 +18,9 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/minio"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -32,6 +35,7 @@ func TestRestore_OneNode(t *testing.T) {
 	r.sub("DestroyedData", s.testDestroyedData)
 	r.sub("FromTheMembersFile", s.testFromMemberFile)
 	r.sub("NewMachine", s.testNewMachine)
+	r.sub("EtcdWithoutRoot", s.testEtcdWithoutRoot)
 }
 
 func TestRestore_OldestEtcd(t *testing.T) {
@@ -287,6 +291,34 @@ func (s *backupStage) testNewMachine(r *rig) {
 	r.wantPerch(0, []string{"release"})
 	r.start()
 	r.until(4*time.Minute, "the agent has adopted the node", func() bool { return r.confirmed(s.goodCommit) })
+}
+
+// testEtcdWithoutRoot loses the data directory of an etcd with a user of its own. The kubelet creates a new one for root.
+func (s *backupStage) testEtcdWithoutRoot(r *rig) {
+	const user = "1234"
+	var backup struct{ Path string }
+	if code := r.perchJSON(&backup, "etcd", "backup"); code != 0 {
+		r.Fatalf("perch etcd backup exited with %d", code)
+	}
+	r.wantPerch(0, []string{"hold"})
+	r.rebootAfter(func() {
+		r.editFile(filepath.Join(r.n.ManifestDir, "etcd.yaml"), func(data []byte) []byte {
+			var pod corev1.Pod
+			if err := yaml.Unmarshal(data, &pod); err != nil {
+				r.Fatal(err)
+			}
+			pod.Spec.Containers[0].SecurityContext = &corev1.SecurityContext{RunAsUser: new(int64(1234)), RunAsGroup: new(int64(1234))}
+			data, _ = yaml.Marshal(pod) // It was just decoded.
+			return data
+		})
+		r.runTool("", "chown", "-R", user, filepath.Join(r.n.PKI, "etcd"))
+		r.runTool("", "rm", "-r", r.n.EtcdDataDir)
+	})
+	r.wantPerch(0, restoreArgs(backup.Path, "--yes"), "etcd is restored on this node")
+	r.wantMarker("newest", true)
+	if got := r.runTool("", "stat", "-c", "%u:%g %a", r.n.EtcdDataDir); strings.TrimSpace(got) != user+":"+user+" 700" {
+		r.Errorf("etcd's directory has the owner and mode %s", got)
+	}
 }
 
 const hostBalancerPod = `apiVersion: v1

@@ -38,12 +38,14 @@ func (kubeletWithoutServer) InspectNormalPods(context.Context, standin.Rule, boo
 func confirmStandIns(t *testing.T, stateDir string, programs ...string) {
 	t.Helper()
 	var revision state.Revision
+	var ownership state.Ownership
 	for _, program := range programs {
 		m, err := render.Parse(program+".yaml", []byte(strings.ReplaceAll(standInYAML, "NAME", program)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		revision.Manifests = append(revision.Manifests, m)
+		ownership.Files = append(ownership.Files, m.File)
 	}
 	revision.Digest = revision.Manifests.Digest()
 	store, err := state.Open(stateDir)
@@ -52,7 +54,7 @@ func confirmStandIns(t *testing.T, stateDir string, programs ...string) {
 	}
 	stored := store.State()
 	stored.Confirmed = &revision.Origin
-	if err := errors.Join(store.Stage(revision), store.Save(stored), store.Close()); err != nil {
+	if err := errors.Join(store.Stage(revision), store.Confirm(stored, ownership), store.Close()); err != nil {
 		t.Fatal(err)
 	}
 }

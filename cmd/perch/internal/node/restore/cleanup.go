@@ -23,9 +23,10 @@ func (r *Runner) cleanUpCluster(ctx context.Context) (remaining []string, err er
 	if err != nil {
 		return nil, err
 	}
+	var hasServer bool
 	err = r.Operator.Await(ctx, r.machine.Config.Health.Deadline.Duration, func() error {
 		report, err := r.machine.Node.Report(ctx, selectControlPlane(all, member))
-		if err == nil && report.APIServer != nil && !report.APIServer.Healthy {
+		if hasServer = report.APIServer != nil; err == nil && hasServer && !report.APIServer.Healthy {
 			err = errors.New("the API server is not ready")
 		}
 		return err
@@ -34,7 +35,9 @@ func (r *Runner) cleanUpCluster(ctx context.Context) (remaining []string, err er
 		return []string{"Once the API server works, run `perch fleet pause` if there are other agents, and restart the kubelet on this node."},
 			fmt.Errorf("the data is in place, but %w; see `perch status`", err)
 	}
-	r.Operator.Reportf("The API server is ready.")
+	if hasServer {
+		r.Operator.Reportf("The API server is ready.")
+	}
 	if !r.journal.IsUndo { // Otherwise the data is as the agents have left it.
 		remaining = r.resetFleet(ctx)
 	}

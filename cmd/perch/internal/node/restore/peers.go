@@ -80,7 +80,7 @@ func checkOtherClusterIsSilent(j state.Restore, probes []etcd.ProbeResult) error
 		return nil
 	case j.IsUndo:
 		return fmt.Errorf("the restored cluster still answers on %s; run `perch etcd restore --undo` there; if a node refuses that, stop its control plane, "+
-			"and add its member again afterward as docs/disaster.md describes", list)
+			"and repeat this command with --confirm-off NAME", list)
 	default:
 		return fmt.Errorf("the old cluster still answers on %s; run %s there, or stop its control plane", list, describeCommand(j))
 	}
