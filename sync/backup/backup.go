@@ -60,7 +60,9 @@ type Manager struct {
 	IsAgentRunning func() bool
 	// OnLockBusy, if not nil, is called before a wait for the backup or the drill of another process.
 	OnLockBusy func()
-	Log        logrus.FieldLogger
+	// OnDrillWait, if not nil, receives the reason for which a drill waits.
+	OnDrillWait func(reason string)
+	Log         logrus.FieldLogger
 
 	// clock replaces the time of new backups in tests, whose names would otherwise need a second each.
 	clock func() time.Time

@@ -99,6 +99,7 @@ func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) Dril
 	}
 	defer release() //nolint:errcheck // It closes only connections.
 	request := drill.Request{Dir: dir, SizeBytes: unpacked.SizeBytes, Member: member, Installed: installed, Etcdutl: m.Etcdutl, BackupKeys: unpacked.readKeys()}
+	request.OnWait = m.OnDrillWait
 	request.StandIns, _ = m.listInactiveStandIns(installed) // Without them, the drill names the keys that it cannot test.
 	outcome := runner.Run(ctx, request)
 	result.Verdict = outcome.Verdict

@@ -228,6 +228,9 @@ func (r *Runner) readSamples(ctx context.Context, lock *manifestdir.RehearsalLoc
 		return err
 	}
 	defer stop()
+	if err := r.newStartWatcher(d, pod).await(ctx); err != nil {
+		return fmt.Errorf("etcd read the data, but %w", err)
+	}
 	// The server has seen nothing of the backup yet, so its failure says nothing about that.
 	if started := r.Await(ctx, []*temppod.Pod{pod}, temppod.ControlPlaneDeadline-temppod.Timeout)[0]; started.Verdict != temppod.Passed {
 		return &temppod.VerdictError{Verdict: temppod.Inconclusive, Message: "etcd read the data, but the temporary API server did not start: " + started.Message, Output: started.Output}

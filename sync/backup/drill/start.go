@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -63,4 +64,16 @@ func (w *startWatcher) check(ctx context.Context) error {
 		return fmt.Errorf("the temporary Pod with the image %s cannot start: %w; see `journalctl -u kubelet`", w.manifest.Pod.Spec.Containers[0].Image, err)
 	}
 	return nil
+}
+
+// await returns nil once a container has started.
+func (w *startWatcher) await(ctx context.Context) error {
+	for {
+		if err := w.check(ctx); err != nil || w.hasStarted {
+			return err
+		}
+		if !wait.Sleep(ctx, temppod.PollInterval) {
+			return context.Cause(ctx)
+		}
+	}
 }

@@ -222,3 +222,17 @@ func TestDaemon_ImportsNothingFromTheCLI(t *testing.T) {
 		t.Errorf("no packages found in %s", daemon)
 	}
 }
+
+func TestNodeAndRepo_ImportNothingFromTheCLI(t *testing.T) {
+	const internal = module + "cmd/perch/internal/"
+	for _, p := range list(t) {
+		if !strings.HasPrefix(p.ImportPath, internal+"node/") && !strings.HasPrefix(p.ImportPath, internal+"repo/") {
+			continue
+		}
+		for _, dependency := range p.Deps {
+			if strings.HasPrefix(dependency+"/", internal+"cli/") {
+				t.Errorf("%s depends on %s", p.ImportPath, dependency)
+			}
+		}
+	}
+}

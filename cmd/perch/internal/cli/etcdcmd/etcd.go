@@ -66,6 +66,7 @@ func newManager(o *cli.Options, cmd *cobra.Command, acceptsNewMachine bool) (con
 		return c, nil, cli.WithExitCode(cli.ExitUsage, err)
 	}
 	manager.OnLockBusy = func() { printProgress(cmd.ErrOrStderr(), "Waiting for another backup or drill to finish.") }
+	manager.OnDrillWait = func(reason string) { printProgress(cmd.ErrOrStderr(), "Waiting: "+reason+".") }
 	return c, manager, nil
 }
 

@@ -69,6 +69,7 @@ func (r *Runner) resetFleet(ctx context.Context) (remaining []string) {
 	}
 	// A new machine is not enrolled yet, but its cluster may have agents.
 	access := fleet.Config{IsOperator: true, Version: r.Version, Namespace: c.Kubernetes.Namespace, Kubeconfig: kubeconfigs[i]}
+	r.Operator.Reportf("Checking the fleet's pauses and rollout slots.")
 	err := r.Operator.Await(ctx, fleetTimeout, func() error {
 		current, err := fleet.Inspect(ctx, access)
 		if errors.As(err, new(*fleet.NamespaceError)) {
