@@ -75,6 +75,7 @@ func checkMinCompatibilityRange(m render.Manifest) (objections []Objection) {
 			Of:    fmt.Sprintf("%s%s %s=%s", p, p.emulationSuffix(), minCompatibilityFlag, minimum),
 			Reason: fmt.Sprintf("%s exits unless the minimum compatibility version is between %s and %s; change or remove the flag",
 				p.component, formatMinor(oldest, 0), formatMinor(p.effectiveVersion(), 0)),
+			PreventsStart: true,
 		})
 	}
 	return objections

@@ -156,7 +156,7 @@ func checkEmulationOnlyFlags(m render.Manifest) (objections []Objection) {
 		}
 		for _, flag := range server.settings.EmulationOnlyFlags() {
 			// Users copy the Of text into their fleet files. Do not change it.
-			objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: server.String() + " --" + flag, BorrowsGuard: true,
+			objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: server.String() + " --" + flag, BorrowsGuard: true, PreventsStart: true,
 				Reason: "the API server exits with this flag unless it emulates an older version; remove it together with --emulated-version"})
 		}
 	}

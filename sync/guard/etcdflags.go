@@ -22,7 +22,7 @@ func checkEtcdFlags(m versionChange) []Objection {
 		return nil
 	}
 	// The Of text is a released identifier. Do not change it.
-	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String() + " with " + strings.Join(removed, ", "), BorrowsGuard: true,
+	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String() + " with " + strings.Join(removed, ", "), BorrowsGuard: true, PreventsStart: true,
 		Reason: "etcd 3.7 does not support --experimental-* flags; in the same commit, replace " +
 			"--experimental-initial-corrupt-check=true with --feature-gates=InitialCorruptCheck=true and " +
 			"--experimental-watch-progress-notify-interval with --watch-progress-notify-interval; for other flags, see " +

@@ -72,6 +72,8 @@ type Objection struct {
 	// BorrowsGuard is true if the name of the guard does not describe the objection. Such an objection uses an existing
 	// name, because released agents reject a fleet file with any other.
 	BorrowsGuard bool
+	// PreventsStart is true if the component would exit because its version does not accept one of its flags.
+	PreventsStart bool
 }
 
 // String formats the objection as it appears in a refusal. A borrowed name appears only in the override.

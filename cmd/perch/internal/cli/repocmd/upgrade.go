@@ -24,6 +24,7 @@ type upgradeFlags struct {
 	via             []string
 	noEmulation     bool
 	apiServersFirst bool
+	record          bool
 	dryRun          bool
 	inventory       inventoryFlags
 }
@@ -44,6 +45,8 @@ etcd is upgraded first, and both etcd and Kubernetes move one minor version at a
 two steps. The first runs the new binaries with --emulated-version, and git revert undoes it. The second removes that
 flag, and is final. In a kubeadm cluster, run the printed kubeadm commands before the next minor version, because kubeadm
 cannot catch up over three.
+
+After a plain kubeadm upgrade, --record sets the images to the versions that the nodes already run, in a single commit.
 
 Every edit is verified by rendering the repository before and after it. If a step cannot be made safely, the command
 changes nothing, explains why, and exits with code 4.`,
@@ -80,6 +83,7 @@ changes nothing, explains why, and exits with code 4.`,
 	cmd.Flags().BoolVar(&flags.noEmulation, "no-emulation", false, "make each minor upgrade of Kubernetes final at once")
 	cmd.Flags().BoolVar(&flags.apiServersFirst, "api-servers-first", false,
 		"upgrade the API servers in steps of their own (default: if a controller manager or scheduler may use a load balancer)")
+	cmd.Flags().BoolVar(&flags.record, "record", false, "record the versions that another tool has installed on all nodes, in one step")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "print the plan and the edits without changing any file")
 	cmd.Flags().StringVar(&flags.inventory.path, "nodes", "", "inventory `file` that lists the nodes to upgrade (default: all nodes and overlays)")
 	flags.inventory.samples.addFlag(cmd)
@@ -90,7 +94,11 @@ func (f upgradeFlags) toOptions() (o upgrade.Options, err error) {
 	if f.to == "" && f.etcd == "" {
 		return o, errors.New("--to or --etcd is required")
 	}
+	if f.record && (len(f.via) > 0 || f.apiServersFirst) {
+		return o, errors.New("--record makes a single step, so it cannot be combined with --via or --api-servers-first")
+	}
 	o.NoEmulation = f.noEmulation
+	o.Record = f.record
 	if o.Kubernetes, err = parseReleaseFlag("to", f.to, upgrade.KubernetesMajor); err != nil {
 		return o, err
 	}

@@ -61,7 +61,11 @@ func formatCommitCommand(dir string, plan upgrade.Plan) string {
 	if dir != "." {
 		words = append(words, "-C", dir)
 	}
-	words = append(words, "commit", "-m", plan.Steps[0].Subject, "-m", barrierTrailer, "--")
+	words = append(words, "commit", "-m", plan.Steps[0].Subject)
+	if !plan.Steps[0].IsRecord {
+		words = append(words, "-m", barrierTrailer)
+	}
+	words = append(words, "--")
 	for _, edit := range plan.Edits {
 		if plainShellWordPattern.MatchString(edit.File) {
 			words = append(words, edit.File)
@@ -95,7 +99,7 @@ func (r UpgradeResult) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	if len(r.Steps) == 0 {
 		w.Printf("No steps remain: the repository has the requested versions.\n")
-		if !r.options.Kubernetes.IsZero() {
+		if !r.options.Kubernetes.IsZero() && !r.options.Record {
 			w.Printf("If you have not done so yet, upgrade the rest of the cluster once all nodes run the last step. With kubeadm:\n")
 			printKubeadmCommands(w, "  ", r.kubeadm)
 		}
@@ -162,10 +166,13 @@ func (r UpgradeResult) printEdits(w *terminal.Writer) {
 		w.Printf("\nNo file was changed, because of --dry-run.\n")
 		return
 	}
-	if r.Commit == "" {
-		w.Printf("\nCommit only these edits, with the subject %q and the trailer %q.\n", r.Steps[0].Subject, barrierTrailer)
-	} else {
+	switch {
+	case r.Commit != "":
 		w.Printf("\nCommit and push it:\n\n  %s\n\n", r.Commit)
+	case r.Steps[0].IsRecord:
+		w.Printf("\nCommit these edits with the subject %q.\n", r.Steps[0].Subject)
+	default:
+		w.Printf("\nCommit only these edits, with the subject %q and the trailer %q.\n", r.Steps[0].Subject, barrierTrailer)
 	}
 	switch {
 	case !r.Steps[0].Reversible:

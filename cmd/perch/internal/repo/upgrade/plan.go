@@ -23,6 +23,9 @@ type Step struct {
 	Kubeadm string `json:"kubeadm,omitempty"`
 	// KubeadmPart holds the commands for that version.
 	KubeadmPart KubeadmPart `json:"-"`
+	// IsRecord is true if the nodes already run the step's versions. Its commit must not be a barrier, because they cannot
+	// return to its parent.
+	IsRecord bool `json:"record,omitempty"`
 	// Problem explains why the files cannot be edited for this step. Later steps are not checked.
 	Problem string `json:"problem,omitempty"`
 
@@ -40,6 +43,10 @@ type planner struct {
 // planSteps returns the steps that take a fleet to the target releases. etcd comes first, as in kubeadm upgrade.
 func planSteps(fleet Fleet, o Options) (Plan, error) {
 	p := &planner{Options: o, fleet: fleet}
+	if o.Record {
+		err := p.planRecord()
+		return p.plan, err
+	}
 	if !o.Etcd.IsZero() {
 		if err := p.planEtcd(); err != nil {
 			return Plan{}, err

@@ -67,6 +67,9 @@ func (p *planner) planMinorUpgrade(current states, minor uint) {
 	})
 	first := &p.plan.Steps[firstFinal]
 	first.Notes = append(first.Notes, fmt.Sprintf("All kubelets must run %s or later first.", formatMinor(KubernetesMajor, minor-min(minor, maxKubeletMinorLag))))
+	if preflight := newKubeadmPart(current.releases()[0]).Preflight; !keepsEmulating && preflight != "" {
+		first.Notes = append(first.Notes, "With kubeadm, first run its checks on a control-plane node: "+preflight)
+	}
 	if !p.NoEmulation && !canEmulate {
 		first.Notes = append(first.Notes, fmt.Sprintf("Kubernetes cannot emulate %s.", previous))
 	}

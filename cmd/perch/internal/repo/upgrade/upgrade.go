@@ -31,6 +31,8 @@ type Options struct {
 	Via []Release
 	// NoEmulation makes each minor upgrade of Kubernetes final at once.
 	NoEmulation bool
+	// Record plans a single step for releases that another tool has installed.
+	Record bool
 	// APIServersFirst determines whether API servers change in steps of their own. If it is nil, they do unless all
 	// their clients are known to use the API server of their own node.
 	APIServersFirst *bool
@@ -138,25 +140,33 @@ func (w *workspace) applyStep(ctx context.Context, step Step) (warnings []string
 	if err := w.reachGoals(ctx, goals); err != nil {
 		return nil, err
 	}
-	if err := checkGuards(before, w.fleet); err != nil {
+	guardWarnings, err := checkGuards(before, w.fleet, step)
+	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(warnings, flagWarnings, warnAboutOldImages(w.fleet, goals)), nil
+	return slices.Concat(warnings, flagWarnings, guardWarnings, warnAboutOldImages(w.fleet, goals)), nil
 }
 
-func checkGuards(before, after Fleet) error {
+// checkGuards refuses a step to which a guard objects. A node that has a version does not judge the way to it, so for a step
+// that records one, such objections are only warnings.
+func checkGuards(before, after Fleet, step Step) (warnings []string, err error) {
 	report, err := review.Compare(before.rendered, after.rendered)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var reasons []string
 	for _, refusal := range report.Refusals {
+		if step.IsRecord && !refusal.Objection.PreventsStart {
+			warnings = appendUnique(warnings, fmt.Sprintf("upgraded nodes accept this commit, but `perch diff` and other nodes refuse it "+
+				"unless you override the guard %s for %q", refusal.Objection.Guard, refusal.Objection.Of))
+			continue
+		}
 		reasons = appendUnique(reasons, refusal.Objection.String())
 	}
 	if len(reasons) == 0 {
-		return nil
+		return warnings, nil
 	}
-	return refuse("nodes would refuse this step: %s; commit a correction, and run the command again", strings.Join(reasons, "; "))
+	return nil, refuse("nodes would refuse this step: %s; commit a correction, and run the command again", strings.Join(reasons, "; "))
 }
 
 // warnAboutOldImages reports the containers, such as backup jobs, that keep an image that the components have left.
