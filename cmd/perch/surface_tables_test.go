@@ -115,6 +115,7 @@ var taken = map[string]any{
 	"etcd-status.json":     state.EtcdObservation{},
 	"facts.json":           unexported("sync/state.factsBackup"),
 	"holds.json":           state.Holds{},
+	"kubeadm.json":         state.KubeadmLag{},
 	"kubelet.json":         unexported("sync/health.contactRecord"),
 	"last-sync.json":       state.LastSync{},
 	"meta.json":            unexported("sync/state.revisionMeta"),
@@ -127,6 +128,7 @@ var taken = map[string]any{
 	"restore.json":         state.Restore{},
 	"state.json":           state.State{},
 	"turn.json":            unexported("sync/fleet.record"),
+	"upgrade-repairs.json": state.UpgradeRepairs{},
 	"volume":               configmap.Directory{},
 	"volume checksums":     unexported("sync/volumes.checksums"),
 
@@ -144,5 +146,6 @@ var taken = map[string]any{
 	"perch/retry":               rule.Retry{},
 	"perch/rolled-back":         []rule.Rollback{},
 	"perch/unlocked":            rule.OperatorAction{},
+	"perch/upgrade-warnings":    []string{},
 	"perch/versions":            guard.NodeVersions{},
 }

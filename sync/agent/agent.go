@@ -2,7 +2,7 @@
 //
 // The agent has the shape of a Kubernetes controller. Run turns schedules, requests and file events into calls of
 // Reconcile. Reconcile selects a target with desiredTarget, and package rollout applies it. Only the Poller uses Git,
-// and only the goroutine that calls Reconcile changes the node.
+// and only the goroutine that calls Reconcile changes the node, except that the directory watcher repairs upgrades.
 package agent
 
 import (
@@ -34,6 +34,8 @@ type Agent struct {
 	ObservePods func(context.Context, render.Manifests) ([]health.PodObservation, error)
 	// ReadDataStatus, if not nil, returns the state of etcd's database and its backups. It must not block.
 	ReadDataStatus func() DataStatus
+	// ReadKubeadmVersion returns the version that kubeadm has recorded; see health.Node. If it is nil, that is not checked.
+	ReadKubeadmVersion func(context.Context, render.Manifests) (string, error)
 
 	Settings
 	Hooks
@@ -52,6 +54,7 @@ type Agent struct {
 
 	restart      restartState
 	certificates certificateState
+	kubeadm      kubeadmState
 	data         DataStatus
 
 	ignoredFailure   ignoredFailure
@@ -88,8 +91,8 @@ type Hooks struct {
 	Publish func(current status.Node, synced bool)
 	// Heartbeat feeds the watchdog with the longest time until the next call. Zero selects the default.
 	Heartbeat func(within time.Duration)
-	// Watch replaces the inotify watch of the manifest directory. It sends after each change, until ctx is done.
-	Watch func(ctx context.Context, changed chan<- struct{})
+	// Watch replaces the inotify watch of the manifest directory. It calls onChange after each change, until ctx is done.
+	Watch func(ctx context.Context, onChange func())
 }
 
 func (h Hooks) feedWatchdog(within time.Duration) {

@@ -52,6 +52,7 @@ func (a *Agent) reconcileDrift(ctx context.Context) Result {
 	defer supersede(nil)
 	a.Rollout.RemoveRehearsalLeftovers()
 	a.restoreVolumes(repairCtx)
+	a.repairUpgrades()
 	a.repairVolumes(false) //nolint:errcheck // Only a forced repair can fail.
 	result := a.repairManifests(repairCtx, &request{trigger: TriggerDrift, supersede: supersede})
 	if result.isSuperseded() {
@@ -94,7 +95,7 @@ func (a *Agent) detectDrift(ctx context.Context) {
 		switch {
 		case slices.Contains(a.drift.manifests, change):
 		case slices.Contains(found.Versions, change):
-			a.Log.WithField("drift", change).Warn("a control-plane version was changed outside of perch and is left in place; " + rollout.ManualUpgradeAdvice)
+			a.Log.WithField("drift", change).Warn("a control-plane version was changed outside of perch, and the node keeps it; " + rollout.ManualUpgradeAdvice)
 		default:
 			a.Log.WithField("drift", change).Warn("detected drift in a manifest")
 		}

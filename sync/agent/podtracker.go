@@ -126,6 +126,17 @@ func (t *podTracker) hasTrouble() bool {
 	return false
 }
 
+// findCrashingPods returns the Pods that keep crashing, or have crashed without ever being ready.
+func (t *podTracker) findCrashingPods() (crashing render.Manifests) {
+	for _, history := range t.histories {
+		if len(history.crashes) >= maxCrashes || (len(history.crashes) > 0 && !history.hasBeenReady) {
+			crashing = append(crashing, history.last.Manifest)
+		}
+	}
+	crashing.Sort()
+	return crashing
+}
+
 // dropRecovered returns the Pods that are still failing. A Pod that is no longer installed is not, and neither is one that is
 // ready with another manifest.
 func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.Manifests, now time.Time) []state.FailingPod {

@@ -14,7 +14,8 @@ import (
 // This file checks the Pods between changes. It never changes the node, because the cause of a failure may lie elsewhere.
 
 const (
-	// podCheckInterval is the shortest time between two checks. The agent wakes up for it only while a Pod has a problem.
+	// podCheckInterval is the shortest time between two checks. The agent wakes up for it only while a Pod has a problem,
+	// or was just repaired.
 	podCheckInterval = 15 * time.Second
 	// regressionWindow is how long after a change a new failure makes its revision suspect.
 	regressionWindow = time.Hour
@@ -32,7 +33,8 @@ type podWatch struct {
 
 // nextPodCheck returns when the agent must wake up to check its Pods, or zero if the next round of tasks is early enough.
 func (a *Agent) nextPodCheck() time.Time {
-	if a.pods.checkedAt.IsZero() || !a.pods.tracker.hasTrouble() {
+	needsAttention := a.pods.tracker.hasTrouble() || a.Rollout.UpgradeRepairer().HasRecentRepair()
+	if a.pods.checkedAt.IsZero() || !needsAttention {
 		return time.Time{}
 	}
 	return a.pods.checkedAt.Add(podCheckInterval)

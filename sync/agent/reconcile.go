@@ -64,6 +64,7 @@ func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result)
 	a.startAttempt(req)
 	a.Rollout.RemoveRehearsalLeftovers()
 	a.restoreVolumes(ctx)
+	a.repairUpgrades()
 	ctx, req.supersede = a.Requests.withCancel(ctx)
 	defer func() { result = a.finishAttempt(ctx, req, result) }()
 
@@ -176,6 +177,9 @@ func (a *Agent) applyCommit(ctx context.Context, req *request, commit PollResult
 	}
 	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Apply(ctx, revision, options) })
 	a.recordRepairAttempt(ctx, result)
+	if result.Outcome == lifecycle.Unchanged && len(a.drift.manifests) > 0 {
+		a.detectDrift(ctx) // The commit may have recorded the drift.
+	}
 	return result
 }
 
@@ -190,10 +194,11 @@ func (a *Agent) runChange(ctx context.Context, req *request, change func() (life
 // rolloutOptions translates a request into the options of a change.
 func (a *Agent) rolloutOptions(req *request) rollout.Options {
 	options := rollout.Options{
-		ForceRepair:   req.forceRepair,
-		LeaveDrift:    a.shouldLeaveDrift(req),
-		IsAlone:       func() bool { return req.skipSlot || a.Requests.isSkipSlotPending() },
-		CheckStandIns: a.checkStandIns,
+		ForceRepair:    req.forceRepair,
+		LeaveDrift:     a.shouldLeaveDrift(req),
+		IsAlone:        func() bool { return req.skipSlot || a.Requests.isSkipSlotPending() },
+		CheckStandIns:  a.checkStandIns,
+		RepairUpgrades: a.repairUpgrades,
 	}
 	if a.Fleet != nil {
 		options.OnRollback = a.publishRollback

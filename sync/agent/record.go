@@ -97,6 +97,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 		last.RefusalCause = describeRefusalCause(result.Err)
 	}
 	a.refreshDataStatus()
+	a.checkKubeadm(ctx)
 	a.checkPods(ctx)
 	last.Pods = a.Store.LastSync().Pods
 	a.updateWarnings(ctx)
@@ -116,6 +117,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	// Some warnings concern the newest commit, so the stored ones are kept until this process has rendered a commit.
 	commit, _ := a.Poller.latest()
+	upgradeWarnings := filterUpgradeWarnings(a.record.last.Warnings)
 	warningsChanged := commit.Revision.Commit != "" && a.updateWarnings(ctx)
 	last := &a.record.last
 	if result.Outcome == lifecycle.Unchanged && slices.Equal(last.Drift, a.drift.all()) && !warningsChanged {
@@ -137,7 +139,8 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	}
 	a.saveRecord()
 	a.publishStatus(published)
-	if result.Outcome == lifecycle.Degraded { // Other nodes must not wait for the next sync, which may be a day away.
+	// The fleet must not wait for the next sync, which may be a day away.
+	if result.Outcome == lifecycle.Degraded || !slices.Equal(upgradeWarnings, filterUpgradeWarnings(last.Warnings)) {
 		a.reportToFleet(ctx)
 	}
 }

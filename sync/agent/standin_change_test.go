@@ -143,7 +143,7 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 					t.Fatal(outcome, err)
 				}
 
-				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: newRollout(node), Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }}}
+				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: newRollout(node), Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ func()) { <-ctx.Done() }}}
 				ctx, stop := context.WithCancel(t.Context())
 				go a.Run(ctx, agent.PollSchedule{Schedule: cron.Every(30 * time.Second)}, nil)
 				time.Sleep(standin.StartDelay + 11*time.Second)

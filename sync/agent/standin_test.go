@@ -65,7 +65,7 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 				if outcome, err := r.Apply(t.Context(), state.Revision{Source: state.SourceGit, Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}, rollout.Options{}); outcome != lifecycle.Confirmed {
 					t.Fatal(outcome, err)
 				}
-				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: r, Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ chan<- struct{}) { <-ctx.Done() }}}
+				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: r, Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ func()) { <-ctx.Done() }}}
 				ctx, cancel := context.WithCancel(t.Context())
 				ended := make(chan struct{})
 				go func() {

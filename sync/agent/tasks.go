@@ -43,6 +43,8 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		{run: when(func() bool { return isDue(a.repairBackoffEnd()) }), trigger: TriggerDrift, dueAt: a.repairBackoffEnd},
 		{run: do(a.Rollout.ObservePeers)},
 		{run: a.watchPods, trigger: TriggerRequeue, dueAt: a.nextPodCheck},
+		{run: a.undoCrashingRepairs, trigger: TriggerRequeue},
+		{run: a.checkKubeadm, trigger: TriggerRequeue},
 		{run: when(func() bool { return isDue(events.requeueAt) || a.hasWaitExpired() }), trigger: TriggerRequeue, dueAt: func() time.Time { return events.requeueAt }},
 		{run: a.isRestartDue, trigger: TriggerRequeue, dueAt: func() time.Time { return a.restart.retryAt }},
 		{run: when(a.refreshDataStatus), trigger: TriggerRequeue},

@@ -91,13 +91,13 @@ func startPullingAgent(t *testing.T) pullingAgent {
 	a := pullingAgent{webFile: filepath.Join(r.Dir.Path(), "web.yaml"), pulls: make(chan context.Context, 100), syncRequests: make(chan struct{}, 1), dirChanges: make(chan struct{})}
 	r.Node = hangingRegistry{pulls: a.pulls}
 	a.Agent = &agent.Agent{Poller: &agent.Poller{Source: unreachableGit{}, Store: store, Log: log}, Rollout: r, Store: store, Log: log}
-	a.Watch = func(ctx context.Context, changed chan<- struct{}) {
+	a.Watch = func(ctx context.Context, onChange func()) {
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case event := <-a.dirChanges:
-				changed <- event
+			case <-a.dirChanges:
+				onChange()
 			}
 		}
 	}

@@ -20,6 +20,8 @@ const debounceDelay = 200 * time.Millisecond
 // reached, so it only speeds up drift detection. Each sync also scans the directory.
 type dirWatcher struct {
 	changed chan struct{} // changed receives a value shortly after a change.
+	// onChange is called first. It runs on the watcher's goroutine.
+	onChange func()
 
 	path      string
 	log       logrus.FieldLogger
@@ -32,9 +34,9 @@ type dirWatcher struct {
 // watchManifestDir starts a watcher, which the caller must stop.
 func (a *Agent) watchManifestDir(ctx context.Context) *dirWatcher {
 	ctx, cancel := context.WithCancel(ctx)
-	w := &dirWatcher{changed: make(chan struct{}, 1), path: a.Rollout.Dir.Path(), log: a.Log, cancel: cancel}
+	w := &dirWatcher{changed: make(chan struct{}, 1), path: a.Rollout.Dir.Path(), log: a.Log, cancel: cancel, onChange: a.newUpgradeWatch()}
 	if watch := a.Watch; watch != nil {
-		w.running.Go(func() { watch(ctx, w.changed) })
+		w.running.Go(func() { watch(ctx, w.reportChange) })
 		return w
 	}
 	var err error
@@ -84,9 +86,14 @@ func (w *dirWatcher) forwardEvents(ctx context.Context) {
 			debounce = time.After(debounceDelay)
 		case <-debounce:
 			debounce = nil
-			wait.Wake(w.changed)
+			w.reportChange()
 		}
 	}
+}
+
+func (w *dirWatcher) reportChange() {
+	w.onChange()
+	wait.Wake(w.changed)
 }
 
 func (w *dirWatcher) stop() {

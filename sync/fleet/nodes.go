@@ -100,6 +100,8 @@ type Member struct {
 	KubeletVersion string
 	// Backups is nil if the node has no etcd member.
 	Backups *Backups
+	// UpgradeWarnings lists the node's warnings about upgrades by other tools.
+	UpgradeWarnings []string
 	// AgentVersion is the version of perch. It is empty for the first two releases, which do not publish it.
 	AgentVersion string
 	// Newest is the newest commit in Git if a barrier separates it from DesiredCommit, and otherwise empty.
@@ -178,6 +180,7 @@ func parseMember(n *corev1.Node) Member {
 	m.Kubernetes = parseKubernetes(annotations[AnnotationKubernetes])
 	m.Versions = parseVersions(annotations[AnnotationVersions])
 	m.Backups = parseBackups(annotations[AnnotationBackups])
+	m.UpgradeWarnings = parseUpgradeWarnings(annotations[AnnotationUpgradeWarnings])
 	m.KubeletVersion = n.Status.NodeInfo.KubeletVersion
 	_, hasRole := n.Labels[labelControlPlane]
 	m.IsControlPlane = hasRole || m.Kubernetes != nil

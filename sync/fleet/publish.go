@@ -34,6 +34,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationKubernetes] = encodeOptional(node.Kubernetes)
 	annotations[AnnotationVersions] = encodeOptional(node.Versions)
 	annotations[AnnotationBackups] = encodeBackups(node)
+	annotations[AnnotationUpgradeWarnings] = encodeUpgradeWarnings(node)
 	annotations[AnnotationAgentVersion] = c.config.Version
 	annotations[AnnotationPath] = c.config.Path
 	addStep(node, labels, annotations)

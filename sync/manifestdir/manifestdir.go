@@ -43,6 +43,9 @@ func New(path string) *Dir {
 	return &Dir{path: path, Parse: render.Parse, Encode: render.Manifest.Bytes}
 }
 
+// Reopen returns a Dir for the same directory that another goroutine can use. It may be called concurrently.
+func (d *Dir) Reopen() *Dir { return &Dir{path: d.path, Parse: d.Parse, Encode: d.Encode} }
+
 // Path returns the path of the directory.
 func (d *Dir) Path() string { return d.path }
 

@@ -66,6 +66,16 @@ func (d *Dir) readManifest(name string, cached cacheEntry) (render.Manifest, err
 	return entry.manifest, entry.err
 }
 
+// HasChangedWithin reports whether a file may have been written or renamed within a duration.
+func (d *Dir) HasChangedWithin(name string, duration time.Duration) bool {
+	info, err := os.Stat(filepath.Join(d.path, name))
+	if err != nil {
+		return false
+	}
+	_, changeTime := findTimestamps(info.Sys().(*syscall.Stat_t))
+	return time.Since(time.Unix(changeTime.Unix())) < duration
+}
+
 func readFile(path string) ([]byte, error) {
 	// O_NONBLOCK prevents blocking if the file has been replaced with a FIFO.
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)

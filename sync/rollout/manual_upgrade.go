@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
@@ -17,10 +20,14 @@ import (
 // This file handles control-plane versions that were changed outside perch, for example by `kubeadm upgrade`. Restoring
 // the old version would undo the upgrade, and an older etcd may not start on the newer data. perch therefore treats such a
 // Pod as adopted: a drift repair skips it, and a rollback keeps it, even if the upgrade happens during the change. That
-// ends when Git specifies the same or a newer version, or after `perch sync --repair-drift`.
+// ends when Git specifies the same or a newer version, or after `perch sync --repair-drift`. UpgradeRepairer restores
+// the rest of such a manifest.
+
+// repairedPodRetryInterval is how often a commit checks the repaired Pods for which it is waiting.
+const repairedPodRetryInterval = 15 * time.Second
 
 // ManualUpgradeAdvice explains how an operator can resolve a manual upgrade.
-const ManualUpgradeAdvice = "to keep it, push the same version, which also restores your flags and volumes, or import the node's manifests " +
+const ManualUpgradeAdvice = "to keep it, push the same version with the command that `perch status` prints, or import the node's manifests " +
 	"as they are with `perch init --into CLONE`; to undo it, run `perch sync --repair-drift`"
 
 // manualUpgrade describes a control-plane component that runs a version that perch has not installed.
@@ -93,23 +100,64 @@ func (p *plan) revertedUpgrades() []manualUpgrade {
 	if p.next.Source != state.SourceGit || p.ForceRepair {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(p.manualUpgrades), func(u manualUpgrade) bool {
-		manifest := p.next.Manifests.Of(u.manifest.File)
-		if manifest == nil {
-			return false
+	return slices.DeleteFunc(slices.Clone(p.manualUpgrades), func(u manualUpgrade) bool { return u.isKeptBy(p.next.Manifests) })
+}
+
+// isKeptBy reports whether a set has the installed version, or a newer one that was pushed since.
+func (u manualUpgrade) isKeptBy(set render.Manifests) bool {
+	manifest := set.Of(u.manifest.File)
+	if manifest == nil {
+		return false
+	}
+	desired, ok := controlplane.Find(manifest.Pod, u.component.Name)
+	if !ok {
+		return false
+	}
+	if desired.Release() == u.component.Release() {
+		return true
+	}
+	from := u.component.Version()
+	to := desired.Version()
+	isNewer := from != nil && to != nil && from.LessThan(to)
+	return isNewer && !slices.Contains(u.knownReleases, desired.Release())
+}
+
+// isNewer reports whether the installed version is known not to be older than the confirmed one.
+func (u manualUpgrade) isNewer() bool {
+	confirmed, err := version.ParseGeneric(u.knownReleases[0])
+	return err == nil && u.component.Version() != nil && u.component.Version().AtLeast(confirmed)
+}
+
+// checkRepairedPods delays a commit that matches repaired manifests until their Pods are healthy. Such a commit is confirmed
+// without a health check, after which neither kubeadm nor UndoRepair could take a broken manifest back.
+func (r *Rollout) checkRepairedPods(ctx context.Context, p *plan) error {
+	if p.next.Source != state.SourceGit || p.replaces != nil || len(p.changes) > 0 {
+		return nil
+	}
+	var repaired render.Manifests
+	for _, upgrade := range p.manualUpgrades {
+		if isWrittenByPerch(upgrade.manifest) && containsManifest(p.next.Manifests, upgrade.manifest) {
+			repaired = union(repaired, render.Manifests{upgrade.manifest})
 		}
-		desired, ok := controlplane.Find(manifest.Pod, u.component.Name)
-		if !ok {
-			return false
+	}
+	if len(repaired) == 0 {
+		return nil
+	}
+	unhealthy, err := r.Node.UnhealthyPods(ctx, repaired)
+	for _, manifest := range repaired {
+		if err == nil && unhealthy[manifest.File] == "" {
+			continue
 		}
-		if desired.Release() == u.component.Release() {
-			return true
-		}
-		from := u.component.Version()
-		to := desired.Version()
-		isNewer := from != nil && to != nil && from.LessThan(to)
-		return isNewer && !slices.Contains(u.knownReleases, desired.Release())
-	})
+		reason := fmt.Sprintf("%s is waiting until Pod %s is healthy with the version that another tool has installed", p.subject(), manifest)
+		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckVersion, Reason: reason, RetryAt: time.Now().Add(repairedPodRetryInterval)}}
+	}
+	return nil
+}
+
+func (o Options) repairUpgrades() {
+	if o.RepairUpgrades != nil {
+		o.RepairUpgrades()
+	}
 }
 
 func describeUpgrades(upgrades []manualUpgrade) string {
@@ -136,6 +184,7 @@ func newConcurrentUpgradeError(upgrades []manualUpgrade) error {
 // adoptConcurrentUpgrades adds the manual upgrades that have happened during a change to its rollback target. Their
 // files count as adopted rather than owned.
 func (r *Rollout) adoptConcurrentUpgrades(t *transaction) {
+	t.options.repairUpgrades()
 	upgrades := r.findConcurrentUpgrades(t)
 	if len(upgrades) == 0 {
 		return

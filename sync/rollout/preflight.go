@@ -61,6 +61,7 @@ func (r *Rollout) preflightChecks() []preflightCheck {
 		[]preflightCheck{
 			{run: r.checkNotBlocked},
 			{run: r.checkPlan},
+			{run: r.checkRepairedPods, hasSideEffects: true},
 			{run: r.checkChangeNeeded},
 		},
 		r.operatorChecks(),
@@ -187,6 +188,7 @@ func (r *Rollout) checkChangeNeeded(ctx context.Context, p *plan) error {
 
 // recheckDirectory returns errDirectoryChanged if the manifest directory was modified during the other checks.
 func (r *Rollout) recheckDirectory(_ context.Context, p *plan) error {
+	p.repairUpgrades()
 	if current := r.planChange(p.next, p.Options); current.err != nil || current.inPlace.Digest() != p.inPlace.Digest() {
 		return errDirectoryChanged
 	}

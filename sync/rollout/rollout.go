@@ -40,8 +40,8 @@ const (
 	editsRetryInterval = 30 * time.Second
 )
 
-// Rollout applies changes to one node. It is not safe for concurrent use, except for ActiveRollback and
-// IsWaitingForPull.
+// Rollout applies changes to one node. It is not safe for concurrent use, except for ActiveRollback,
+// IsWaitingForPull and UpgradeRepairer.RepairConcurrently.
 //
 // Its components, such as ImageManager, are views of the fields that they need. Get one when it is needed, since the fields
 // may be set in any order.
@@ -96,6 +96,8 @@ type Rollout struct {
 	mirrorState  mirrorState
 	standInState standInState
 	skewState    skewState
+
+	upgradeRepairState upgradeRepairState
 }
 
 // Options configures one change. All functions are optional.
@@ -124,6 +126,9 @@ type Options struct {
 	// CheckStandIns is called while the change blocks. It calls SyncStandIns if a check is due, and returns the time of the
 	// next check, or zero if there are no stand-ins.
 	CheckStandIns func(context.Context) time.Time
+	// RepairUpgrades is called before a change adopts the manifests in place, so that a rollback does not restore one that
+	// UpgradeRepairer was about to replace.
+	RepairUpgrades func()
 
 	// replans counts how often an edit of the manifest directory has outdated the plan.
 	replans int

@@ -17,5 +17,6 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, r.ImageManager().ImageWarnings()...)
 	warnings = append(warnings, r.rehearsalWarnings()...)
 	warnings = append(warnings, r.SkewChecker().skewWarnings()...)
+	warnings = append(warnings, r.UpgradeRepairer().upgradeWarnings(next)...)
 	return warnings
 }

@@ -24,7 +24,7 @@ const (
 // ErrLocked indicates that another process holds the lock on the state directory.
 var ErrLocked = errors.New("another perch process is running on this node; run `perch sync --wait` to make the agent sync")
 
-// Store manages the state of one node. It is not safe for concurrent use, except for LoadAccepted.
+// Store manages the state of one node. It is not safe for concurrent use, except for LoadAccepted, Dir and Reopen.
 type Store struct {
 	// HoldFile, if not empty, is the path of a file whose existence holds the node.
 	HoldFile string
@@ -95,6 +95,17 @@ func removeTempFiles(dir string) {
 
 // Dir returns the state directory.
 func (s *Store) Dir() string { return s.dir }
+
+// Reopen returns a read-only store with the state that is on disk now. It may be called concurrently.
+func (s *Store) Reopen() (*Store, error) {
+	store, err := OpenReadOnly(s.dir)
+	if err != nil {
+		return nil, err
+	}
+	store.HoldFile = s.HoldFile
+	store.Parse = s.Parse
+	return store, nil
+}
 
 // Close releases the lock.
 func (s *Store) Close() error { return s.lock.Unlock() }

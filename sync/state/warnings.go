@@ -50,8 +50,9 @@ const (
 	WarningBackup       WarningKind = "backup"       // A backup, its copy or its drill has failed, or is overdue.
 	WarningEtcd         WarningKind = "etcd"         // etcd's database is nearly full, or has an alarm.
 	WarningPod          WarningKind = "pod"          // A Pod is failing.
+	WarningUpgrade      WarningKind = "upgrade"      // Another tool has upgraded the node, or kubeadm's part of an upgrade is overdue.
 )
 
 // WarningKinds lists all kinds of warnings.
 var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal, WarningCertificates,
-	WarningBackup, WarningEtcd, WarningPod}
+	WarningBackup, WarningEtcd, WarningPod, WarningUpgrade}

@@ -111,7 +111,7 @@ func simulatorShards() []Shard {
 	shards[0].quick = &variant{args: fixed + "-simulate.runs=500"}
 	shards = append(shards, Shard{
 		Name:  "simulate-scenarios",
-		tests: []string{"TestHistory_LengthChangesNoManifest", "TestASeedTellsTheSameStoryEachTime", "TestFleet_MinorUpgrades"},
+		tests: []string{"TestHistory_LengthChangesNoManifest", "TestASeedTellsTheSameStoryEachTime", "TestFleet_MinorUpgrades", "TestFleet_ManualUpgrades"},
 		full:  variant{args: "-simulate.histories=20 -simulate.twice=10 -simulate.upgrades=2"},
 		smoke: variant{args: "-simulate.histories=1 -simulate.twice=1 -simulate.upgrades=1"},
 	}, Shard{

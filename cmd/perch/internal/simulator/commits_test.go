@@ -113,8 +113,10 @@ var podImages = map[string]string{"etcd": "etcd:3.6.16-0", "kube-apiserver": "ku
 var waves = map[string]int{"kube-apiserver": 10, controllerManager: 20, "web": 30, "proxy": 30}
 
 // manifestOf says by the image alone which version it is of, and how that fares, if that is 1 or 2: from one to the other the kubelet can update a Pod in
-// place. All others have the image of version 1, and say it by the environment, of which a running container learns nothing.
+// place. All others have the image of version 1, and say it by the environment, of which a running container learns nothing. A suffix such as
+// "@v1.38.0" replaces the tag of the image, and the behavior "audit" adds an audit policy.
 func manifestOf(name, version string) string {
+	version, tag, _ := strings.Cut(version, "@")
 	version, behaves, _ := strings.Cut(version, ":")
 	registry, ports := "v1.example.com/", ""
 	if behaves == "port" {
@@ -131,6 +133,13 @@ func manifestOf(name, version string) string {
 	case "web", "dns":
 		annotations = ", perch/check-command: check"
 	}
+	if behaves == "audit" {
+		command += ", --audit-policy-file=" + hostMountPath + "/audit.yaml"
+	}
+	image := imageOf(name, version)
+	if tag != "" {
+		image = name + ":" + tag
+	}
 	if name == "kube-apiserver" {
 		mounts = fmt.Sprintf("    volumeMounts: [{name: pki, mountPath: %s, readOnly: true}]\n  volumes: [{name: pki, hostPath: {path: %[1]s}}]\n", hostMountPath)
 	}
@@ -145,7 +154,7 @@ spec:
     command: [%s]
     ports: [%s]
     env: [{name: BEHAVES, value: "%s"}, {name: VERSION, value: "%s"}]
-%s`, name, name, waves[name], annotations, name, registry+imageOf(name, version), command, ports, behaves, version, mounts)
+%s`, name, name, waves[name], annotations, name, registry+image, command, ports, behaves, version, mounts)
 }
 
 // versionOf is what a commit would say of a Pod; empty if there is none.

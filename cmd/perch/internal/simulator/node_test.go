@@ -33,6 +33,8 @@ type simNode struct {
 
 	waitingDigest string // waitingDigest is the desired revision that the node's last restart, repair or rollback left waiting.
 
+	isRepairingUpgrade atomic.Bool // isRepairingUpgrade is true between the two steps of such a write.
+
 	wasWorking bool // wasWorking is true if the Pod of the last write was healthy before it.
 
 	sawUnreadyPeer atomic.Int64 // when a probe of another node's API server last failed, in Unix nanoseconds

@@ -49,6 +49,10 @@ func (p *process) writes(path string) error {
 	if p.isDead() {
 		return errDead
 	}
+	if n.isUpgradeRepair(path) {
+		n.kubelet.NotifyChange()
+		return p.injectFault(path, false)
+	}
 	path = p.classifyWrite(path)
 	n.traceWrite(path)
 	if path == "manifests/etcd.yaml" {
@@ -92,6 +96,12 @@ func (p *process) writes(path string) error {
 	case path == "state/own.json":
 		p.bequeaths()
 	}
+	return p.injectFault(path, isManifest)
+}
+
+// injectFault returns the error of a write that the disk refuses, or during which the agent dies.
+func (p *process) injectFault(path string, isManifest bool) error {
+	n := p.node
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if p.dead {
@@ -202,16 +212,13 @@ func (n *simNode) chance(who uint64) *rand.Rand {
 }
 
 // watch is what the kernel tells of the folder.
-func (n *simNode) watch(ctx context.Context, changed chan<- struct{}) {
+func (n *simNode) watch(ctx context.Context, onChange func()) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.changed:
 		}
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
+		onChange()
 	}
 }

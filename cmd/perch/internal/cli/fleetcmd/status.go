@@ -136,6 +136,9 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	if s.Kubernetes != nil {
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
 	}
+	for _, warning := range s.UpgradeWarnings {
+		printField("Warning", warning, colors.Yellow)
+	}
 	if s.Backups != nil {
 		printField("Backups", explain.DescribeBackups(s.Backups.BackupTimes, s.Time), terminal.NoColor)
 		for _, warning := range s.Backups.Warnings {

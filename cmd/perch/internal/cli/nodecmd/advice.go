@@ -189,12 +189,24 @@ func (v statusView) suggestNextStep() string {
 		return "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`"
 	case v.isWaitingFor(lifecycle.CheckEtcd):
 		return "fix the etcd problem shown above; the change then continues automatically"
+	case v.LastSync != nil && len(v.LastSync.Drift) > 0 && v.findUpgradeFix() != "":
+		return v.findUpgradeFix()
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:
 		return keepOrRepairAdvice + "; `perch plan` shows the diff"
 	case !v.AgentRunning:
 		return "run `systemctl enable --now perch` or `perch once`"
 	case v.Health == status.Unhealthy && !v.IsChanging():
 		return "for details, run `crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e`"
+	}
+	return ""
+}
+
+// findUpgradeFix returns the remedy of the first warning about an upgrade, or an empty string.
+func (v statusView) findUpgradeFix() string {
+	for _, warning := range v.LastSync.Warnings {
+		if warning.Kind == state.WarningUpgrade {
+			return warning.Fix
+		}
 	}
 	return ""
 }

@@ -92,6 +92,8 @@ type Node struct {
 	observePods func(context.Context, render.Manifests) ([]health.PodObservation, error)
 	// podStartTimes is nil unless a real kubelet is checked.
 	podStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
+	// readKubeadmVersion is nil unless a real kubelet is checked.
+	readKubeadmVersion func(context.Context, render.Manifests) (string, error)
 }
 
 // Assemble builds the agent of this node. The caller must close the result.
@@ -167,6 +169,7 @@ func (n *Node) assemble() (err error) {
 		})
 	}
 	n.Agent.PodStartTimes = n.podStartTimes
+	n.Agent.ReadKubeadmVersion = n.readKubeadmVersion
 	n.Agent.ObservePods = n.observePods
 	n.wireEtcd(r)
 	n.wireCluster(r)

@@ -48,7 +48,7 @@ type Dependencies struct {
 
 	// WatchManifests replaces inotify. It sends on changed after the manifest directory has changed, until the
 	// context is canceled.
-	WatchManifests func(ctx context.Context, changed chan<- struct{})
+	WatchManifests func(ctx context.Context, onChange func())
 }
 
 // Caches lets the simulator share expensive results between thousands of agents. Each function must return the same

@@ -96,6 +96,7 @@ func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
 	n.closers = append(n.closers, node.Close)
 	n.Report = node.Report
 	n.podStartTimes = node.StartTimes
+	n.readKubeadmVersion = node.ReadKubeadmVersion
 	puller := images.New(node.RuntimeConn(), n.config.Kubelet.RootDir, n.config.Kubelet.Rules.Verification)
 	return localKubelet{Node: node, puller: puller, pullImages: n.newImagePuller(r, puller)}, nil
 }

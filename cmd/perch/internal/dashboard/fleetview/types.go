@@ -31,6 +31,8 @@ type Report struct {
 	Done bool `json:"done"`
 	// Kubernetes is the version of the API server that has advanced furthest, and whether its upgrade is reversible.
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
+	// UpgradeWarnings lists the nodes' warnings about upgrades by other tools, and about kubeadm's recorded version.
+	UpgradeWarnings []string `json:"upgradeWarnings,omitempty"`
 	// Backups holds the newest backups of any node, and the warnings of all nodes about them and about etcd.
 	Backups *fleet.Backups `json:"backups,omitempty"`
 	// Paused is set if an operator has paused all groups.

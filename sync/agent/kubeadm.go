@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// This file notices that kubeadm's part of an upgrade was forgotten. CoreDNS, kube-proxy and the RBAC rules then stay
+// behind, and two minor versions later kubeadm refuses to run.
+
+const (
+	// kubeadmLagTimeout is the time that an operator has for that part.
+	kubeadmLagTimeout    = 24 * time.Hour
+	kubeadmCheckInterval = time.Hour
+	// kubeadmRecheckInterval applies while there is a warning, so that it ends soon after its cause.
+	kubeadmRecheckInterval = 5 * time.Minute
+)
+
+// kubeadmState holds the result of the last comparison of kubeadm's recorded version with the API server.
+type kubeadmState struct {
+	checkedAt time.Time
+	warnings  []state.Warning
+}
+
+// checkKubeadm compares the versions if that is due, and reports whether a warning has begun or ended.
+func (a *Agent) checkKubeadm(ctx context.Context) bool {
+	k := &a.kubeadm
+	interval := kubeadmCheckInterval
+	if len(k.warnings) > 0 {
+		interval = kubeadmRecheckInterval
+	}
+	isRecent := time.Since(k.checkedAt).Abs() < interval
+	if a.ReadKubeadmVersion == nil || isRecent || ctx.Err() != nil || a.Store.State().InProgress != nil {
+		return false
+	}
+	scan, err := a.Rollout.Dir.Scan()
+	if err != nil {
+		return false // The sync reports the error.
+	}
+	k.checkedAt = time.Now()
+	hadWarning := len(k.warnings) > 0
+	k.warnings = nil
+	server := findVersionedAPIServer(scan.Pods())
+	if server == nil {
+		return hadWarning
+	}
+	lag := a.updateKubeadmLag(ctx, scan.Pods(), server.EffectiveVersion())
+	if lag.Recorded != "" && time.Since(lag.Since) >= kubeadmLagTimeout {
+		k.warnings = state.NewWarnings(state.WarningUpgrade, adviseOnKubeadmLag(lag.Recorded, *server))
+	}
+	return hadWarning != (len(k.warnings) > 0)
+}
+
+func findVersionedAPIServer(installed render.Manifests) *controlplane.Component {
+	for _, manifest := range installed {
+		if server, exists := controlplane.Find(manifest.Pod, controlplane.APIServer); exists && server.Version() != nil {
+			return &server
+		}
+	}
+	return nil
+}
+
+// updateKubeadmLag returns the current lag, or the zero value. If kubeadm's version cannot be read, the stored one applies.
+func (a *Agent) updateKubeadmLag(ctx context.Context, installed render.Manifests, effective *version.Version) state.KubeadmLag {
+	stored := state.ReadKubeadmLag(a.Store.Dir())
+	recorded, err := a.ReadKubeadmVersion(ctx, installed)
+	if err != nil {
+		a.Log.WithError(err).Debug("failed to read kubeadm's version")
+		recorded = stored.Recorded
+	}
+	var lag state.KubeadmLag
+	if parsed, err := version.ParseSemantic(recorded); err == nil && parsed.Major() == effective.Major() && parsed.Minor() < effective.Minor() {
+		lag = state.KubeadmLag{Recorded: "v" + parsed.String(), Since: now()}
+	}
+	if lag.Recorded == stored.Recorded && !stored.Since.After(time.Now()) { // The clock may have been set back.
+		return stored
+	}
+	if err := state.SaveKubeadmLag(a.Store.Dir(), lag); err != nil {
+		a.Log.WithError(err).Debug("failed to record kubeadm's version")
+	}
+	return lag
+}
+
+// adviseOnKubeadmLag returns the command for the minor version after the recorded one, since kubeadm cannot skip any.
+func adviseOnKubeadmLag(recorded string, server controlplane.Component) lifecycle.Advice {
+	next := version.MustParseSemantic(recorded).Minor() + 1
+	target := "$(kubeadm version -o short)"
+	if server.Version().Minor() == next {
+		target = controlplane.KubeadmVersion("v" + server.Release())
+	}
+	flags := controlplane.KubeadmUnstableFlag(target)
+	if next >= controlplane.MinKubeadmSkipPhasesMinor {
+		flags = " --skip-phases=control-plane" + flags
+	}
+	return lifecycle.Advice{
+		Problem: fmt.Sprintf("the upgrade to %s is final, but kubeadm-config still has kubernetesVersion %s, so CoreDNS, kube-proxy and the RBAC rules are behind",
+			server.EffectiveVersion(), recorded),
+		Fix: fmt.Sprintf("run `kubeadm upgrade apply %s%s` with kubeadm 1.%d on one control-plane node", target, flags, next),
+	}
+}

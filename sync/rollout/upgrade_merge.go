@@ -1,0 +1,76 @@
+package rollout
+
+import (
+	"slices"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+)
+
+const auditPolicyFlag = "audit-policy-file"
+
+// auditBackendFlags are the flags without which an audit policy has no effect.
+var auditBackendFlags = []string{"audit-log-path", "audit-webhook-config-file"}
+
+// withVersionsOf returns base with the image of each component that has another version in found. Other containers with
+// the same image, such as one that runs etcdutl, get the new image too.
+func withVersionsOf(base, found render.Manifest) (render.Manifest, error) {
+	images := map[string]string{}
+	for _, upgraded := range controlplane.Detect(found.Pod) {
+		old, exists := controlplane.Find(base.Pod, upgraded.Name)
+		if exists && upgraded.Release() != "" && upgraded.Release() != old.Release() {
+			images[old.Container.Image] = upgraded.Container.Image
+		}
+	}
+	if len(images) == 0 {
+		return base, nil
+	}
+	document, err := decodeDocument(base)
+	if err != nil {
+		return render.Manifest{}, err
+	}
+	for _, element := range slices.Concat(specList(document, "containers"), specList(document, "initContainers")) {
+		container, _ := element.(map[string]any)
+		if image, _ := container["image"].(string); images[image] != "" {
+			container["image"] = images[image]
+		}
+	}
+	data, err := yaml.Marshal(document)
+	if err != nil {
+		return render.Manifest{}, err
+	}
+	return render.Parse(base.File, data)
+}
+
+// isProtected reports whether a manifest runs an API server with encryption at rest or an audit policy.
+func isProtected(m render.Manifest) bool {
+	server, exists := controlplane.Find(m.Pod, controlplane.APIServer)
+	return exists && (server.Get(controlplane.EncryptionConfigFlag) != "" || server.Get(auditPolicyFlag) != "")
+}
+
+// losesProtection reports whether the API server in found lacks the encryption or the audit that it has in base. A flag
+// whose file is no longer mounted counts as missing.
+func losesProtection(base, found render.Manifest) bool {
+	before, _ := controlplane.Find(base.Pod, controlplane.APIServer)
+	after, exists := controlplane.Find(found.Pod, controlplane.APIServer)
+	if !exists || !isProtected(base) {
+		return false
+	}
+	isDropped := func(flag string) bool { return before.Get(flag) != "" && after.Get(flag) == "" }
+	isLost := func(flag string) bool {
+		return isDropped(flag) || (hasMountedFile(before, flag) && !hasMountedFile(after, flag))
+	}
+	return isLost(controlplane.EncryptionConfigFlag) || isLost(auditPolicyFlag) || slices.ContainsFunc(auditBackendFlags, isDropped)
+}
+
+// hasOtherEncryption reports whether an API server can encrypt with a configuration that it does not have in base.
+func hasOtherEncryption(m, base render.Manifest) bool {
+	server, _ := controlplane.Find(m.Pod, controlplane.APIServer)
+	return hasMountedFile(server, controlplane.EncryptionConfigFlag) && changesEncryption(&base, &m)
+}
+
+func hasMountedFile(c controlplane.Component, flag string) bool {
+	return c.Get(flag) != "" && controlplane.IsMounted(c.Container, c.Get(flag))
+}
