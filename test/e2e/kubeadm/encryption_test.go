@@ -46,6 +46,12 @@ func (u *upgraded) sops(args ...string) {
 // enableEncryptionAndAudit rolls out the two examples together with any other edits, and creates the canary Secret.
 func (u *upgraded) enableEncryptionAndAudit() {
 	u.Helper()
+	u.confirms(u.commitEncryptionAndAudit())
+	u.createCanary()
+}
+
+func (u *upgraded) commitEncryptionAndAudit() string {
+	u.Helper()
 	for _, example := range []string{"secrets/encryption-at-rest", "configmaps/audit"} {
 		u.must(os.CopyFS(filepath.Join(u.git.Dir, filepath.Base(example)), os.DirFS(projectRoot+"examples/"+example)))
 	}
@@ -62,7 +68,11 @@ resources:
 	u.appendToFile("base/kustomization.yaml", "components: [../encryption-at-rest, ../audit]\n")
 	// This flag shortens the later restarts.
 	u.git.Edit("base/kube-apiserver.yaml", "    - kube-apiserver\n", "    - kube-apiserver\n    - --shutdown-watch-termination-grace-period=2s\n")
-	u.confirms(u.git.CommitAll("Enable encryption at rest and audit"))
+	return u.git.CommitAll("Enable encryption at rest and audit")
+}
+
+func (u *upgraded) createCanary() {
+	u.Helper()
 	canary := map[string]any{"metadata": map[string]string{"name": canaryName}, "stringData": map[string]string{"password": secretValue}}
 	u.must(u.n.APICreate(u.Context(), secretsPath, canary))
 }
@@ -70,7 +80,7 @@ resources:
 // protectAgainstPlainKubeadm adds the documented flags to kubeadm's configuration, and returns the added text.
 func (u *upgraded) protectAgainstPlainKubeadm() string {
 	u.Helper()
-	fields := u.blocks("yaml", "operations.md", "Protect against plain kubeadm", 1)[0]
+	fields := u.blocks("yaml", "operations.md", "Plain kubeadm", 1)[0]
 	u.editKubeadmConfig("kind: ClusterConfiguration\n", "kind: ClusterConfiguration\n"+fields)
 	return fields
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-// The documented protection stops the API server of a plain kubeadm upgrade. Without the protection, the same upgrade
-// triggers every check of the observer, which shows that the other tests would notice an unprotected API server.
-func TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected(t *testing.T) {
+// While no agent runs, only the documented protection stops the API server of a plain kubeadm upgrade. Without it, the same
+// upgrade triggers every check of the observer, which shows that the other tests would notice an unprotected API server.
+func TestPlainKubeadmUpgrade_WithoutAgent(t *testing.T) {
 	t.Parallel()
 	u := newUpgraded(t, "plain")
 	u.etcd = "3.6.8-0"
@@ -21,6 +21,7 @@ func TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected(t *testing.T
 	u.editKubeadmConfig("forceUpgrade: true", "forceUpgrade: true\n  etcdUpgrade: false")
 	const timeouts = "timeouts: {upgradeManifests: 1m}\n"
 	u.editKubeadmConfig("kind: UpgradeConfiguration\n", "kind: UpgradeConfiguration\n"+timeouts)
+	u.stopAgent()
 
 	u.step("with the protection, kubeadm fails and restores the manifest", func(u *upgraded) {
 		observer := u.observe(u.n)
@@ -46,13 +47,12 @@ func TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected(t *testing.T
 			u.Errorf("observed %s, want evidence of every kind", result)
 		}
 	})
-	u.step("a push of the new version restores encryption and audit", func(u *upgraded) {
-		for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
-			u.git.Edit("base/"+name+".yaml", ":"+node.Kubernetes36, ":"+node.KubernetesVersion)
-		}
-		u.confirms(u.git.CommitAll("Complete the upgrade"))
+	u.step("the agent restores encryption and audit when it starts", func(u *upgraded) {
+		u.startAgent()
+		u.awaitFlag("kube-apiserver", "--encryption-provider-config=")
 		u.runs(node.KubernetesVersion)
 		u.assertProtected(u.observe(u.n), 1)
+		u.confirms(u.recordVersions("--to " + node.KubernetesVersion))
 	})
 }
 

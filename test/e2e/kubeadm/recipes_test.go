@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -29,7 +30,7 @@ func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 	u.git.Edit("base/kube-controller-manager.yaml", "--controllers=*,", "--controllers=*,-daemonset-controller,")
 	u.enableEncryptionAndAudit()
 	u.protectAgainstPlainKubeadm()
-	blocks := u.blocks("sh", "upgrade.md", "Upgrade a kubeadm cluster", 6)
+	blocks := u.blocks("sh", "upgrade.md", "Upgrade a kubeadm cluster", 7)
 	if testing.Short() {
 		return // The smoke size ends before the upgrade.
 	}
@@ -37,9 +38,9 @@ func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 		u.installsAddons()
 		observer := u.observe(u.n)
 		u.upgradesEtcd(u.types(blocks[0]))
-		u.upgradesControlPlane(blocks[1], blocks[2], blocks[3])
-		u.upgradesAddons(blocks[4])
-		u.upgradesKubelet(blocks[5])
+		u.upgradesControlPlane(blocks[1], blocks[2], blocks[3], blocks[4])
+		u.upgradesAddons(blocks[5])
+		u.upgradesKubelet(blocks[6])
 		u.assertProtected(observer, 2)
 	})
 	u.step("Join", (*upgraded).joinSecondNode)
@@ -69,7 +70,7 @@ func (u *upgraded) upgradesEtcd(images string) {
 }
 
 // upgradesControlPlane renews the certificates and pushes the new images. The new API server must present its new certificate.
-func (u *upgraded) upgradesControlPlane(renew string, steps ...string) {
+func (u *upgraded) upgradesControlPlane(renew, emulate, preflight, finalize string) {
 	u.Helper()
 	certificateFile := filepath.Join(u.n.PKI, "apiserver.crt")
 	old := u.readFile(certificateFile)
@@ -77,10 +78,15 @@ func (u *upgraded) upgradesControlPlane(renew string, steps ...string) {
 	clone := filepath.Join(u.n.Dir, "fleet")
 	u.git.Git("config", "receive.denyCurrentBranch", "updateInstead")
 	u.git.Git("clone", "-q", ".", clone)
-	for _, step := range steps {
-		u.types("cd " + clone + "\n" + step)
-		u.confirms(u.git.Head())
+	u.types("cd " + clone + "\n" + emulate)
+	u.confirms(u.git.Head())
+	containers := u.containers()
+	if output := u.types(preflight); !strings.Contains(output, "Running preflight checks") {
+		u.Errorf("kubeadm has not run its checks:\n%s", output)
 	}
+	u.restartsNothing(containers)
+	u.types("cd " + clone + "\n" + finalize)
+	u.confirms(u.git.Head())
 	u.runs(node.KubernetesVersion)
 	authorities := x509.NewCertPool()
 	authorities.AppendCertsFromPEM([]byte(u.readFile(filepath.Join(u.n.PKI, "ca.crt"))))
@@ -97,6 +103,7 @@ func (u *upgraded) upgradesControlPlane(renew string, steps ...string) {
 func (u *upgraded) upgradesAddons(block string) {
 	u.Helper()
 	containers, certificate, addons := u.containers(), u.types("cat /etc/kubernetes/pki/apiserver.crt"), u.addons()
+	u.awaitKubeadmLagWarning(block)
 	u.types(block)
 	wanted := u.types("kubeadm config images list --kubernetes-version " + node.KubernetesVersion)
 	for i, image := range u.addons() {
@@ -113,6 +120,24 @@ func (u *upgraded) upgradesAddons(block string) {
 		u.Error("the API server's certificate was renewed, and the page says that it is not")
 	}
 	u.restartsNothing(containers)
+}
+
+// awaitKubeadmLagWarning lets a day pass since the agent has found kubeadm's record behind, and checks that it then prints
+// the documented command. The agent reads the record when it starts, and once an hour.
+func (u *upgraded) awaitKubeadmLagWarning(command string) {
+	u.Helper()
+	file := filepath.Join(u.stateDir, "kubeadm.json")
+	u.stopAgent()
+	u.startAgent()
+	u.until(time.Minute, "the agent has read kubeadm's record", func() error {
+		_, err := os.Stat(file)
+		return err
+	})
+	u.stopAgent()
+	dayAgo := time.Now().Add(-24 * time.Hour).UTC().Format(time.RFC3339)
+	u.must(os.WriteFile(file, []byte(regexp.MustCompile(`\d{4}-[\dT:-]+Z`).ReplaceAllString(u.readFile(file), dayAgo)), 0o600))
+	u.startAgent()
+	u.awaitWarning("`" + strings.Replace(strings.TrimSpace(command), " --yes", "", 1) + "`")
 }
 
 // addons are the images of kube-proxy and CoreDNS.

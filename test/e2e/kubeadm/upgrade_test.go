@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -110,6 +111,8 @@ type upgraded struct {
 	// stateDir is the agent's state directory, as seen from outside the node's mount namespace.
 	stateDir string
 	etcd     string // its version in the end
+	// stopAgent stops the agent that was started last, and waits for it.
+	stopAgent func()
 }
 
 func newUpgraded(t *testing.T, name string) *upgraded {
@@ -147,12 +150,13 @@ func newUpgraded(t *testing.T, name string) *upgraded {
 
 func (u *upgraded) startAgent() {
 	u.Helper()
-	log := filepath.Join(u.n.Dir, "perch.log")
+	log := filepath.Join(u.TempDir(), "perch.log")
 	agent, err := u.n.Run(log, u.binary(), "run", "--config", u.config)
 	if err != nil {
 		u.Fatal(err)
 	}
-	u.Cleanup(func() { agent.Signal(syscall.SIGTERM); <-agent.Done() })
+	u.stopAgent = sync.OnceFunc(func() { agent.Signal(syscall.SIGTERM); <-agent.Done() })
+	u.Cleanup(u.stopAgent)
 	go u.follow(u.n.Name, log)
 }
 
@@ -288,7 +292,7 @@ func (u *upgraded) upgrade() {
 	u.Helper()
 	u.tl.Restart()
 	u.tl.Add("test    === kubeadm upgrade apply %s", node.KubernetesVersion)
-	log := filepath.Join(u.n.Dir, "kubeadm.log")
+	log := filepath.Join(u.TempDir(), "kubeadm.log")
 	go u.follow("kubeadm", log)
 	ctx, cancel := context.WithTimeout(u.Context(), 20*time.Minute)
 	defer cancel()

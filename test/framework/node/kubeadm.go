@@ -15,6 +15,15 @@ import (
 //go:embed kubeadmupgrade.yaml
 var kubeadmUpgradeConfig string
 
+// kubeadmEtcdCluster starts all members at once. The timeouts are doubled because they share one machine.
+const kubeadmEtcdCluster = `etcd:
+  local:
+    extraArgs:
+    - {name: initial-cluster, value: "{{.Member.EtcdMembers}}"}
+    - {name: heartbeat-interval, value: "200"}
+    - {name: election-timeout, value: "2000"}
+`
+
 // Kubernetes36 is what a node runs that kubeadm is to upgrade to KubernetesVersion; it asks for these images of etcd itself. Of FormerKubernetes36 it has the
 // scheduler, which is the same program.
 const (
@@ -91,6 +100,17 @@ func (n *Node) KubeadmEtcds() []Image {
 
 // Kubeadm36 makes the control plane of a node that is a kubeadm node, as kubeadm 1.36 does, and returns when its API server is ready and has kubeadm's configuration.
 func (n *Node) Kubeadm36(ctx context.Context) error {
+	if err := n.StartControlPlane36(ctx); err != nil {
+		return err
+	}
+	if err := n.GrantKubeletClient(ctx); err != nil {
+		return err
+	}
+	return n.UploadKubeadmConfig(ctx)
+}
+
+// StartControlPlane36 is the part of Kubeadm36 that every member of a cluster needs. The members must call it concurrently.
+func (n *Node) StartControlPlane36(ctx context.Context) error {
 	p := n.programs
 	images := append(n.KubeadmEtcds(), Image{Name: "registry.k8s.io/kube-scheduler:" + FormerKubernetes36, Program: p.kube36("kube-scheduler"), As: "kube-scheduler"})
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
@@ -99,7 +119,11 @@ func (n *Node) Kubeadm36(ctx context.Context) error {
 	if err := n.ImportImages(ctx, images...); err != nil {
 		return err
 	}
-	if err := n.writeTemplate(n.kubeadmConfig(), kubeadmUpgradeConfig); err != nil {
+	config := kubeadmUpgradeConfig
+	if strings.Contains(n.Member().EtcdMembers, ",") {
+		config = strings.Replace(config, "kind: ClusterConfiguration\n", "kind: ClusterConfiguration\n"+kubeadmEtcdCluster, 1)
+	}
+	if err := n.writeTemplate(n.kubeadmConfig(), config); err != nil {
 		return err
 	}
 	const kubeletFiles = `cp "$1" "$2" /var/lib/kubelet/
@@ -115,10 +139,7 @@ printf 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nc
 	if err := n.kubelet.await(ctx, 5*time.Minute, n.APIServerReady); err != nil {
 		return fmt.Errorf("wait for the API server: %w", err)
 	}
-	if err := n.GrantKubeletClient(ctx); err != nil {
-		return err
-	}
-	return n.UploadKubeadmConfig(ctx)
+	return nil
 }
 
 // UploadKubeadmConfig puts the configuration in the node's folder where kubeadm upgrade reads it.
@@ -171,5 +192,11 @@ func (n *Node) KubeadmPlan(ctx context.Context) (string, error) {
 // KubeadmUpgrade has kubeadm upgrade the node's control plane to KubernetesVersion. What it says is appended to a file as it comes.
 func (n *Node) KubeadmUpgrade(ctx context.Context, log string) error {
 	_, err := n.DoInto(ctx, log, n.programs.kubeadm(), "upgrade", "apply", "--config="+n.kubeadmConfig(), "--kubeconfig="+n.Kubeconfig)
+	return err
+}
+
+// KubeadmUpgradeNode is like KubeadmUpgrade, for the control-plane nodes after the first.
+func (n *Node) KubeadmUpgradeNode(ctx context.Context, log string) error {
+	_, err := n.DoInto(ctx, log, n.programs.kubeadm(), "upgrade", "node", "--skip-phases=preflight,addon", "--kubeconfig="+n.Kubeconfig)
 	return err
 }

@@ -62,9 +62,19 @@ func fleetShards() []Shard {
 func kubeadmShards() []Shard {
 	return withDefaults(Shard{module: "test", packages: []string{"e2e/kubeadm"}, tag: "e2ekubeadm", setup: []string{buildComponents + " kubernetes-1.36"}},
 		Shard{
-			Name: "kubeadm-upgrade", tests: []string{"TestKubeadmUpgradesANode", "TestPlainKubeadmUpgrade_ServesWithoutEncryptionUnlessProtected"},
+			Name: "kubeadm-upgrade", tests: []string{"TestKubeadmUpgradesANode", "TestPlainKubeadmUpgrade_WithoutAgent"},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, args: "-short", tests: subtests("TestKubeadmUpgradesANode", "with_a_hold")},
+		},
+		Shard{
+			Name: "kubeadm-repair", tests: []string{"TestPlainKubeadmUpgrade_KeepsSettingsFromGit", "TestPlainKubeadmUpgrade_WithRejectedFlags"},
+			full:  variant{nodes: 4},
+			smoke: variant{nodes: 1, args: "-short", tests: []string{"TestPlainKubeadmUpgrade_KeepsSettingsFromGit"}},
+		},
+		Shard{
+			Name: "kubeadm-cluster", tests: []string{"TestPlainKubeadmUpgrade_OnThreeNodes"},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, args: "-short"},
 		},
 		Shard{
 			Name: "kubeadm-recipes", tests: []string{"TestAnUpgradeAndAJoinAsTheyAreWritten"},

@@ -44,6 +44,7 @@ var toured = map[string]map[string]string{
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
 
 		"Join a control-plane node": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
+		"Plain kubeadm":             "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
 	},
 	"docs/upgrade.md":  {"Upgrade a kubeadm cluster": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
 	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
