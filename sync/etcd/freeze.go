@@ -28,9 +28,10 @@ func (e *Client) Freeze(ctx context.Context, pod *corev1.Pod, revision int64) er
 	if revision <= 0 || revision >= 1<<freezeRevisionBits {
 		return fmt.Errorf("freeze etcd: revision %d is out of range", revision)
 	}
+	memberID := freezeMarker<<freezeRevisionBits | uint64(revision)
 	err := e.callMember(ctx, pod, nil, e.config.Timeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		_, err := etcdserverpb.NewMaintenanceClient(conn).Alarm(ctx, &etcdserverpb.AlarmRequest{
-			Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_CORRUPT, MemberID: freezeMarker<<freezeRevisionBits | uint64(revision),
+			Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_CORRUPT, MemberID: memberID,
 		})
 		return err
 	})

@@ -36,7 +36,7 @@ var floor = map[string]int{
 	"sync/agent":                             7,
 	"sync/rollout":                           6,
 	"sync/rehearsal":                         4,
-	"cmd/perch/internal/node/operator": 4,
+	"cmd/perch/internal/node/operator":       4,
 	"sync/temppod":                           3,
 	"sync/backup/drill":                      4,
 	"sync/etcd/monitor":                      4,

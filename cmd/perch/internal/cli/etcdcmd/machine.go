@@ -41,7 +41,7 @@ func (l *machineLoader) load() (restore.Machine, error) {
 	}
 	if configErr != nil {
 		machine.KubeletErr = &assembly.ConfigError{Err: configErr}
-		return machine, nil
+		return machine, nil //nolint:nilerr // A restore can set up the kubelet of a new machine.
 	}
 	if l.node, err = health.New(assembly.HealthConfig(c)); err != nil {
 		return restore.Machine{}, err
