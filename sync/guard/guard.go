@@ -94,7 +94,7 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
 	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c), checkMinCompatibility(c),
-		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c))
+		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c), checkProbeTargets(c))
 }
 
 // KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.

@@ -60,7 +60,7 @@ func runHTTP(ctx context.Context, spec *corev1.HTTPGetAction, address string, ti
 	}
 	if response.StatusCode < http.StatusOK || response.StatusCode >= http.StatusBadRequest {
 		excerpt := strings.TrimSpace(string(body[:min(len(body), maxQuotedBytes)]))
-		return &FailureError{Reason: fmt.Sprintf("%s returned %d", request.URL, response.StatusCode), Output: excerpt}
+		return &FailureError{Reason: fmt.Sprintf("%s returned %d", request.URL, response.StatusCode), StatusCode: response.StatusCode, Output: excerpt}
 	}
 	return nil
 }

@@ -54,6 +54,8 @@ var ErrNoResult = errors.New("no result yet")
 // FailureError reports a failed HTTP or exec probe.
 type FailureError struct {
 	Reason string
+	// StatusCode is the status of an HTTP response, or zero.
+	StatusCode int
 	// Output is the beginning of the response or of the command's output. It may contain secrets, so the message omits it.
 	Output string
 }

@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // notRunError indicates that a probe could not be run. The kubelet discards such results.
@@ -19,21 +21,31 @@ func notRunErrorf(format string, args ...any) error { return &notRunError{fmt.Er
 
 // runProbe runs a probe once and returns nil if it succeeds.
 func runProbe(ctx context.Context, target Target, spec *corev1.Probe) error {
-	timeout := secondsOrDefault(spec.TimeoutSeconds, 1)
+	var address string
+	var err error
 	switch {
 	case spec.Exec != nil:
-		return runExec(ctx, target, spec.Exec, timeout)
+		return runExec(ctx, target, spec.Exec, secondsOrDefault(spec.TimeoutSeconds, 1))
 	case spec.HTTPGet != nil:
-		address, err := resolveAddress(ctx, target, spec.HTTPGet.Host, spec.HTTPGet.Port)
-		if err != nil {
-			return err
-		}
+		address, err = resolveAddress(ctx, target, spec.HTTPGet.Host, spec.HTTPGet.Port)
+	case spec.TCPSocket != nil:
+		address, err = resolveAddress(ctx, target, spec.TCPSocket.Host, spec.TCPSocket.Port)
+	case spec.GRPC != nil:
+		address, err = resolveAddress(ctx, target, "", intstr.FromInt32(spec.GRPC.Port))
+	}
+	if err != nil {
+		return err
+	}
+	return RunAt(ctx, spec, address)
+}
+
+// RunAt runs an HTTP, TCP or gRPC probe once against the given host and port, instead of its own.
+func RunAt(ctx context.Context, spec *corev1.Probe, address string) error {
+	timeout := secondsOrDefault(spec.TimeoutSeconds, 1)
+	switch {
+	case spec.HTTPGet != nil:
 		return runHTTP(ctx, spec.HTTPGet, address, timeout)
 	case spec.TCPSocket != nil:
-		address, err := resolveAddress(ctx, target, spec.TCPSocket.Host, spec.TCPSocket.Port)
-		if err != nil {
-			return err
-		}
 		dialer := net.Dialer{Timeout: timeout}
 		connection, err := dialer.DialContext(ctx, "tcp", address)
 		if err != nil {
@@ -41,10 +53,6 @@ func runProbe(ctx context.Context, target Target, spec *corev1.Probe) error {
 		}
 		return connection.Close()
 	case spec.GRPC != nil:
-		address, err := resolveAddress(ctx, target, "", intstr.FromInt32(spec.GRPC.Port))
-		if err != nil {
-			return err
-		}
 		return runGRPC(ctx, spec.GRPC, address, timeout)
 	default:
 		return notRunErrorf("unsupported probe type")
@@ -67,16 +75,7 @@ func resolveAddress(ctx context.Context, target Target, host string, port intstr
 }
 
 func resolvePort(container *corev1.Container, port intstr.IntOrString) (int, error) {
-	number := port.IntValue()
-	if port.Type == intstr.String {
-		number = 0
-		for _, declared := range container.Ports {
-			if declared.Name == port.StrVal {
-				number = int(declared.ContainerPort)
-				break
-			}
-		}
-	}
+	number := controlplane.FindPort(*container, port)
 	if number <= 0 || number > 65535 {
 		return 0, notRunErrorf("container %s has no port %q", container.Name, port.String())
 	}

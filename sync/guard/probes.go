@@ -1,0 +1,106 @@
+package guard
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+)
+
+// checkProbeTargets objects to a component whose probes would no longer reach it. Its Pod would be rolled back, but only
+// after the health deadline, and other nodes may be unable to reach it until then.
+func checkProbeTargets(c Change) (objections []Objection) {
+	if c.IsDriftRepair {
+		return nil
+	}
+	for _, m := range c.After {
+		old := c.establishedPods().Of(m.File)
+		if old == nil || old.Digest == m.Digest {
+			continue
+		}
+		for _, next := range controlplane.Detect(m.Pod) {
+			previous, existed := controlplane.Find(old.Pod, next.Name)
+			if !existed {
+				continue
+			}
+			if probe, isLost := c.findLostProbe(m, previous, next); isLost {
+				objections = append(objections, newProbeObjection(m, next, probe))
+			}
+		}
+	}
+	return objections
+}
+
+// findLostProbe returns a probe of the next component that nothing on the node would serve.
+func (c Change) findLostProbe(m render.Manifest, previous, next controlplane.Component) (controlplane.NetworkProbe, bool) {
+	for _, probe := range controlplane.ListNetworkProbes(next.Container) {
+		wasOwn := mayListen(previous, probe.Target)
+		isUnchanged := slices.ContainsFunc(controlplane.ListNetworkProbes(previous.Container), func(old controlplane.NetworkProbe) bool {
+			return old.Target == probe.Target
+		})
+		// Whatever has served such a probe so far is unknown, and may not be a static Pod.
+		wasForeign := isUnchanged && !wasOwn
+		if !mayListen(next, probe.Target) && !wasForeign && !c.mayBeServedByOthers(m, probe.Target, wasOwn) {
+			return probe, true
+		}
+	}
+	return controlplane.NetworkProbe{}, false
+}
+
+// mayBeServedByOthers reports whether another container may serve an endpoint of a Pod. An unchanged Pod does not count if the
+// endpoint has been taken so far.
+func (c Change) mayBeServedByOthers(probed render.Manifest, target controlplane.Endpoint, wasTaken bool) bool {
+	for _, m := range c.After {
+		if m.Pod == nil {
+			continue
+		}
+		old := c.establishedPods().Of(m.File)
+		isUnchanged := old != nil && old.Digest == m.Digest
+		components := controlplane.Detect(m.Pod)
+		for _, container := range controlplane.LongRunningContainers(m.Pod.Spec) {
+			hasHostPort := slices.ContainsFunc(container.Ports, func(port corev1.ContainerPort) bool { return port.HostPort != 0 })
+			sharesNetwork := m.File == probed.File || m.Pod.Spec.HostNetwork || hasHostPort
+			if !sharesNetwork || (wasTaken && isUnchanged) {
+				continue
+			}
+			i := slices.IndexFunc(components, func(component controlplane.Component) bool { return component.Container.Name == container.Name })
+			if i < 0 || mayListen(components[i], target) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func mayListen(component controlplane.Component, target controlplane.Endpoint) bool {
+	listeners, isKnown := component.Listeners()
+	return !isKnown || slices.ContainsFunc(listeners, func(listener controlplane.Listener) bool { return listener.MayAccept(target) })
+}
+
+func newProbeObjection(m render.Manifest, component controlplane.Component, probe controlplane.NetworkProbe) Objection {
+	listeners, _ := component.Listeners()
+	var addresses []string
+	for _, listener := range listeners {
+		addresses = append(addresses, listener.String())
+	}
+	listens := "listens on no port"
+	if len(addresses) > 0 {
+		listens = "listens on " + strings.Join(addresses, ", ")
+	}
+	connects := "connects to " + probe.Target.String()
+	if probe.Target.Port == 0 {
+		connects = "names a port that the container does not have"
+	}
+	// The Of text has no address, which would differ between nodes. Users copy it into their fleet files. Do not change it.
+	return Objection{
+		Guard:        nodeselect.VersionSkew,
+		Of:           findInstances(render.Manifests{m}, component.Name)[0].nameAndRelease() + " with an unserved " + probe.Field,
+		Reason:       fmt.Sprintf("the probe %s, but %s %s, so the Pod would fail; change the probes and the flags together", connects, component.Name, listens),
+		BorrowsGuard: true,
+	}
+}
