@@ -35,6 +35,17 @@ func (k Keyring) FindLostTokenKey(next Keyring) string {
 // HasTokenKeys reports whether the keys that verify tokens are known.
 func (k Keyring) HasTokenKeys() bool { return len(k.verifyingKeys) > 0 }
 
+// VerifiesTokensOf reports whether the API server accepts the tokens that the key in a file signs. The second result is false
+// if that key or the API server's keys cannot be read.
+func (k Keyring) VerifiesTokensOf(file string, readFile func(string) ([]byte, error)) (verifies, isKnown bool) {
+	keys := readTokenKeys(file, readFile)
+	i := slices.IndexFunc(keys, func(key tokenKey) bool { return key.private != nil })
+	if i < 0 || !k.HasTokenKeys() {
+		return false, false
+	}
+	return slices.Contains(k.listVerifyingKeys(), keys[i].id), true
+}
+
 func (k Keyring) listVerifyingKeys() []string {
 	ids := slices.Concat(slices.Collect(maps.Values(k.verifyingKeys))...)
 	slices.Sort(ids)

@@ -48,6 +48,8 @@ type checker struct {
 	// node and nodeErr hold the result of reading this node's real Node, once that has been tried.
 	node    *realNode
 	nodeErr error
+	// killed is the result of a component that has exceeded a lowered memory limit after its start.
+	killed *temppod.Result
 }
 
 // newChecker returns nil if a change affects no check, or if the node has no API server whose functions it could lose.
@@ -71,7 +73,7 @@ func (r *Rehearser) newChecker(ctx context.Context, lock *manifestdir.RehearsalL
 
 // findOwner returns the incoming component in whose result a check appears.
 func (c *checker) findOwner(check check) (temppod.Component, bool) {
-	if client, isIncoming := temppod.FindComponent(c.change.Incoming, check.client); isIncoming {
+	if client, exists := c.rehearser.findClient(c.change, check.client); exists && c.change.Incoming.Of(client.Manifest.File) != nil {
 		return client, true
 	}
 	return temppod.FindComponent(c.change.Incoming, controlplane.APIServer)
@@ -89,14 +91,14 @@ func (c *checker) listProbes() []check {
 func (c *checker) run(ctx context.Context, next *controlPlane, results Results) {
 	probes := c.listProbes()
 	maps.Copy(c.outcomes, next.probe(ctx, probes, 0))
+	if c.killed != nil {
+		results.addMemoryFailure(*c.killed)
+		return
+	}
 	c.judgeFailures(ctx, slices.DeleteFunc(probes, func(check check) bool { return !isFailure(c.outcomes[check.name]) }))
-	for i := range results {
-		for _, check := range c.checks {
-			if owner, _ := c.findOwner(check); owner.Manifest.String() == results[i].Pod {
-				results[i].addCheck(check, c.outcomes[check.name])
-			}
-		}
-		results[i].summarizeChecks()
+	for _, check := range c.checks {
+		owner, _ := c.findOwner(check)
+		results.addCheck(owner.Manifest.String(), check, c.outcomes[check.name])
 	}
 }
 
@@ -110,7 +112,7 @@ func (c *checker) judgeFailures(ctx context.Context, failed []check) {
 	if len(failed) == 0 {
 		return
 	}
-	current := c.startControlPlane(ctx, Change{Installed: c.change.Installed, Resulting: c.change.Installed}, nil)
+	current := c.startControlPlane(ctx, c.change.baseline(), nil)
 	baseline := current.probe(ctx, failed, 0)
 	uncertain := slices.DeleteFunc(failed, func(check check) bool {
 		c.outcomes[check.name] = c.compareWithBaseline(c.outcomes[check.name], baseline[check.name])
@@ -139,15 +141,24 @@ func (c *checker) judgeFailures(ctx context.Context, failed []check) {
 
 // compareWithBaseline returns a failure unchanged if the commit has caused it, and an inconclusive outcome otherwise.
 func (c *checker) compareWithBaseline(failure, baseline error) error {
+	if excuse := excuseFailure(failure, baseline); excuse != nil {
+		return excuse
+	}
+	if temppod.VerdictOf(failure) == "" && c.mayNeedAbsentContainers() {
+		return temppod.NewVerdictError(temppod.Inconclusive, "it failed, possibly for lack of a container that a rehearsal does not run: %v", failure)
+	}
+	return failure
+}
+
+// excuseFailure returns an inconclusive outcome unless a check has passed with the current manifests.
+func excuseFailure(failure, baseline error) error {
 	switch {
 	case isFailure(baseline):
 		return temppod.NewVerdictError(temppod.Inconclusive, "it fails with the current manifests too: %v", failure)
 	case baseline != nil:
 		return temppod.NewVerdictError(temppod.Inconclusive, "it failed (%v), but could not be repeated with the current manifests: %v", failure, baseline)
-	case temppod.VerdictOf(failure) == "" && c.mayNeedAbsentContainers():
-		return temppod.NewVerdictError(temppod.Inconclusive, "it failed, possibly for lack of a container that a rehearsal does not run: %v", failure)
 	default:
-		return failure
+		return nil
 	}
 }
 

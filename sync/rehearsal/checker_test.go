@@ -269,7 +269,7 @@ func TestRehearser_ReportsChecksThatCannotRun(t *testing.T) {
 		change := c.newChange(parse(t, apiServerYAML))
 		change.Installed = change.Installed[1:]
 		wantResult(t, runChecks(t, r, change), temppod.Passed,
-			"skipped authorization, kubelet-credential, kubelet-connection, new-tokens, controllers, scheduling, root-ca, because etcd does not run on this node")
+			"skipped authorization, kubelet-credential, kubelet-connection, new-tokens, probes, controllers, scheduling, root-ca, because etcd does not run on this node")
 	})
 }
 

@@ -13,26 +13,33 @@ import (
 
 // These are the names of the checks of a control plane. They appear in JSON output and in overrides. Do not change them.
 const (
-	CheckAdvertisedAddress = "advertised-address"
-	CheckAuthorization     = "authorization"
-	CheckKubeletCredential = "kubelet-credential" //nolint:gosec // This is the name of a check.
-	CheckKubeletConnection = "kubelet-connection"
-	CheckNewTokens         = "new-tokens"
-	CheckTokenKeys         = "token-keys"
-	CheckStoredObjects     = "stored-objects"
-	CheckControllers       = "controllers"
-	CheckScheduling        = "scheduling"
-	CheckRootCA            = "root-ca"
+	CheckAdvertisedAddress  = "advertised-address"
+	CheckAuthorization      = "authorization"
+	CheckKubeletCredential  = "kubelet-credential" //nolint:gosec // This is the name of a check.
+	CheckKubeletConnection  = "kubelet-connection"
+	CheckNewTokens          = "new-tokens"
+	CheckTokenKeys          = "token-keys"
+	CheckStoredObjects      = "stored-objects"
+	CheckControllers        = "controllers"
+	CheckScheduling         = "scheduling"
+	CheckRootCA             = "root-ca"
+	CheckNodeRestriction    = "node-restriction"
+	CheckProbes             = "probes"
+	CheckMemoryLimit        = "memory-limit"
+	CheckEtcdStart          = "etcd-start"
+	CheckEtcdAuthentication = "etcd-authentication"
+	CheckTrust              = "trust"
 )
 
-// check tests one function of a control plane. It has a comparison, a probe, or both.
+// check tests one function of a control plane. Those in the list checks have a comparison, a probe, or both.
 type check struct {
 	name string
 	// client is the component that the check needs besides the API server, if any.
 	client string
 	// success describes a passed check, and impact what users would see if the commit were applied despite a failure.
 	success, impact string
-	// compare judges the new manifests against the current ones. Its failure is always a regression.
+	// compare judges the new manifests against the current ones. Its failure is always a regression. If it passes, the
+	// probe decides, unless the comparison returns errNothingToProbe.
 	compare func(*checker) error
 	// probe uses a temporary control plane. It is repeated until it returns nil or a VerdictError.
 	probe func(*controlPlane, context.Context) error
@@ -42,6 +49,28 @@ var authorizationCheck = check{
 	name: CheckAuthorization, probe: (*controlPlane).probeAuthorization,
 	success: "an identity without permissions is denied", impact: "every Pod could read all Secrets",
 }
+
+var probesCheck = check{
+	name: CheckProbes, probe: (*controlPlane).probeOwnProbes,
+	success: "it answers the Pod's own probes", impact: "the Pod would not become ready, or would be restarted",
+}
+
+// These checks do not use a temporary control plane.
+var (
+	memoryLimitCheck        = check{name: CheckMemoryLimit, impact: "the Pod would be killed again and again"}
+	etcdStartCheck          = check{name: CheckEtcdStart, success: "it starts as the only member of an empty cluster", impact: "the member would not start"}
+	etcdAuthenticationCheck = check{
+		name:    CheckEtcdAuthentication,
+		success: "it requires a client certificate wherever it did before", impact: "anyone who reaches it could read and change all data",
+	}
+	trustCheck = check{name: CheckTrust, success: "no certificate or key loses the trust of its receiver"}
+)
+
+var (
+	errOverridden = temppod.NewVerdictError(temppod.Skipped, "the fleet file overrides it")
+	// errNothingToProbe passes a check without its probe.
+	errNothingToProbe = errors.New("there is nothing to probe")
+)
 
 // checks lists causes before their effects, because the first failure is reported.
 var checks = []check{
@@ -71,6 +100,11 @@ var checks = []check{
 		success: "every encryption key in use is kept", impact: "these objects could not be read or listed",
 	},
 	{
+		name: CheckNodeRestriction, compare: (*checker).checkRestrictsNodes, probe: (*controlPlane).probeNodeRestriction,
+		success: "a kubelet cannot change another Node", impact: "one compromised node could take over the Pods and Secrets of others",
+	},
+	probesCheck,
+	{
 		name: CheckControllers, client: controlplane.ControllerManager, probe: (*controlPlane).probeControllers,
 		success: "a ReplicaSet gets a Pod", impact: "Deployments would get no new Pods",
 	},
@@ -86,7 +120,7 @@ var checks = []check{
 
 // CheckNames returns the names of all checks.
 func CheckNames() (names []string) {
-	for _, c := range checks {
+	for _, c := range slices.Concat(checks, []check{memoryLimitCheck, etcdStartCheck, etcdAuthenticationCheck, trustCheck}) {
 		names = append(names, c.name)
 	}
 	return names
@@ -120,7 +154,7 @@ func (r *Result) addCheck(c check, outcome error) {
 	if final, ok := errors.AsType[*temppod.VerdictError](outcome); ok {
 		result.Verdict = final.Verdict
 		result.Message = final.Message
-		if final.Verdict == temppod.Failed {
+		if final.Verdict == temppod.Failed && c.impact != "" {
 			result.Message += "; " + c.impact
 		}
 		if final.Verdict == temppod.Failed && r.Verdict != temppod.Failed {

@@ -2,6 +2,7 @@ package rehearsal
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -25,19 +26,30 @@ func (c *checker) compare(ctx context.Context) {
 		c.nextKeys = c.readKeyring(c.nextServer)
 		c.survey = keyring.NewSurvey(c.currentKeys, c.nextKeys)
 	}
-	if c.survey != nil && !slices.Contains(c.change.OverriddenChecks, CheckStoredObjects) {
+	if c.survey != nil && !c.change.isOverridden(CheckStoredObjects) {
 		c.surveyErr = c.surveyEtcd(ctx)
 	}
 	for _, check := range c.checks {
 		switch {
-		case slices.Contains(c.change.OverriddenChecks, check.name):
-			c.outcomes[check.name] = temppod.NewVerdictError(temppod.Skipped, "the fleet file overrides it")
+		case c.change.isOverridden(check.name):
+			c.outcomes[check.name] = errOverridden
 		case check.compare != nil:
-			if err := check.compare(c); err != nil || check.probe == nil || len(c.listSamples()) == 0 {
+			if err := check.compare(c); errors.Is(err, errNothingToProbe) {
+				c.outcomes[check.name] = nil
+			} else if err != nil || check.probe == nil {
 				c.outcomes[check.name] = err
 			}
 		}
 	}
+}
+
+// checkRestrictsNodes skips the check of a protection that the cluster does not have, which would otherwise delay each change.
+func (c *checker) checkRestrictsNodes() error {
+	plugins := slices.Concat(c.currentServer.Values("enable-admission-plugins"), c.currentServer.Values("admission-control"))
+	if !slices.Contains(strings.Split(strings.Join(plugins, ","), ","), "NodeRestriction") {
+		return temppod.NewVerdictError(temppod.Skipped, "the current API server does not enable NodeRestriction")
+	}
+	return nil
 }
 
 func (c *checker) readKeyring(server temppod.Component) keyring.Keyring {
@@ -77,10 +89,13 @@ func (c *checker) compareEncryptionKeys() error {
 		return temppod.NewVerdictError(temppod.Skipped, "perch cannot read the encryption configuration")
 	}
 	if c.survey == nil {
-		return nil
+		return errNothingToProbe
 	}
 	if err := c.survey.Check(); err != nil { // An incomplete survey suffices to find a fault.
 		return temppod.NewVerdictError(temppod.Failed, "%v", err)
+	}
+	if c.surveyErr == nil && len(c.listSamples()) == 0 {
+		return errNothingToProbe
 	}
 	return c.surveyErr
 }

@@ -77,7 +77,7 @@ func (p *controlPlane) startClient(ctx context.Context, name string) {
 		return
 	}
 	r := p.checker.rehearser
-	client, exists := temppod.FindComponent(p.change.Resulting, name)
+	client, exists := r.findClient(p.change, name)
 	if !exists {
 		p.clientErrs[name] = temppod.NewVerdictError(temppod.Skipped, "this node runs no %s", name)
 		return
@@ -203,6 +203,7 @@ func (p *controlPlane) probeOnce(ctx context.Context, check check) error {
 	exits, _ := r.Node.ExitedContainers(ctx, p.server.Manifest) // Without this information, the outcome stands.
 	for _, container := range []string{controlplane.APIServer, temppod.EtcdContainer} {
 		if exit, hasExited := exits[container]; hasExited {
+			p.noteMemoryFailure(p.server.JudgeExit(temppod.Step{Kind: temppod.StepStart, Container: container, Program: container}, exit))
 			return temppod.NewVerdictError(temppod.Inconclusive, "the temporary %s exited with code %d", container, exit.Code)
 		}
 	}
@@ -210,6 +211,7 @@ func (p *controlPlane) probeOnce(ctx context.Context, check check) error {
 		exits, _ := r.Node.ExitedContainers(ctx, client.Manifest)
 		if exit, hasExited := exits[check.client]; hasExited {
 			result := client.JudgeExit(client.Steps[0], exit)
+			p.noteMemoryFailure(result)
 			if result.Verdict == temppod.Failed {
 				return &exitError{result}
 			}
@@ -217,6 +219,12 @@ func (p *controlPlane) probeOnce(ctx context.Context, check check) error {
 		}
 	}
 	return outcome
+}
+
+func (p *controlPlane) noteMemoryFailure(exit temppod.Result) {
+	if exit.HasLowMemoryLimit {
+		p.checker.killed = &exit
+	}
 }
 
 // stop ends all temporary Pods, so that the next control plane has their memory and their place on the node.

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
@@ -22,6 +24,24 @@ var errUnprotected = temppod.NewVerdictError(temppod.Skipped, "no real object is
 
 func (p *controlPlane) probeAuthorization(ctx context.Context) error {
 	return p.server.Access.CheckAuthorization(ctx)
+}
+
+func (p *controlPlane) probeNodeRestriction(ctx context.Context) error {
+	other := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: objectName + "-other"}}
+	err := p.server.Access.Kubelet.Post(ctx, "/api/v1/nodes?dryRun=All", other, nil)
+	switch status := kubeapi.StatusCode(err); {
+	case err == nil:
+		return temppod.NewVerdictError(temppod.Failed, "a kubelet may write another Node, which the admission plugin NodeRestriction has prevented so far")
+	case status == http.StatusForbidden, status == http.StatusInternalServerError: // See Access.CheckAuthorization.
+		return nil
+	default:
+		return fmt.Errorf("the API server neither allowed nor denied a kubelet's request: %w", err)
+	}
+}
+
+func (p *controlPlane) probeOwnProbes(ctx context.Context) error {
+	server, _ := temppod.FindComponent(p.change.Resulting, controlplane.APIServer)
+	return runOwnProbes(ctx, server, p.server.Listeners)
 }
 
 func (p *controlPlane) probeKubeletCredential(ctx context.Context) error {
@@ -121,10 +141,18 @@ func (p *controlPlane) probeScheduling(ctx context.Context) error {
 	if err := p.server.Access.Admin.Get(ctx, namespacePath+"/pods/"+objectName, &pod); err != nil {
 		return err
 	}
-	if pod.Spec.NodeName == "" {
+	// The text is errReasonEnforced in k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeaffinity.
+	needsOtherNode := slices.ContainsFunc(pod.Status.Conditions, func(condition corev1.PodCondition) bool {
+		return strings.Contains(condition.Message, "scheduler-enforced node affinity")
+	})
+	switch {
+	case pod.Spec.NodeName != "":
+		return nil
+	case needsOtherNode:
+		return temppod.NewVerdictError(temppod.Skipped, "the scheduler runs, but its addedAffinity excludes this node, and a rehearsal has no other")
+	default:
 		return errors.New("a Pod got no node")
 	}
-	return nil
 }
 
 // probeRootCA connects as a Pod does: to the address of the kubernetes Service, with the CA from its namespace.

@@ -6,7 +6,8 @@
 //
 // A control plane can be ready and useless, so it is then checked as a whole: a temporary controller manager and scheduler
 // join the temporary API server, and probes use them as clients would. Only a regression counts, so a failed probe is
-// repeated with the current manifests.
+// repeated with the current manifests. A new etcd is checked in the same way, as the only member of an empty cluster. What no
+// temporary Pod can show, namely whether the components accept each other's certificates, is read from their files.
 package rehearsal
 
 import (
@@ -38,9 +39,27 @@ func (r Results) Failure() *Result {
 
 func (r Results) add(results ...temppod.Result) Results {
 	for _, result := range results {
-		r = append(r, Result{Result: result})
+		if result.HasLowMemoryLimit {
+			r = append(r, Result{Result: temppod.Result{Pod: result.Pod}})
+			r.addMemoryFailure(result)
+		} else {
+			r = append(r, Result{Result: result})
+		}
 	}
 	return r
+}
+
+// addCheck records the final outcome of a check in the result of a Pod.
+func (r Results) addCheck(pod string, c check, outcome error) {
+	if i := slices.IndexFunc(r, func(result Result) bool { return result.Pod == pod }); i >= 0 {
+		r[i].addCheck(c, outcome)
+	}
+}
+
+// addMemoryFailure records that a temporary Pod was killed under a lowered memory limit. Each temporary Pod has its limit, so
+// this check has no run of its own, and appears only if it fails.
+func (r Results) addMemoryFailure(killed temppod.Result) {
+	r.addCheck(killed.Pod, memoryLimitCheck, temppod.NewVerdictError(temppod.Failed, "%s", killed.Message))
 }
 
 // Change describes the manifests to rehearse.
@@ -54,6 +73,11 @@ type Change struct {
 	// OverriddenChecks lists the checks of the control plane that must not run.
 	OverriddenChecks []string
 }
+
+func (c Change) isOverridden(check string) bool { return slices.Contains(c.OverriddenChecks, check) }
+
+// baseline returns the change that leaves the current manifests in place.
+func (c Change) baseline() Change { return Change{Installed: c.Installed, Resulting: c.Installed} }
 
 // Rehearser runs rehearsals on one node.
 type Rehearser struct {
@@ -85,22 +109,38 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 	if results.Failure() != nil {
 		return results, nil
 	}
-	defer r.Kill(ctx, pods)
-	if err := r.Start(ctx, lock, pods); err != nil {
+	members := r.planMembers(change)
+	all := slices.Concat(pods, listMemberPods(members))
+	defer r.Kill(ctx, all)
+	if err := r.Start(ctx, lock, all); err != nil {
 		for _, pod := range pods {
 			results = results.add(pod.NewResult(temppod.Inconclusive, err.Error()))
 		}
 		pods = nil
+		members = nil
 	}
-	if checker == nil {
-		return results.add(r.Await(ctx, pods, temppod.Timeout)...), context.Cause(ctx)
+	var next *controlPlane
+	if checker != nil { // An API server that does not change starts while the other Pods are rehearsed.
+		next = checker.startControlPlane(ctx, change, pods)
 	}
-	// An API server that does not change starts while the other Pods are rehearsed.
-	next := checker.startControlPlane(ctx, change, pods)
-	if results = results.add(r.Await(ctx, pods, temppod.Timeout)...); results.Failure() != nil {
+	results = results.add(r.Await(ctx, pods, temppod.Timeout)...)
+	for _, m := range members {
+		if results.Failure() == nil {
+			r.checkMember(ctx, lock, change, m, results)
+		}
+	}
+	switch {
+	case checker == nil:
+	case results.Failure() != nil:
 		next.stop(ctx)
-	} else {
+	default:
 		checker.run(ctx, next, results)
+	}
+	if r.Cluster != nil && results.Failure() == nil {
+		r.checkTrust(change, results)
+	}
+	for i := range results {
+		results[i].summarizeChecks()
 	}
 	return results, context.Cause(ctx)
 }
@@ -118,10 +158,11 @@ func inconclusiveResults(change Change, cause error) (results Results) {
 // newEnvironment returns the environment of a change's temporary Pods. The checker may be nil.
 func (r *Rehearser) newEnvironment(change Change, c *checker) temppod.Environment {
 	return temppod.Environment{
-		Incoming:     change.Incoming,
-		Installed:    change.Installed,
-		NeedsAccess:  r.Cluster != nil,
-		LoadsSamples: c != nil && len(c.listSamples()) > 0,
+		Incoming:          change.Incoming,
+		Installed:         change.Installed,
+		NeedsAccess:       r.Cluster != nil,
+		LoadsSamples:      c != nil && len(c.listSamples()) > 0,
+		OmitsMemoryLimits: change.isOverridden(CheckMemoryLimit),
 	}
 }
 

@@ -198,7 +198,11 @@ func TestRehearser_TemporaryPodHasNoSideEffects(t *testing.T) {
 		commands := map[string]string{}
 		for _, c := range pod.Spec.Containers {
 			commands[c.Name] = strings.Join(c.Command, " ")
-			if len(c.Ports)+len(c.Resources.Requests)+len(c.Resources.Limits) > 0 || c.ReadinessProbe != nil || c.Lifecycle != nil {
+			// A limit without a request would be a request.
+			request, hasRequest := c.Resources.Requests[corev1.ResourceMemory]
+			keepsOnlyLimit := hasRequest && request.IsZero() && len(c.Resources.Requests) == 1 && c.Resources.Limits.Memory().String() == "4Gi"
+			hasNoResources := c.Name == temppod.EtcdContainer && len(c.Resources.Requests)+len(c.Resources.Limits) == 0
+			if len(c.Ports) > 0 || (!keepsOnlyLimit && !hasNoResources) || c.ReadinessProbe != nil || c.Lifecycle != nil {
 				t.Errorf("container %s = %+v", c.Name, c)
 			}
 			for _, mount := range c.VolumeMounts {

@@ -37,9 +37,10 @@ const (
 
 // Access holds the clients of a temporary API server.
 type Access struct {
-	// Admin is in the group system:masters, and unprivileged has no permissions.
-	Admin        kubeapi.Client
-	unprivileged kubeapi.Client
+	// Admin is in the group system:masters, Kubelet is the kubelet of a Node that does not exist, and unprivileged has no
+	// permissions.
+	Admin, Kubelet kubeapi.Client
+	unprivileged   kubeapi.Client
 	// etcd is the JSON gateway of the temporary etcd. It has no URL unless stored objects must be loaded.
 	etcd kubeapi.Client
 	// prefix is the beginning of the API server's keys in that etcd.
@@ -72,9 +73,9 @@ func (a *Access) ReadSample(ctx context.Context, sample keyring.Sample, apiPath 
 	return reader.Get(ctx, apiPath, nil)
 }
 
-// addAccess gives a temporary API server a token file with an administrator and an unprivileged user, and returns the
-// arguments for that. The real tokens are kept, because a client may use one. If they cannot be read, it changes nothing.
-func (r *Runner) addAccess(pod *Pod, server controlplane.Component, container *corev1.Container, arguments []string, url string) []string {
+// addAccess adds a token file with the identities of an Access to files, and returns the arguments that use it.
+// The real tokens are kept, because a client may use one. If they cannot be read, it changes nothing.
+func (r *Runner) addAccess(pod *Pod, server controlplane.Component, arguments []string, url string, files map[string][]byte) []string {
 	var realTokens []byte
 	if file := server.Get(tokenFileFlag); file != "" {
 		var err error
@@ -87,11 +88,12 @@ func (r *Runner) addAccess(pod *Pod, server controlplane.Component, container *c
 	pod.Access = &Access{
 		prefix:       EtcdPrefix(server),
 		Admin:        kubeapi.Client{URL: url, TLS: unverified, Token: rand.Text()},
+		Kubelet:      kubeapi.Client{URL: url, TLS: unverified, Token: rand.Text()},
 		unprivileged: kubeapi.Client{URL: url, TLS: unverified, Token: rand.Text()},
 	}
 	tokens := fmt.Appendf(realTokens, "\n%s,perch-rehearsal-admin,perch-rehearsal-admin,system:masters\n%s,perch-rehearsal-nobody,perch-rehearsal-nobody\n",
 		pod.Access.Admin.Token, pod.Access.unprivileged.Token)
-	r.mountFiles(pod, container, server.Name, map[string][]byte{"tokens.csv": tokens})
+	files["tokens.csv"] = fmt.Appendf(tokens, "%s,system:node:perch-rehearsal-kubelet,perch-rehearsal-kubelet,system:nodes\n", pod.Access.Kubelet.Token)
 	pod.Object.Spec.ActiveDeadlineSeconds = new(int64(ControlPlaneDeadline / time.Second))
 
 	arguments, _ = removeFlags(server, arguments, func(name string) bool { return name == tokenFileFlag }) // The names were resolved before.

@@ -70,13 +70,24 @@ func (r *Runner) addAPIServer(pod *Pod, env Environment, server controlplane.Com
 	}
 	arguments = append(arguments, advertiseFlags(server)...)
 
-	scratch := corev1.VolumeMount{Name: scratchVolume, MountPath: scratchDir}
-	pod.Object.Spec.Volumes = append(pod.Object.Spec.Volumes, corev1.Volume{Name: scratchVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	scratch := pod.addScratchVolume()
 	etcd.VolumeMounts = []corev1.VolumeMount{scratch}
 	etcd.SecurityContext = container.SecurityContext // Only the same user can connect to etcd's socket.
 	url := fmt.Sprintf("https://127.0.0.1:%d", port)
+	files := map[string][]byte{}
+	arguments = r.bypassEtcdEgress(pod, server, arguments, files)
+	if pod.lacksWebhooks = r.mayHaveStaticWebhooks(pod, server); pod.lacksWebhooks {
+		arguments = disableWebhookPlugins(server, arguments)
+	}
 	if env.NeedsAccess {
-		arguments = r.addAccess(pod, server, &container, arguments, url)
+		arguments = r.addAccess(pod, server, arguments, url, files)
+	}
+	if len(files) > 0 {
+		r.mountFiles(pod, &container, server.Name, files)
+	}
+	listeners, _ := server.Listeners()
+	for _, listener := range listeners {
+		pod.Listeners = append(pod.Listeners, Listener{Listener: listener, Address: strings.TrimPrefix(url, "https://")})
 	}
 	if pod.Access != nil && env.LoadsSamples {
 		if err := r.addEtcdAccess(pod, &etcd); err != nil {

@@ -22,6 +22,8 @@ const (
 	EvictionBytes = 100 << 20
 	// minClientBytes covers a controller manager and a scheduler, and the same threshold.
 	minClientBytes = 320 << 20
+	// minEtcdBytes covers an empty etcd, and the same threshold.
+	minEtcdBytes = 160 << 20
 )
 
 // checkCapacity returns an error if the temporary Pods could displace others. The kubelet treats every static Pod as
@@ -39,6 +41,8 @@ func (r *Runner) checkCapacity(ctx context.Context, pods []*Pod) error {
 		return r.CheckMemory("a second API server needs", minAvailableBytes)
 	case slices.ContainsFunc(pods, func(pod *Pod) bool { return pod.isClient }):
 		return r.CheckMemory("a second controller manager and scheduler need", minClientBytes)
+	case slices.ContainsFunc(pods, func(pod *Pod) bool { return pod.etcdHealthURL != "" }):
+		return r.CheckMemory("a second etcd needs", minEtcdBytes)
 	default:
 		return nil
 	}

@@ -35,7 +35,7 @@ type StepKind int
 // These are the kinds of step.
 const (
 	StepArguments StepKind = iota // A component parses its arguments and prints its version.
-	StepStart                     // A component starts, and an API server also becomes ready.
+	StepStart                     // A component starts, and an API server or etcd also becomes ready.
 	StepCommand                   // A check command exits with 0.
 )
 
@@ -67,6 +67,15 @@ type Pod struct {
 	// lacksFiles is true if the Pod omits a mount that may have files in the real Pod. A check command need not name the
 	// file that it misses, so its failure is not definite.
 	lacksFiles bool
+	// loweredLimits lists the memory limits, in bytes, that the change introduces or lowers.
+	loweredLimits []int64
+	// lacksWebhooks is true if an API server runs without the admission webhooks that it may load from files.
+	lacksWebhooks bool
+
+	// Listeners lists the listeners of a started API server or etcd.
+	Listeners []Listener
+	// etcdHealthURL is the health endpoint of a started member, or empty.
+	etcdHealthURL string
 
 	// readyzURL is the readiness endpoint of a started API server, or empty.
 	readyzURL string
@@ -91,6 +100,8 @@ type Environment struct {
 	Incoming, Installed render.Manifests
 	// NeedsAccess requests Pod.Access, and LoadsSamples lets it copy stored objects to the temporary etcd.
 	NeedsAccess, LoadsSamples bool
+	// OmitsMemoryLimits starts containers without the memory limits of the real ones.
+	OmitsMemoryLimits bool
 }
 
 // MissingFileError is a definite failure that is known before a temporary Pod starts.
@@ -175,11 +186,7 @@ func (r *Runner) addComponents(pod *Pod, env Environment) error {
 		if err != nil {
 			return err
 		}
-		// The flag comes first, because a last flag that lacks its value would consume it. The components parse all
-		// flags and feature gates before they print their version (k8s.io/component-base/version/verflag;
-		// go.etcd.io/etcd/server/v3/etcdmain/config.go).
-		command := slices.Concat(invocation.Program, []string{"--version"}, invocation.Arguments)
-		pod.AddStep(Step{Kind: StepArguments, Container: component.Name + "-version", Program: component.Name}, container, command)
+		pod.AddStep(Step{Kind: StepArguments, Container: component.Name + "-version", Program: component.Name}, container, newVersionCommand(invocation))
 		if component.Name == controlplane.APIServer {
 			if err := r.addAPIServer(pod, env, component, container); err != nil {
 				return err
@@ -210,6 +217,12 @@ func (pod *Pod) AddStep(s Step, container corev1.Container, command []string) {
 	container.Command = command
 	pod.Object.Spec.Containers = append(pod.Object.Spec.Containers, container)
 	pod.Steps = append(pod.Steps, s)
+}
+
+// addScratchVolume adds a directory that ends with the Pod, and returns its mount.
+func (pod *Pod) addScratchVolume() corev1.VolumeMount {
+	pod.Object.Spec.Volumes = append(pod.Object.Spec.Volumes, corev1.Volume{Name: scratchVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	return corev1.VolumeMount{Name: scratchVolume, MountPath: scratchDir}
 }
 
 // NewResult returns a result for the real Pod.
@@ -256,8 +269,8 @@ func newTemporaryPod(name string, source *corev1.Pod) *corev1.Pod {
 	}
 }
 
-// copyContainer returns a container with the image, environment and files of the real one, but without a name and a
-// command. It adds the necessary volumes to the temporary Pod.
+// copyContainer returns a container with the image, environment, memory limit and files of the real one, but without a
+// name and a command. It adds the necessary volumes to the temporary Pod.
 func (r *Runner) copyContainer(pod *Pod, env Environment, source corev1.Container) (corev1.Container, error) {
 	container := corev1.Container{
 		Image:           source.Image,
@@ -273,6 +286,7 @@ func (r *Runner) copyContainer(pod *Pod, env Environment, source corev1.Containe
 		}
 		container.Env = append(container.Env, variable)
 	}
+	pod.copyMemoryLimit(env, source, &container)
 	var err error
 	container.VolumeMounts, err = r.copyMounts(pod, env, source)
 	return container, err

@@ -28,6 +28,8 @@ type Result struct {
 	Output string `json:"output,omitempty"`
 	// HasBadArguments is true if a component rejected its arguments, which nothing on the node can have caused.
 	HasBadArguments bool `json:"-"`
+	// HasLowMemoryLimit is true if a container was killed under a memory limit that the change introduces or lowers.
+	HasLowMemoryLimit bool `json:"-"`
 }
 
 // VerdictError ends a check without success. Any other error of a probe may pass with time.

@@ -1,7 +1,9 @@
 package temppod
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -38,6 +40,11 @@ func (r *Runner) observe(ctx context.Context, pod *Pod) (Result, bool) {
 		switch {
 		case hasExited && (exit.Code != 0 || s.Kind == StepStart):
 			return pod.JudgeExit(s, exit), true
+		case s.Kind == StepStart && pod.etcdHealthURL != "":
+			if !r.isEtcdReady(ctx, pod) {
+				return Result{}, false
+			}
+			passed = append(passed, "etcd became healthy")
 		case s.Kind == StepStart:
 			if exit, hasExited := exits[EtcdContainer]; hasExited {
 				return pod.NewResult(Inconclusive, fmt.Sprintf("the temporary etcd exited with code %d", exit.Code)), true
@@ -46,6 +53,9 @@ func (r *Runner) observe(ctx context.Context, pod *Pod) (Result, bool) {
 				return Result{}, false
 			}
 			passed = append(passed, "became ready with an empty etcd")
+			if pod.lacksWebhooks {
+				passed = append(passed, "without static admission webhooks")
+			}
 		case !hasExited:
 			pod.waitingFor = s.Program + " has not started or not finished"
 			return Result{}, false
@@ -60,6 +70,11 @@ func (r *Runner) observe(ctx context.Context, pod *Pod) (Result, bool) {
 
 // JudgeExit returns the result for a step whose container has ended without success.
 func (pod *Pod) JudgeExit(s Step, exit kubelet.Exit) Result {
+	if limit := pod.findExceededLimit(s, exit); limit != "" {
+		result := pod.NewResult(Failed, fmt.Sprintf("%s was killed under its new memory limit of %s", s.Program, limit))
+		result.HasLowMemoryLimit = true
+		return result
+	}
 	text := extractError(s.Kind, exit.Log)
 	result := pod.NewResult(Failed, fmt.Sprintf("%s exited with code %d", s.Program, exit.Code))
 	switch {
@@ -91,7 +106,7 @@ func (pod *Pod) JudgeExit(s Step, exit kubelet.Exit) Result {
 // that is process 1 of its container exits with 2, and prints nothing, if it is terminated.
 func isOwnError(kind StepKind, code int32, text string) bool {
 	switch kind {
-	case StepStart: // The API server returns its errors with code 1 (k8s.io/component-base/cli, Run).
+	case StepStart: // Like etcd, the API server returns its errors with code 1 (k8s.io/component-base/cli, Run).
 		return code == 1 && text != ""
 	case StepArguments:
 		return text != ""
@@ -118,6 +133,8 @@ func extractError(kind StepKind, log string) string {
 			}
 		} else if before, _, hasUsage := strings.Cut(log, "\nUsage:"); hasUsage { // etcd prints its usage after the error.
 			log = before
+		} else if cause := findEtcdError(log); cause != "" {
+			log = cause
 		}
 	}
 	lines := strings.Split(strings.TrimSpace(log), "\n")
@@ -126,4 +143,20 @@ func extractError(kind StepKind, log string) string {
 		lines[i] = sanitize.Message(line, maxErrorBytes)
 	}
 	return sanitize.TruncateMiddle(strings.Join(lines, "\n"), maxErrorBytes)
+}
+
+// findEtcdError returns the error that has ended etcd. It logs an invalid setting only as a warning
+// (go.etcd.io/etcd/server/v3/etcdmain, startEtcdOrProxyV2).
+func findEtcdError(log string) (cause string) {
+	for line := range strings.Lines(log) {
+		var entry struct{ Level, Msg, Error string }
+		switch err := json.Unmarshal([]byte(line), &entry); {
+		case err != nil:
+		case entry.Level == "fatal":
+			return cmp.Or(entry.Error, entry.Msg)
+		case entry.Error != "":
+			cause = entry.Error
+		}
+	}
+	return cause
 }

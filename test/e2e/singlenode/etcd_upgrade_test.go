@@ -15,7 +15,7 @@ func TestRollback_OfAnEtcdMinorUpgrade(t *testing.T) {
 	t.Parallel()
 	const (
 		goodProbe  = "    readinessProbe:\n      httpGet: {host: 127.0.0.1, port: probe-port, path: /readyz}"
-		wrongProbe = "    readinessProbe:\n      httpGet: {host: 127.0.0.1, port: probe-port, path: /no-such-path}"
+		wrongProbe = "    readinessProbe:\n      exec: {command: [etcdutl, no-such-command]}" // A rehearsal runs no such probe.
 		lastFlag   = "--watch-progress-notify-interval=5s"
 		oldFlag    = "--experimental-compact-hash-check-enabled=false" // etcd 3.7 exits on it
 	)

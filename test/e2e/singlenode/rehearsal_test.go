@@ -275,6 +275,7 @@ func useTyphoonSettings(r *rig) {
 		}
 		c.Env = []corev1.EnvVar{{Name: "POD_IP", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "status.podIP"}}}}
 		c.Command = append(withoutFlag(c.Command, "--advertise-address"), "--advertise-address=$(POD_IP)", "--anonymous-auth=false")
+		useTCPProbes(pod, c)
 	})
 }
 

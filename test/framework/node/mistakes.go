@@ -8,9 +8,9 @@ const (
 	// The API server prints its version before it validates flags, and a rehearsal starts it without any --etcd-* flags of
 	// the real one.
 	CrashingAPIServerFlag = "--etcd-servers-overrides=malformed"
-	// CrashingEtcdFlag is neither "periodic" nor "revision" (go.etcd.io/etcd/server/v3/embed, Config.Validate). etcd prints
-	// its version before it validates flags.
-	CrashingEtcdFlag = "--auto-compaction-mode=hourly"
+	// CrashingEtcdFlag names a file in a missing directory (go.etcd.io/etcd/server/v3/embed, Config.setupLogging). A temporary
+	// etcd always logs to its container.
+	CrashingEtcdFlag = "--log-outputs=/missing/etcd-log"
 	// CrashingSchedulerFlag names a missing file. A temporary scheduler serves nothing, so it does not read the file
 	// (k8s.io/apiserver/pkg/server/options, SecureServingOptions.ApplyTo).
 	CrashingSchedulerFlag = "--tls-cert-file=/etc/kubernetes/missing-scheduler-certificate"

@@ -71,6 +71,12 @@ func nodeShards() []Shard {
 			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
 		},
 		Shard{
+			Name:  "node-accidents",
+			tests: []string{"TestAccidents_NewestKubernetes", "TestAccidents_AcceptAnEtcdUpgrade", "TestAccidents_WithExternalEtcd"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestAccidents_NewestKubernetes", "Adoption", "Etcd")},
+		},
+		Shard{
 			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
@@ -113,6 +119,12 @@ func nodeShards() []Shard {
 		tests: []string{"TestOldestStack", "TestRehearsal_OldestKubelet", "TestChecks_OldestKubernetes", "TestBackup_OldestEtcd", "TestRestore_OldestEtcd"},
 		full:  variant{nodes: 1, exclusive: true},
 		smoke: variant{nodes: 1, tests: subtests("TestOldestStack", "Adoption")},
+	}, Shard{
+		Name: "oldest-accidents", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
+		setup: []string{buildComponents, buildComponents + " stack-1.31"},
+		tests: []string{"TestAccidents_OldestKubernetes"},
+		full:  variant{nodes: 1, exclusive: true},
+		smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestAccidents_OldestKubernetes", "Adoption", "EtcdTuning")},
 	}, Shard{
 		Name: "upgrade-checks", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
 		setup: []string{buildComponents, buildComponents + " kubernetes-1.36"},
