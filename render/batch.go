@@ -203,3 +203,25 @@ func (b *Batch) exceedsLimits(parts []builtOverlay) bool {
 	}
 	return len(files) > b.renderer.limits.maxFiles || bytes > b.renderer.limits.maxReadBytes
 }
+
+// LocateArgument returns the file and the line that give a container a word of its command and arguments. The manifest must
+// come from this batch. The line is 0 if it is unknown.
+func (b *Batch) LocateArgument(m Manifest, container, word string) (file string, line int) {
+	w := b.builtOverlays[m.Overlay].walker
+	if w == nil {
+		return m.origin, 0
+	}
+	field := ""
+	for i, c := range m.Pod.Spec.Containers {
+		if index := slices.Index(c.Command, word); c.Name == container && index >= 0 {
+			field = fmt.Sprintf("spec.containers[%d].command[%d]", i, index)
+		} else if index := slices.Index(c.Args, word); c.Name == container && index >= 0 {
+			field = fmt.Sprintf("spec.containers[%d].args[%d]", i, index)
+		}
+	}
+	at := w.locate(m.Data, m.Name, field, m.origin)
+	if field != "" && word != "" {
+		at = w.locateText(word, at)
+	}
+	return at.file, at.line
+}

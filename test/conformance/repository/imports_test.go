@@ -103,6 +103,7 @@ var floor = map[string]int{
 	"cmd/perch/internal/daemon/notify":       7,
 	"cmd/perch/internal/dashboard/fleetview": 8,
 	"cmd/perch/internal/dashboard/fleetpage": 3,
+	"cmd/perch/internal/repo/container":      0,
 	"cmd/perch/internal/repo/inventory":      7,
 	"cmd/perch/internal/repo/review":         8,
 	"cmd/perch/internal/repo/upgrade":        9,

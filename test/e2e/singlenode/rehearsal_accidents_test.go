@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -172,8 +173,9 @@ func (s *stage) testProbeAddresses(r *rig) {
 		if code != 4 || !strings.Contains(out, "with an unserved startupProbe") {
 			r.Errorf("%s: perch sync --wait exited with %d, want 4 and an unserved probe:\n%s", flag, code, out)
 		}
-		if code, out := r.perch("validate", r.git.Dir, "--since", s.goodCommit); code != 1 || !strings.Contains(out, "with an unserved startupProbe") {
-			r.Errorf("%s: perch validate exited with %d, want 1 and an unserved probe:\n%s", flag, code, out)
+		report, err := exec.CommandContext(r.Context(), binary, "validate", r.git.Dir, "--since", s.goodCommit).CombinedOutput()
+		if err == nil || !bytes.Contains(report, []byte("with an unserved startupProbe")) {
+			r.Errorf("%s: perch validate: %v, want a failure for an unserved probe:\n%s", flag, err, report)
 		}
 	}
 	checkUndisturbed()

@@ -78,6 +78,7 @@ func countPassedChecks(pods []rehearsedPod) (count int) {
 func newCheckedStage(t *testing.T, options node.Options) (*rig, *stage) {
 	t.Helper()
 	r, s := newStage(t, options)
+	s.hasCanary = true
 	r.sub("Adoption", func(r *rig) {
 		for i := range 210 { // These plaintext Secrets fill the first page of a search in etcd.
 			secret := map[string]any{"metadata": map[string]string{"name": fmt.Sprintf("a%d", i)}}
@@ -216,7 +217,9 @@ func (s *stage) refuses(mistakes ...subtleMistake) func(*rig) {
 			}
 		}
 		checkUndisturbed()
-		r.reads("canary")
+		if s.hasCanary {
+			r.reads("canary")
+		}
 	}
 }
 

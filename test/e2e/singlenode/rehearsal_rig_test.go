@@ -33,6 +33,8 @@ type stage struct {
 	goodCommit string
 	// hasLoopbackKubelet is true for the older kubelets, which the framework binds to loopback. No API server reaches them.
 	hasLoopbackKubelet bool
+	// hasCanary is true if etcd has an encrypted Secret with that name.
+	hasCanary bool
 
 	mutex         sync.Mutex
 	notifications strings.Builder

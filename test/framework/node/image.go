@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 )
 
@@ -23,6 +24,8 @@ type Image struct {
 	Env     []string
 	// Tool is the path of a second binary, which keeps its name in the image. It may be empty.
 	Tool string
+	// BindsLowPorts gives the binary the file capability NET_BIND_SERVICE, as the official kube-apiserver has it.
+	BindsLowPorts bool
 }
 
 // KubernetesVersion is that of the control plane's programs. Nodes have images of FormerKubernetes besides, to upgrade from. They hold the
@@ -129,7 +132,7 @@ func layerDigest(image Image) (digest string, size int64, err error) {
 	if err != nil {
 		return "", 0, fmt.Errorf("make image %s: %w", image.Name, err)
 	}
-	key := fmt.Sprint(image.Program, image.As, image.Tool, info.Size(), info.ModTime().UnixNano())
+	key := fmt.Sprint(image.Program, image.As, image.Tool, image.BindsLowPorts, info.Size(), info.ModTime().UnixNano())
 	if known, found := layers.Load(key); found {
 		return known.(layer).digest, known.(layer).size, nil
 	}
@@ -149,9 +152,14 @@ func (c *counter) Write(b []byte) (int, error) { *c += counter(len(b)); return l
 
 func writeLayer(to io.Writer, image Image) error {
 	layer := tar.NewWriter(to)
-	err := addProgram(layer, image.Program, image.As)
+	attributes := map[string]string{}
+	if image.BindsLowPorts {
+		// This is a vfs_cap_data of revision 2 in which capability 10 is permitted and effective (linux/capability.h).
+		attributes["SCHILY.xattr.security.capability"] = "\x01\x00\x00\x02\x00\x04" + strings.Repeat("\x00", 14)
+	}
+	err := addProgram(layer, image.Program, image.As, attributes)
 	if err == nil && image.Tool != "" {
-		err = addProgram(layer, image.Tool, filepath.Base(image.Tool))
+		err = addProgram(layer, image.Tool, filepath.Base(image.Tool), nil)
 	}
 	if err != nil {
 		return fmt.Errorf("make image %s: %w", image.Name, err)
@@ -159,7 +167,7 @@ func writeLayer(to io.Writer, image Image) error {
 	return layer.Close()
 }
 
-func addProgram(layer *tar.Writer, path, name string) error {
+func addProgram(layer *tar.Writer, path, name string, attributes map[string]string) error {
 	program, err := os.Open(path)
 	if err != nil {
 		return err
@@ -169,7 +177,7 @@ func addProgram(layer *tar.Writer, path, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := layer.WriteHeader(&tar.Header{Name: "usr/local/bin/" + name, Mode: 0o755, Size: info.Size()}); err != nil {
+	if err := layer.WriteHeader(&tar.Header{Name: "usr/local/bin/" + name, Mode: 0o755, Size: info.Size(), PAXRecords: attributes}); err != nil {
 		return err
 	}
 	_, err = io.Copy(layer, program)

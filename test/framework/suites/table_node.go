@@ -176,6 +176,11 @@ func serverShards() []Shard {
 			smoke: variant{nodes: 1, tests: []string{"TestCommitStatus_NodeWithoutCluster"}},
 		},
 		Shard{
+			Name: "check-flags", tag: "e2e", packages: []string{"integration/checkflags"}, setup: []string{"test/needs.sh podman"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1},
+		},
+		Shard{
 			Name: "monorepo-promotion", tag: "e2e", packages: []string{"integration/promotion"},
 			full:  variant{nodes: 2},
 			smoke: variant{nodes: 2},

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/container"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/nodeselect"
 )
@@ -48,6 +49,17 @@ func (s *sampleVars) Set(text string) error {
 	}
 	(*s)[key] = value
 	return nodeselect.Vars(*s).Validate()
+}
+
+// engineFlag is the value of --check-flags. All clusters of a repository share its engine, which is nil without the flag.
+type engineFlag struct{ engine *container.Engine }
+
+func (f *engineFlag) String() string { return "" }
+func (f *engineFlag) Type() string   { return "engine" }
+
+func (f *engineFlag) Set(name string) (err error) {
+	f.engine, err = container.NewEngine(name)
+	return err
 }
 
 // kubeletVersion is the value of --kubelet: the version of the oldest kubelet that must accept the Pods.

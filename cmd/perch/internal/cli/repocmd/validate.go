@@ -39,6 +39,7 @@ type validateFlags struct {
 	node, since string
 	inventory   inventoryFlags
 	kubelet     kubeletVersion
+	checkFlags  engineFlag
 }
 
 // NewValidate returns the validate command.
@@ -71,6 +72,10 @@ An older kubelet rejects some Pod fields that a newer one accepts, and terminate
 agent validates against the version of its own kubelet. Set --kubelet to the oldest version in the fleet to catch such
 errors before a merge.
 
+With --check-flags, etcd and the Kubernetes components parse their arguments in their own images, as in a rehearsal on a
+node. This finds misspelled and removed flags and feature gates. The containers have no network and no mounts. With
+--since, only the components that have changed are run. An image that cannot be pulled is an error.
+
 With --since, the command also reports the changes since that revision that nodes would refuse, such as an etcd
 downgrade; two revisions can each be valid while the change between them is not. It also estimates the API server and
 etcd downtime that the changes cause, and lists those that cannot be undone or that an override allows. Without --since,
@@ -89,6 +94,9 @@ keep their order, for example because they were squashed or the branch is behind
 
   # Check whether any node would refuse the changes on this branch
   perch validate . --since origin/main
+
+  # Also let the changed components check their flags
+  perch validate . --since origin/main --check-flags docker
 
   # Validate for a fleet whose oldest kubelet is 1.34
   perch validate . --kubelet v1.34
@@ -121,6 +129,7 @@ keep their order, for example because they were squashed or the branch is behind
 	flags.inventory.addFlags(cmd)
 	cmd.Flags().StringVar(&flags.since, "since", "", "also report the changes since this `revision` that nodes would refuse")
 	cmd.Flags().Var(&flags.kubelet, "kubelet", "kubelet `version` to validate against (default: the newest supported version)")
+	cmd.Flags().Var(&flags.checkFlags, "check-flags", "let the components check their flags in their images, with this `engine`: docker or podman")
 	cmd.MarkFlagsMutuallyExclusive("node", "nodes")
 	return cmd
 }
@@ -155,6 +164,7 @@ func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validatio
 func validateCluster(cmd *cobra.Command, cluster review.Cluster, flags validateFlags, warnings []review.Finding) (validationResult, error) {
 	options := flags.inventory.toOptions()
 	options.KubeletVersion = string(flags.kubelet)
+	options.Containers = flags.checkFlags.engine
 	// The form of the output depends on the inventory, so it must not change with the nodes of the earlier revision.
 	usesListedNodes := !cmd.Flags().Changed("node") && len(review.ReadFleetFile(cluster.After.Files).Nodes) > 0
 	options.OverlaysOnly = options.InventoryFile == "" && !usesListedNodes

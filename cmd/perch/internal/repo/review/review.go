@@ -11,6 +11,7 @@ package review
 import (
 	"context"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/container"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/inventory"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -32,6 +33,8 @@ type Options struct {
 	Samples nodeselect.Vars
 	// KubeletVersion is the version of the oldest kubelet that must accept the Pods. It may be empty.
 	KubeletVersion string
+	// Containers, if not nil, lets the changed components test their arguments in their images.
+	Containers *container.Engine
 	// OnlyNewAdvice omits the advice that already applies to the earlier revision.
 	OnlyNewAdvice bool
 	// OnProgress is called after each target has been rendered. It may be nil.
@@ -67,6 +70,9 @@ func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (
 	report, err := Compare(old, next)
 	if err == nil && old != nil {
 		err = e.reviewSteps(ctx, old, next, &report)
+	}
+	if err == nil && e.options.Containers != nil {
+		err = e.reviewArguments(ctx, old, next, &report)
 	}
 	return report, err
 }
