@@ -96,6 +96,8 @@ func (c *scriptedCluster) ServeHTTP(w http.ResponseWriter, request *http.Request
 	switch path := request.URL.Path; {
 	case strings.HasSuffix(path, "/secrets") && fault != CheckAuthorization:
 		w.WriteHeader(http.StatusForbidden)
+	case request.URL.Query().Has("dryRun") && fault != CheckNodeRestriction:
+		w.WriteHeader(http.StatusForbidden)
 	case path == "/healthz" && fault == unhealthy:
 		w.WriteHeader(http.StatusInternalServerError)
 	case path == "/api" && fault == CheckNewTokens:
@@ -353,5 +355,57 @@ func TestRehearser_KeepsTheAdministratorsTokenOutOfTheManifest(t *testing.T) {
 	}
 	if !strings.HasPrefix(tokens, "real,ada,1\n"+token+",") {
 		t.Errorf("token file = %q, want the real tokens and the administrator", tokens)
+	}
+}
+
+func TestRehearser_KeepsNodeRestriction(t *testing.T) {
+	restricted := parse(t, apiServerYAML, "--v=2", "--enable-admission-plugins=NodeRestriction")
+	t.Run("its loss is refused", func(t *testing.T) {
+		r, c := newScriptedCluster(t, CheckNodeRestriction)
+		change := c.newChange(parse(t, apiServerYAML))
+		change.Installed[1] = restricted
+		wantResult(t, runChecks(t, r, change), temppod.Failed, "check node-restriction failed")
+	})
+	t.Run("a cluster without it is not delayed", func(t *testing.T) {
+		r, c := newScriptedCluster(t, CheckNodeRestriction, CheckNodeRestriction)
+		wantResult(t, runChecks(t, r, c.newChange(parse(t, apiServerYAML))), temppod.Passed, "skipped node-restriction")
+		if c.ports != 1 {
+			t.Errorf("%d control planes have started, want 1", c.ports)
+		}
+	})
+}
+
+func TestRehearser_ChecksOnlyTheDefaultScheduler(t *testing.T) {
+	r, c := newScriptedCluster(t)
+	c.writeFile("binpack.yaml", "clientConnection: {kubeconfig: /files/client.conf}\nprofiles: [{schedulerName: binpack}]\n")
+	second := c.parseClient("name: kube-scheduler", "name: binpack", "--v=1", "--config=/files/binpack.yaml")
+	if result := runChecks(t, r, c.newChange(second)); result.Verdict != temppod.Passed || len(result.Checks) > 0 {
+		t.Errorf("result = %+v, want a pass without checks", result)
+	}
+	wantResult(t, runChecks(t, r, c.newChange(parse(t, apiServerYAML), second)), temppod.Passed, "")
+	if len(c.pods) != 1 || !strings.HasPrefix(c.pods[0].Name, "kube-scheduler") {
+		t.Errorf("clients = %v, want the default scheduler", c.pods)
+	}
+}
+
+func TestRehearser_APIServerCallsNoStaticWebhooks(t *testing.T) {
+	const disabled = "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook --enable-admission-plugins=NodeRestriction "
+	for plugin, isDisabled := range map[string]bool{
+		"{name: ValidatingAdmissionWebhook, configuration: {staticManifestsDir: /a}}": true,
+		"{name: MutatingAdmissionWebhook, path: static.yaml}":                         true,
+		"{name: MutatingAdmissionWebhook, path: /in/the/image.yaml}":                  true,
+		"{name: MutatingAdmissionWebhook, configuration: {kubeConfigFile: /a}}":       false,
+		"{name: ValidatingAdmissionPolicy, path: static.yaml}":                        false,
+	} {
+		t.Run(plugin, func(t *testing.T) {
+			r, c := newScriptedCluster(t)
+			c.writeFile("admission.yaml", "plugins: ["+plugin+"]\n")
+			c.writeFile("static.yaml", "staticManifestsDir: /a\n")
+			server := newComponent(t, controlplane.APIServer, "--admission-control-config-file=@admission.yaml --enable-admission-plugins=NodeRestriction,MutatingAdmissionWebhook", c.files)
+			pods, _ := r.planTests(r.newEnvironment(c.newChange(server), nil))
+			if command := strings.Join(findContainer(t, pods[0].Object, controlplane.APIServer).Command, " "); strings.Contains(command, disabled) != isDisabled {
+				t.Errorf("command = %q, want the webhook plugins to be disabled: %t", command, isDisabled)
+			}
+		})
 	}
 }
