@@ -119,9 +119,15 @@ func (p pipeline) run(t *testing.T, dir string) error {
 	if perch != 2 {
 		t.Fatalf("%d lines run perch, want validate and diff", perch)
 	}
+	// This docker has every image, and its components reject only one flag. The shard check-flags uses a real engine.
+	tools := t.TempDir()
+	docker := "#!/bin/sh\ncase $* in *--event-tll*) echo 'Error: unknown flag: --event-tll'; exit 1; esac\n"
+	if err := os.WriteFile(filepath.Join(tools, "docker"), []byte(docker), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	command := exec.Command("bash", "-e", "-o", "pipefail", "-c", strings.Join(p.script, "\n"))
 	command.Dir = dir
-	command.Env = append(os.Environ(), "WORKSPACE="+dir, "CI_PROJECT_DIR="+dir, "TMPDIR="+t.TempDir())
+	command.Env = append(os.Environ(), "WORKSPACE="+dir, "CI_PROJECT_DIR="+dir, "TMPDIR="+t.TempDir(), "PATH="+tools+":"+os.Getenv("PATH"))
 	for key, value := range p.env {
 		command.Env = append(command.Env, key+"="+value)
 	}
@@ -190,6 +196,12 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 				t.Error("a change that every node refuses passes")
 			}
 			p.wantComment(t, "the nodes would refuse this change")
+			work.Revert()
+			work.Edit("base/kube-apiserver.yaml", "--allow-privileged=true", "--event-tll=2h")
+			work.CommitAll("Misspell a flag")
+			if err := p.run(t, work.Dir); err == nil {
+				t.Error("a flag that the component rejects passes")
+			}
 			work.Revert()
 			work.Edit("base/etcd.yaml", "hostNetwork: true", "hostNetwrok: true")
 			work.CommitAll("An edit")

@@ -50,4 +50,5 @@ jobs:
     - name: Fail if a node would refuse the change
       env:
         BASE: origin/${{ github.base_ref }}
-      run: perch validate . --since "$BASE"
+      # Each changed component also checks its flags in its own image. Log in to a private registry before this step.
+      run: perch validate . --since "$BASE" --check-flags docker

@@ -8,11 +8,14 @@ variables:
   PERCH_RELEASES: https://github.com/perch-gitops/perch/releases/download
 
 fleet:
-  image: buildpack-deps:stable-scm # Any image with Git and curl works.
+  image: buildpack-deps:stable-scm # Any Debian image with Git and curl works.
+  services: ["docker:dind"] # This needs a privileged runner. Without one, remove it and --check-flags.
   rules:
   - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   variables:
     GIT_DEPTH: "0" # perch needs the base commit of the merge request.
+    DOCKER_HOST: tcp://docker:2375
+    DOCKER_TLS_CERTDIR: ""
   before_script:
   - cd "$(mktemp -d)"
   - archive=perch_${PERCH_VERSION}_linux_amd64.tar.gz
@@ -31,8 +34,9 @@ fleet:
   - >-
     [ -z "$PERCH_COMMENT_TOKEN" ] || curl -fsS -o /dev/null --oauth2-bearer "$PERCH_COMMENT_TOKEN" --data-urlencode body@perch.md
     "$CI_API_V4_URL/projects/$CI_MERGE_REQUEST_PROJECT_ID/merge_requests/$CI_MERGE_REQUEST_IID/notes"
-  # This fails if a node would refuse the change.
-  - perch validate . --since "$base"
+  - command -v docker || { apt-get update -q && apt-get install -qy --no-install-recommends docker-cli; }
+  # This fails if a node would refuse the change, or if a changed component rejects its flags in its own image.
+  - perch validate . --since "$base" --check-flags docker
   artifacts:
     paths: [perch.md]
     expose_as: Pod restarts

@@ -57,6 +57,10 @@ func (w *world) onePush(t *testing.T) {
 		if n := strings.Count(w.agentLog(m), "acquired rollout slot"); n != 1 {
 			t.Errorf("%s held the slot %d times", m.Name, n)
 		}
+		// A check that is skipped or has no verdict would extend this message.
+		if !strings.Contains(w.agentLog(m), "rehearsal passed: etcd accepted its arguments \n") {
+			t.Errorf("the new member of %s has not passed all of its checks", m.Name)
+		}
 	}
 }
 

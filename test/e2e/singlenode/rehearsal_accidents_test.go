@@ -62,7 +62,7 @@ func TestAccidents_WithExternalEtcd(t *testing.T) {
 	}
 	// Under another name, perch does not know that the member runs on this node.
 	store := node.Image{Name: "perch.test/store:1", Program: filepath.Join(components, "etcd-3.7", "etcd"), As: "store"}
-	disguise := strings.NewReplacer(node.Etcd37, store.Name, "- etcd\n", "- store\n", "component: etcd\n", "component: store\n", "name: etcd\n", "name: store\n")
+	disguise := strings.NewReplacer(node.Etcd37, store.Name, "- etcd\n", "- store\n", "component: etcd\n", "component: store\n", "    name: etcd\n", "    name: store\n")
 	r, s := newAdoptedStage(t, node.Options{Name: "external", Images: []node.Image{store}}, func(manifest []byte) []byte {
 		return []byte(disguise.Replace(string(manifest)))
 	})
@@ -76,7 +76,12 @@ func newAdoptedStage(t *testing.T, options node.Options, edit func(manifest []by
 	s := setUpStage(t, r, edit)
 	s.hasLoopbackKubelet = options.OldestStack
 	s.goodCommit = r.pushed("Adopt the node")
-	r.sub("Adoption", func(r *rig) { r.startAgent() })
+	r.sub("Adoption", func(r *rig) {
+		r.startAgent()
+		if !r.confirmed(s.goodCommit) {
+			r.Fatalf("status = %+v, want a confirmed commit", r.status())
+		}
+	})
 	return r, s
 }
 
