@@ -163,9 +163,15 @@ func compareTrust(current, next []trustLink) (outcome error) {
 			outcome = err
 			continue
 		}
-		hasHeld := slices.ContainsFunc(current, func(old trustLink) bool { return old.isSameAs(link) && old.check() == nil })
+		before := errUnused
+		if i := slices.IndexFunc(current, link.isSameAs); i >= 0 {
+			before = current[i].check()
+		}
 		isListed := slices.ContainsFunc(lost, func(text string) bool { return strings.HasPrefix(text, err.Error()) })
-		if hasHeld && !isListed {
+		switch {
+		case temppod.VerdictOf(before) == temppod.Skipped:
+			outcome = before
+		case before == nil && !isListed:
 			lost = append(lost, fmt.Sprintf("%v, so %s", err, link.impact))
 		}
 	}

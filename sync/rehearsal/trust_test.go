@@ -133,6 +133,7 @@ func TestRehearser_ComparesTrust(t *testing.T) {
 		"kubelets of another CA":    {nil, flags{server: "--kubelet-certificate-authority=@etcd-ca.crt"}, temppod.Passed, ""},
 		"no signer":                 {nil, flags{manager: "--cluster-signing-cert-file="}, temppod.Passed, ""},
 		"a file that is not there":  {nil, flags{server: "--etcd-cafile=/in/the/image.crt"}, temppod.Skipped, "cannot read kube-apiserver's --etcd-cafile"},
+		"the past is unknown":       {flags{server: "--etcd-cafile=/in/the/image.crt"}, flags{server: "--etcd-cafile=@ca.crt"}, temppod.Skipped, "cannot read"},
 		"etcd's configuration file": {nil, flags{etcd: "--config-file=@etcd.yaml --trusted-ca-file=@ca.crt"}, temppod.Skipped, "not in its flags"},
 	} {
 		t.Run(name, func(t *testing.T) {
