@@ -111,7 +111,7 @@ func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet Kubelet) temppod.Runne
 		MaxPods: c.Kubelet.Rules.MaxPods(),
 
 		MemoryThresholds: c.Kubelet.Rules.MemoryThresholds,
-		RealVolumes:      volumes.New(c.State.Volumes),
+		RealVolumes:      volumes.New(c.State.Volumes, c.Secrets.Identities...),
 		// A directory inherits the SELinux label of its parent, and operators label only the volumes directory.
 		VolumesDir:       filepath.Join(c.State.Volumes, "rehearsal"),
 		FormerVolumesDir: filepath.Clean(c.State.Volumes) + "-rehearsal",
