@@ -41,7 +41,10 @@ func (r *Runner) bypassEtcdEgress(pod *Pod, server controlplane.Component, argum
 		return arguments
 	}
 	config["egressSelections"] = others
-	files[egressFile], _ = json.Marshal(config) // The values come from JSON.
+	if data, err = json.Marshal(config); err != nil {
+		return arguments
+	}
+	files[egressFile] = data
 	return replaceFlag(server, arguments, egressFlag, path.Join(FilesDir, egressFile))
 }
 
