@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Usage: packaging/build.sh [DIST]. Builds the deb and rpm packages for each architecture into DIST. The build is
-# reproducible and independent of the checkout path. VERSION, COMMIT and SOURCE_DATE_EPOCH default to values from Git,
-# and ARCHES defaults to "amd64 arm64".
+# reproducible and independent of the checkout path. VERSION defaults to the output of describe.sh, COMMIT and
+# SOURCE_DATE_EPOCH to values from Git, and ARCHES to "amd64 arm64".
 set -euo pipefail
 umask 022
 export LC_ALL=C TZ=UTC
@@ -9,10 +9,10 @@ mkdir -p "${1:-dist}"
 dist=$(cd "${1:-dist}" && pwd)
 cd "$(dirname "$0")/.."
 
-described=${VERSION:-$(git describe --tags --always --dirty 2>/dev/null || echo devel)}
+described=${VERSION:-$(packaging/describe.sh)}
 commit=${COMMIT:-$(git rev-parse HEAD 2>/dev/null || echo unknown)}
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 0)}
-VERSION=$(packaging/version.sh "$described" "${COUNT:-$(git rev-list --count HEAD 2>/dev/null || echo 0)}")
+VERSION=$(packaging/version.sh "$described")
 export SOURCE_DATE_EPOCH VERSION
 
 # Keep the build path out of the binary and out of the tools, whose hash is recorded in the SBOM.

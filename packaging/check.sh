@@ -10,8 +10,8 @@ trap 'rm -rf "$workdir"' EXIT
 
 mkdir "$workdir"/{sources,tmp,bin}
 git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$workdir/sources" --no-preserve=timestamps
-export VERSION=${VERSION:-$(git describe --tags --always --dirty)} COMMIT=${COMMIT:-$(git rev-parse HEAD)}
-export COUNT=${COUNT:-$(git rev-list --count HEAD)} SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+export VERSION=${VERSION:-$(packaging/describe.sh)} COMMIT=${COMMIT:-$(git rev-parse HEAD)}
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 (
   umask 077
   export TZ=Asia/Kolkata LC_ALL=C.UTF-8 TMPDIR=$workdir/tmp

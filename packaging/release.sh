@@ -14,8 +14,10 @@ fail() {
   exit 1
 }
 
-[[ $version =~ ^v[0-9]+\.[0-9]+\.[0-9]+(-(alpha|beta|rc)\.[0-9]+)?$ ]] ||
-  fail "invalid version \"$version\"; pass one such as VERSION=v0.1.0 or VERSION=v0.1.0-rc.1"
+# The packages of an alpha or beta would sort before those of the untagged commits that lead to it.
+release=$(cat cmd/perch/VERSION)
+[[ $version =~ ^"$release"(-rc\.[0-9]+)?$ ]] ||
+  fail "invalid version \"$version\"; pass VERSION=$release or VERSION=$release-rc.1, or change cmd/perch/VERSION"
 [ -z "$(git status --porcelain)" ] || fail 'the working tree has uncommitted changes, which could not be reproduced; commit or stash them'
 commit=$(git rev-parse HEAD)
 tagged=$(git rev-parse --quiet --verify "refs/tags/$version^{commit}" || echo "$commit")

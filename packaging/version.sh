@@ -1,11 +1,11 @@
 #!/bin/sh
-# Usage: packaging/version.sh DESCRIBED [COUNT]. Prints a version that dpkg and rpm accept and sort in Git order.
-# DESCRIBED is the output of `git describe --tags --always --dirty`, and COUNT is the number of commits.
+# Usage: packaging/version.sh DESCRIBED. Converts the output of describe.sh to a version that dpkg and rpm accept and sort
+# in Git order.
 #
-#   v1.2.3          1.2.3
-#   v1.2.3-rc.1     1.2.3~rc.1          sorts before 1.2.3
-#   v1.2.3-4-gabc   1.2.3+4.gabc        sorts after 1.2.3 and before 1.2.4
-#   abc             0.0.0~dev.230.gabc  untagged; sorts before every release, in commit order
+#   v1.2.3-dev.230.gabc   1.2.3~dev.230.gabc   sorts after all earlier releases, in commit order
+#   v1.2.3-rc.1           1.2.3~rc.1           sorts before 1.2.3
+#   v1.2.3                1.2.3
+#   v1.2.3-4-gabc         1.2.3+4.gabc         sorts after 1.2.3 and before 1.2.4
 set -eu
 described=${1#v}
 dirty=
@@ -21,7 +21,7 @@ case $tag in
   printf '%s%s%s%s\n' "$release" "$before" "${after:++$after}" "$dirty"
   ;;
 *)
-  hash=$(printf '%s' "$tag" | sed -n 's/^[0-9a-f]\{7,\}$/.g&/p')
-  printf '0.0.0~dev.%s%s%s\n' "${2:-0}" "$hash" "$dirty"
+  echo "invalid version \"$1\": use the form v1.2.3, or leave VERSION unset" >&2
+  exit 1
   ;;
 esac

@@ -3,11 +3,13 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -29,8 +31,13 @@ const renderChildArg = "render-child"
 // version and commit are set by the linker. See the Makefile.
 var version, commit string
 
+// release names the release that this source tree is, or leads to. packaging/describe.sh reads the same file.
+//
+//go:embed VERSION
+var release string
+
 func main() {
-	cli.SetBuildInfo(version, commit)
+	cli.SetBuildInfo(strings.TrimSpace(release), version, commit)
 	if len(os.Args) == 2 && os.Args[1] == renderChildArg {
 		os.Exit(render.Child(os.Stdin, os.Stdout, os.Stderr))
 	}

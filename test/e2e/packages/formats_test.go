@@ -21,7 +21,7 @@ func (p *provisioning) readInstallCommands(r *rig, heading string) string {
 // readDownloadCommands returns the documented commands that download and verify a file in another format than deb.
 func (p *provisioning) readDownloadCommands(r *rig, extension string) string {
 	r.Helper()
-	commands, _, _ := strings.Cut(p.readInstallCommands(r, "Packages"), "sudo apt")
+	commands, _, _ := strings.Cut(p.readInstallCommands(r, "Download a release"), "sudo apt")
 	return strings.Replace(commands, ".deb\n", extension+"\n", 1)
 }
 

@@ -68,7 +68,11 @@ func (p *provisioning) readExample(r *rig, name string) string {
 	if err != nil {
 		r.Fatal(err)
 	}
-	return strings.NewReplacer(publicReleases, p.releases, "0.1.0", strings.TrimPrefix(newerVersion, "v")).Replace(string(data))
+	release, err := os.ReadFile(filepath.Join(repositoryRoot, "cmd/perch/VERSION"))
+	if err != nil {
+		r.Fatal(err)
+	}
+	return strings.NewReplacer(publicReleases, p.releases, strings.Trim(string(release), "v\n"), strings.TrimPrefix(newerVersion, "v")).Replace(string(data))
 }
 
 // runScript runs a shell script in the guest, which already is root. It allows more time than rig.try.

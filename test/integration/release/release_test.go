@@ -18,10 +18,22 @@ import (
 const (
 	repositoryRoot = "../../.."
 	module         = "github.com/perch-gitops/perch"
-	// A pre-release is the harder case, because its package version contains a tilde.
-	version = "v0.1.0-rc.1"
-	prefix  = "perch_0.1.0-rc.1_"
 )
+
+var (
+	release = readRelease()
+	// A pre-release is the harder case, because its package version contains a tilde.
+	version = release + "-rc.1"
+	prefix  = "perch_" + version[1:] + "_"
+)
+
+func readRelease() string {
+	data, err := os.ReadFile(filepath.Join(repositoryRoot, "cmd/perch/VERSION"))
+	if err != nil {
+		panic(err)
+	}
+	return strings.TrimSpace(string(data))
+}
 
 func TestMakeRelease(t *testing.T) {
 	checkout := clone(t)
@@ -72,14 +84,16 @@ func TestMakeRelease(t *testing.T) {
 	t.Run("the packaged binary runs the first steps", func(t *testing.T) {
 		dir := t.TempDir()
 		run(t, dir, "dpkg-deb -x "+filepath.Join(dist, prefix+"linux_"+runtime.GOARCH+".deb")+" .")
-		runFirstSteps(t, filepath.Join(dir, "usr/bin/perch"))
+		runFirstSteps(t, filepath.Join(dir, "usr/bin/perch"), version)
 	})
 }
 
 func TestMakeRelease_RefusesBadInput(t *testing.T) {
 	for name, tt := range map[string]struct{ script, want string }{
 		"no version":              {"make release", "invalid version"},
-		"a version without v":     {"make release VERSION=0.1.0", "invalid version"},
+		"a version without v":     {"make release VERSION=" + version[1:], "invalid version"},
+		"another release":         {"make release VERSION=v0.4.0", "invalid version"},
+		"a beta":                  {"make release VERSION=" + release + "-beta.1", "invalid version"},
 		"uncommitted changes":     {"echo >> README.md; make release VERSION=" + version, "uncommitted changes"},
 		"a tag on another commit": {"git tag -f " + version + " HEAD~1; make release VERSION=" + version, "names another commit"},
 	} {
@@ -108,20 +122,30 @@ func TestMakeInstall_HonorsPrefix(t *testing.T) {
 
 func TestGoInstall_RunsTheFirstSteps(t *testing.T) {
 	origin := clone(t)
-	run(t, origin, "git tag -f "+version)
-	// A separate module cache keeps the test's tag out of the user's. It is filled from the user's cache where possible.
-	dir := t.TempDir()
-	run(t, dir, `
-		export GOPROXY=file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)
-		export GOMODCACHE=$PWD/modules GOBIN=$PWD GOPRIVATE=`+module+`
-		export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://`+origin+`.insteadOf GIT_CONFIG_VALUE_0=https://`+module+`
-		go install -modcacherw `+module+"/cmd/perch@"+version)
-	runFirstSteps(t, filepath.Join(dir, "perch"))
+	// A separate module cache keeps the test's versions out of the user's. It is filled from the user's cache where possible.
+	modules := t.TempDir()
+	install := func(t *testing.T, query string) string {
+		dir := t.TempDir()
+		run(t, dir, `
+			export GOPROXY=file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)
+			export GOMODCACHE=`+modules+` GOBIN=$PWD GOPRIVATE=`+module+`
+			export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://`+origin+`.insteadOf GIT_CONFIG_VALUE_0=https://`+module+`
+			go install -modcacherw `+module+"/cmd/perch@"+query)
+		return filepath.Join(dir, "perch")
+	}
+	t.Run("without a tag", func(t *testing.T) {
+		commit := run(t, origin, "git tag --list | xargs git tag -d > /dev/null; git rev-parse HEAD")
+		runFirstSteps(t, install(t, commit), release+"-dev.g"+commit[:12])
+	})
+	t.Run("from a tag", func(t *testing.T) {
+		run(t, origin, "git tag "+version)
+		runFirstSteps(t, install(t, version), version)
+	})
 }
 
 // runFirstSteps checks the version of a binary, and runs the tests of the README and of the tutorial with it. Those tests
 // work in temporary directories.
-func runFirstSteps(t *testing.T, perch string) {
+func runFirstSteps(t *testing.T, perch, version string) {
 	t.Helper()
 	if got := run(t, t.TempDir(), perch+" version"); !strings.HasPrefix(got, "perch "+version+" ") {
 		t.Errorf("got %q, want version %s", got, version)

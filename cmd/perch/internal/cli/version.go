@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -13,21 +15,39 @@ import (
 // Version and Commit identify this build. They are set by SetBuildInfo.
 var Version, Commit = "devel", "unknown"
 
+// pseudoVersionPattern matches the end of the version that Go gives to an untagged commit, and captures the commit
+// (https://go.dev/ref/mod#pseudo-versions).
+var pseudoVersionPattern = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(\+dirty)?$`)
+
 // SetBuildInfo sets Version and Commit to the values provided by the linker. If those are empty, as they are after
-// `go install`, it uses the build information embedded by Go.
-func SetBuildInfo(version, commit string) {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		if info.Main.Version != "(devel)" {
-			version = cmp.Or(version, info.Main.Version)
-		}
-		for _, setting := range info.Settings {
-			if setting.Key == "vcs.revision" {
-				commit = cmp.Or(commit, setting.Value)
-			}
+// `go install`, it derives them from the build information embedded by Go, and from the release that the source leads to.
+func SetBuildInfo(release, version, commit string) {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		info = &debug.BuildInfo{}
+	}
+	builtVersion, builtCommit := describeBuild(release, info)
+	Version = cmp.Or(version, builtVersion)
+	Commit = cmp.Or(commit, builtCommit, Commit)
+}
+
+// describeBuild returns the tag of a build, or else a pre-release of the given release. The commit is empty if it is unknown.
+func describeBuild(release string, info *debug.BuildInfo) (version, commit string) {
+	switch match := pseudoVersionPattern.FindStringSubmatch(info.Main.Version); {
+	case match != nil:
+		commit = match[1]
+		version = release + "-dev.g" + commit + match[2]
+	case strings.HasPrefix(info.Main.Version, "v"):
+		version = info.Main.Version
+	default:
+		version = release + "-dev"
+	}
+	for _, setting := range info.Settings {
+		if setting.Key == "vcs.revision" {
+			commit = setting.Value
 		}
 	}
-	Version = cmp.Or(version, Version)
-	Commit = cmp.Or(commit, Commit)
+	return version, commit
 }
 
 // VersionInfo is the output of `perch version`.

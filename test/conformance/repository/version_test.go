@@ -1,0 +1,60 @@
+package repository
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// runScript runs a shell script without the user's Git configuration, and returns its output.
+func runScript(t *testing.T, dir, script string) string {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
+	command.Dir = dir
+	command.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1",
+		"GIT_AUTHOR_NAME=tester", "GIT_COMMITTER_NAME=tester", "EMAIL=tester@example.com")
+	output, err := command.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, output)
+	}
+	return strings.TrimSpace(string(output))
+}
+
+func TestDescribeScript_NamesEveryTree(t *testing.T) {
+	packaging, err := filepath.Abs("../../../packaging")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	runScript(t, dir, "mkdir -p packaging cmd/perch; cp '"+packaging+"/describe.sh' packaging; echo v1.2.0 > cmd/perch/VERSION")
+	const commit = "git add -A; git commit -q --allow-empty -m change"
+	for _, step := range []struct{ name, script, want string }{
+		{"a source archive", "true", "v1.2.0-dev.0"},
+		{"no tag", "git init -q; " + commit, "v1.2.0-dev.1.gHASH"},
+		{"the tag of an earlier release", "git tag v1.1.0; " + commit, "v1.2.0-dev.2.gHASH"},
+		{"uncommitted changes", "echo >> packaging/describe.sh", "v1.2.0-dev.2.gHASH-dirty"},
+		{"a release candidate", commit + "; git tag v1.2.0-rc.1", "v1.2.0-rc.1"},
+		{"the release", commit + "; git tag v1.2.0", "v1.2.0"},
+		{"a commit after the release", commit, "v1.2.0-1-gHASH"},
+		{"the next release", "echo v1.3.0 > cmd/perch/VERSION; " + commit, "v1.3.0-dev.6.gHASH"},
+	} {
+		got := runScript(t, dir, step.script+"; packaging/describe.sh")
+		if got = regexp.MustCompile(`g[0-9a-f]{8}`).ReplaceAllString(got, "gHASH"); got != step.want {
+			t.Errorf("%s: got %s, want %s", step.name, got, step.want)
+		}
+	}
+}
+
+func TestRelease_IsTheOneThatUsersAreToldToInstall(t *testing.T) {
+	const root = "../../.."
+	release := strings.TrimPrefix(runScript(t, root, "cat cmd/perch/VERSION"), "v")
+	const mention = `(download/v|perch_|@v|VERSION=v|PERCH_VERSION: |perch_version: v|install-perch )[0-9]+\.[0-9]+\.[0-9]+`
+	for line := range strings.SplitSeq(runScript(t, root, "git grep -n -o -E '"+mention+"' README.md docs examples"), "\n") {
+		if !strings.HasSuffix(line, release) {
+			t.Errorf("%s: want version %s", line, release)
+		}
+	}
+}
