@@ -3,10 +3,10 @@
 //
 // Usage:
 //
-//	fakekubelet DIR
+//	fakekubelet DIR [NODE]
 //
 // It reads manifests from DIR/manifests, creates its sockets and container logs under DIR, and writes its healthz URL
-// to DIR/healthz once it is ready.
+// to DIR/healthz once it is ready. It prints a line for each Pod that it starts. NODE defaults to cp-1.
 package main
 
 import (
@@ -20,25 +20,33 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
 )
 
 func main() {
-	if len(os.Args) != 2 {
-		log.Fatal("usage: fakekubelet DIR")
+	if len(os.Args) < 2 || len(os.Args) > 3 {
+		log.Fatal("usage: fakekubelet DIR [NODE]")
 	}
 	// The agent runs the kubelet's executable with --version to check the version skew.
 	if os.Args[1] == "--version" {
 		fmt.Println(versionOutput)
 		return
 	}
-	log.Fatal(serve(os.Args[1]))
+	nodeName := "cp-1"
+	if len(os.Args) == 3 {
+		nodeName = os.Args[2]
+	}
+	log.Fatal(serve(os.Args[1], nodeName))
 }
 
 // serve runs the servers until one of them fails.
-func serve(dir string) error {
-	node := &node{manifestDir: filepath.Join(dir, "manifests"), startTimes: map[string]time.Time{}}
+func serve(dir, nodeName string) error {
+	node := &node{name: nodeName, manifestDir: filepath.Join(dir, "manifests"), started: map[string]*corev1.Pod{}, digests: map[string]string{}}
+	if _, err := node.listPods(); err != nil { // This starts the Pods that exist already.
+		return err
+	}
 	server := grpc.NewServer()
 	podsv1alpha1.RegisterPodsServer(server, &podsServer{node: node})
 	criv1.RegisterRuntimeServiceServer(server, &runtimeServer{node: node, logDir: dir})

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,19 +17,20 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const (
-	nodeName = "cp-1"
-	// restartInterval replaces the kubelet's crash backoff, which would make the demo slow.
-	restartInterval = time.Second
-)
+// restartInterval replaces the kubelet's crash backoff, which would make the demo slow.
+const restartInterval = time.Second
 
 // node derives the state of the simulated Pods from the manifest directory.
 type node struct {
+	name        string
 	manifestDir string
 
-	// mutex guards startTimes, which records when each Pod UID was first seen.
-	mutex      sync.Mutex
-	startTimes map[string]time.Time
+	// mutex guards the following fields.
+	mutex sync.Mutex
+	// started holds each Pod that has been seen, by its manifest.
+	started map[string]*corev1.Pod
+	// digests holds the digest of the newest Pod with each name.
+	digests map[string]string
 }
 
 // listPods returns one Pod per manifest, including its status.
@@ -47,29 +49,42 @@ func (n *node) listPods() ([]*corev1.Pod, error) {
 		if err != nil {
 			return nil, err
 		}
-		pod := &corev1.Pod{}
-		if err := yaml.Unmarshal(manifest, pod); err != nil {
+		pod, err := n.startPod(manifest)
+		if err != nil {
 			return nil, fmt.Errorf("parse %s: %w", file, err)
 		}
-		// The kubelet appends the node name and derives the UID from the content (pkg/kubelet/config/common.go).
-		hash := sha256.Sum256(manifest)
-		pod.UID = types.UID(fmt.Sprintf("%x", hash[:16]))
-		pod.Name += "-" + nodeName
-		pod.Spec.NodeName = nodeName
-		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, "kubernetes.io/config.source", "file")
-		pod.Status = simulateStatus(pod.Spec, n.startTime(string(pod.UID)))
+		pod.Status = simulateStatus(pod.Spec, pod.CreationTimestamp.Time)
 		pods = append(pods, pod)
 	}
 	return pods, nil
 }
 
-func (n *node) startTime(uid string) time.Time {
+// startPod returns a copy of the Pod of a manifest. If the manifest is new, it prints the start of that Pod.
+func (n *node) startPod(manifest []byte) (*corev1.Pod, error) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
-	if n.startTimes[uid].IsZero() {
-		n.startTimes[uid] = time.Now()
+	if pod := n.started[string(manifest)]; pod != nil {
+		return pod.DeepCopy(), nil
 	}
-	return n.startTimes[uid]
+	pod := &corev1.Pod{}
+	if err := yaml.Unmarshal(manifest, pod); err != nil {
+		return nil, err
+	}
+	// The kubelet appends the node name and derives the UID from the content (pkg/kubelet/config/common.go).
+	hash := sha256.Sum256(manifest)
+	pod.UID = types.UID(fmt.Sprintf("%x", hash[:16]))
+	pod.Name += "-" + n.name
+	pod.Spec.NodeName = n.name
+	pod.CreationTimestamp = metav1.Now()
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, "kubernetes.io/config.source", "file")
+	n.started[string(manifest)] = pod
+	// perch writes a manifest again as soon as the old Pod has terminated. A real kubelet starts only the second version.
+	digest := pod.Annotations["perch/digest"]
+	if digest == "" || digest != n.digests[pod.Name] {
+		fmt.Printf("%s kubelet %s: started Pod %s\n", pod.CreationTimestamp.Format(time.TimeOnly), n.name, pod.Name)
+	}
+	n.digests[pod.Name] = digest
+	return pod.DeepCopy(), nil
 }
 
 // simulateStatus reports a Pod as Ready unless one of its containers exits.
@@ -78,7 +93,7 @@ func simulateStatus(spec corev1.PodSpec, started time.Time) corev1.PodStatus {
 	ready := corev1.ConditionTrue
 	for _, container := range spec.Containers {
 		current := corev1.ContainerStatus{Name: container.Name}
-		if exit := simulateScheduler(container.Command); exit != nil {
+		if exit := simulateProgram(slices.Concat(container.Command, container.Args), spec.RestartPolicy == corev1.RestartPolicyNever); exit != nil {
 			ready = corev1.ConditionFalse
 			current.State.Terminated = exit
 			if spec.RestartPolicy != corev1.RestartPolicyNever {

@@ -1,0 +1,111 @@
+// Fakeapiserver simulates the API server for test/demo.sh. It stores the Nodes and the Leases with which agents take
+// rollout slots, and treats every node as enrolled.
+//
+// Usage:
+//
+//	fakeapiserver DIR NODE...
+//
+// It listens on a free loopback port, and writes DIR/kubeconfig once it is ready.
+package main
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	authenticationv1 "k8s.io/api/authentication/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/perch-gitops/perch/internal/testing/fakes"
+)
+
+const kubeconfigFormat = `apiVersion: v1
+kind: Config
+current-context: demo
+contexts: [{name: demo, context: {cluster: demo, user: demo}}]
+clusters: [{name: demo, cluster: {server: %q, certificate-authority: %q}}]
+users: [{name: demo, user: {token: %q}}]
+`
+
+func main() {
+	if len(os.Args) < 3 {
+		log.Fatal("usage: fakeapiserver DIR NODE...")
+	}
+	handler := &apiServer{cluster: fakes.NewCluster(os.Args[2:]...), token: rand.Text()}
+	server := httptest.NewTLSServer(handler)
+	if err := writeKubeconfig(os.Args[1], server, handler.token); err != nil {
+		log.Fatal(err)
+	}
+	select {}
+}
+
+func writeKubeconfig(dir string, server *httptest.Server, token string) error {
+	caFile := filepath.Join(dir, "ca.crt")
+	if err := os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, "kubeconfig"), fmt.Appendf(nil, kubeconfigFormat, server.URL, caFile, token), 0o600)
+}
+
+// apiServer adds readiness, authentication and dry runs to a cluster.
+type apiServer struct {
+	cluster *fakes.Cluster
+	token   string
+}
+
+func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case r.URL.Path == "/readyz":
+		w.WriteHeader(http.StatusOK)
+	case r.Header.Get("Authorization") != "Bearer "+s.token:
+		writeStatus(w, http.StatusUnauthorized, "Unauthorized")
+	case r.URL.Path == "/api/v1/namespaces/perch-system": // The enrollment would have created it.
+		writeStatus(w, http.StatusOK, "")
+	case r.URL.Query().Has("dryRun"):
+		serveDryRun(w, r)
+	default:
+		s.cluster.ServeHTTP(w, r)
+	}
+}
+
+// serveDryRun denies an agent's writes on behalf of another node, as the policies in examples/cluster do.
+func serveDryRun(w http.ResponseWriter, r *http.Request) {
+	var object struct {
+		Spec      struct{ HolderIdentity string }
+		Regarding struct{ Name string }
+	}
+	if err := json.NewDecoder(r.Body).Decode(&object); err != nil {
+		writeStatus(w, http.StatusBadRequest, err.Error())
+		return
+	}
+	var kind, node string
+	switch name := path.Base(r.URL.Path); name {
+	case "leases":
+		kind, node = "lease", object.Spec.HolderIdentity
+	case "events":
+		kind, node = "event", object.Regarding.Name
+	default:
+		kind, node = "node", name
+	}
+	if node != strings.TrimPrefix(r.Header.Get(authenticationv1.ImpersonateUserHeader), "perch:node:") {
+		writeStatus(w, http.StatusForbidden, "ValidatingAdmissionPolicy 'perch-nodes-"+kind+"' denied request")
+		return
+	}
+	writeStatus(w, http.StatusOK, "")
+}
+
+func writeStatus(w http.ResponseWriter, code int, message string) {
+	w.WriteHeader(code)
+	status := metav1.Status{TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Message: message}
+	if err := json.NewEncoder(w).Encode(status); err != nil {
+		log.Print(err)
+	}
+}
