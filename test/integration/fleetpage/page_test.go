@@ -77,6 +77,7 @@ func TestAPageOfAFleet(t *testing.T) {
 			t.Errorf("the page has %q, want %q", got, want)
 		}
 		b.sees(t, "all of them run the commit", `document.querySelectorAll('.cell[data-kind="done"]').length === 9`)
+		b.sees(t, "no chart without an outage", says("#charts figure", "No outages.")+"&& !document.querySelector('#charts figure:first-child svg')")
 		b.sees(t, "a live picture", `document.getElementById('freshness').dataset.state === 'live'`)
 	})
 	t.Run("what it shows is what the command prints", func(t *testing.T) {
@@ -147,6 +148,13 @@ func TestAPageOfAFleet(t *testing.T) {
 		s.agents["edge-2"].became(after, "Refused", 0, "overlays/edge: spec.hostNetwrok: unknown field")
 		s.settle(t, "edge-2", true)
 		b.sees(t, "one that cannot run the commit", is("edge-2", "refused"))
+		b.sees(t, "that it does not look like a failed node", "getComputedStyle("+cell("edge-2")+").backgroundColor !== getComputedStyle("+cell("cp-2")+").backgroundColor")
+		b.sees(t, "no question mark", "!"+cell("edge-2")+".innerText.includes('?')")
+		s.agents["edge-2"].now.FailingPods = []state.FailingPod{{Pod: "kube-system/web", Since: time.Now()}}
+		s.settle(t, "edge-2", true)
+		b.sees(t, "that a refusal does not hide a failing Pod", is("edge-2", "degraded"))
+		s.agents["edge-2"].now.FailingPods = nil
+		s.settle(t, "edge-2", true)
 		b.agrees(t, perch, s.kubeconfig, "cp-2", "cp-10", "edge-1", "edge-2", "edge-4")
 		b.clicks(t, `.cell[data-node="cp-2"]`)
 		b.sees(t, "the reason as text", says("#node .history", hostile))
@@ -177,6 +185,7 @@ func TestAPageOfAFleet(t *testing.T) {
 		s.StartAPIServer(t)
 		b.sees(t, "that it goes on", `document.getElementById('freshness').dataset.state === 'live' && !document.querySelector('.notice.stale')`)
 		b.sees(t, "the gap", says("#charts figure", "1 outage,"))
+		b.sees(t, "both charts", `document.querySelectorAll('#charts svg').length === 2`)
 		b.sees(t, "what the agents noted", says("#charts figure:nth-child(2)", "3 changes, longest downtime 31 s"))
 		s.confirms(t, "cp-1", after, 0)
 		read[any](t, b, `document.getElementById('gaps').scrollIntoView()`)

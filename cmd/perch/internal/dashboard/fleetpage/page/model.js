@@ -6,7 +6,7 @@ import { abbreviateCommit, formatTime, isTime } from './dom.js';
 export const kinds = [
   { kind: 'degraded', mark: '!', label: 'degraded', hint: 'has a failing Pod, or is unhealthy even on its last good revision' },
   { kind: 'condemned', mark: '✕', label: 'rolled back', hint: 'the commit failed on this node' },
-  { kind: 'refused', mark: '?', label: 'refused', hint: 'cannot apply the latest commit, and keeps running its previous revision' },
+  { kind: 'refused', mark: '=', label: 'refused', hint: 'cannot apply the latest commit, and keeps running its previous revision' },
   { kind: 'gone', mark: '⊘', label: 'not ready', hint: 'the Node is not Ready and counts as unavailable' },
   { kind: 'turn', mark: '▸', label: 'changing', hint: 'holds a rollout slot' },
   { kind: 'waits', mark: '‥', label: 'waiting', hint: 'has fetched the commit and is waiting to apply it' },
@@ -24,6 +24,8 @@ export const getDisplayName = (identifier) => displayNames.get(identifier) ?? id
 export function classifyNode(node) {
   const outranksReadiness = node.state === 'degraded' || node.state === 'turn';
   if (!node.ready && !outranksReadiness) return 'gone';
+  // A refused commit leaves a node as it was, so that kind must not hide a failing Pod.
+  if (node.state === 'refused' && node.failing?.length > 0) return 'degraded';
   return kindsByName.has(node.state) ? node.state : 'waits';
 }
 

@@ -53,7 +53,7 @@ function renderObservedOutages(availability, axis) {
     el('b', {}, formatLength(g)), ` from ${formatTime(g.start)} ${g.to ? `to ${formatTime(g.stop)}` : 'until now'}`, el('span', { class: 'faint' }, ` ${g.reason}`)));
   return el('figure', {},
     el('figcaption', {}, el('b', {}, 'Observed from this machine. '), text + coverage),
-    renderChart(`Observed from this machine: ${text}`, shapes, axis),
+    gaps.length > 0 && renderChart(`Observed from this machine: ${text}`, shapes, axis),
     items.length > 0 && el('ol', { class: 'gap-list' }, items));
 }
 
@@ -92,6 +92,6 @@ function renderReportedDowntime(changes, axis) {
     el('b', {}, formatDuration(c.away)), ` on ${c.node}, ${formatTime(c.ended)} `, el('code', {}, abbreviateCommit(c.commit)), ` ${getDisplayName(c.outcome)}`));
   return el('figure', {},
     el('figcaption', {}, el('b', {}, 'Reported by agents during changes. '), text),
-    renderChart(`During changes: ${text}`, shapes, axis),
+    changes.length > 0 && renderChart(`During changes: ${text}`, shapes, axis),
     items.length > 0 && el('ol', { class: 'gap-list' }, items));
 }
