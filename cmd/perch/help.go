@@ -45,6 +45,7 @@ request; /v1/sync returns only the result. A result has these fields:
   commit    the commit of the confirmed revision
   digest    the digest of the confirmed revision
   error     why the sync did not succeed
+  waits     what delays the revision, such as hold, window or barrier
   newest    the latest commit in Git
   health    the health of the node
   fallback  why a mirror was used

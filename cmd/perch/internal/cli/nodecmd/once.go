@@ -34,7 +34,7 @@ Exit codes:
   0  confirmed or unchanged
   1  failed
   3  rolled back
-  4  refused or held
+  4  refused, held or waiting
   5  degraded`,
 		Example: `  # Sync now and log each step
   perch once

@@ -11,7 +11,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect/window"
@@ -244,7 +243,11 @@ func (v statusView) printLastSync() {
 		v.PrintField("Last sync", "never")
 		return
 	}
-	text := v.formatTime(last.Time) + "  " + cli.DisplayName(last.Outcome) + "  commit " + sanitize.ShortHash(last.Commit)
+	var waitingFor string
+	if v.Wait != nil {
+		waitingFor = v.Wait.Check
+	}
+	text := v.formatTime(last.Time) + "  " + formatOutcome(last.Outcome, waitingFor) + "  commit " + sanitize.ShortHash(last.Commit)
 	if last.Signer != "" {
 		text += "  signed by " + last.Signer
 	}

@@ -142,8 +142,18 @@ func (r SyncResult) printText(out io.Writer) error {
 	if r.Fallback != "" {
 		text += "\nwarning: using a mirror, which may be out of date: " + r.Fallback
 	}
-	_, err := fmt.Fprintf(out, "%s: %s\n", cli.DisplayName(r.Outcome), text)
+	_, err := fmt.Fprintf(out, "%s: %s\n", formatOutcome(r.Outcome, r.WaitingFor), text)
 	return err
+}
+
+// formatOutcome returns the name of an outcome for people. The outcome Held covers every delay, but people take that word
+// for an operator's hold. waitingFor is empty if the cause is unknown.
+func formatOutcome(outcome lifecycle.Outcome, waitingFor string) string {
+	mayBeHold := waitingFor == "" || waitingFor == lifecycle.CheckHold || waitingFor == lifecycle.CheckPodHold
+	if outcome == lifecycle.Held && !mayBeHold {
+		return "Waiting"
+	}
+	return cli.DisplayName(outcome)
 }
 
 // toExitError returns the error that sets the exit code for the outcome, or nil if the sync succeeded. It includes the

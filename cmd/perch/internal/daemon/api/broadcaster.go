@@ -15,6 +15,8 @@ type Result struct {
 	Commit  string            `json:"commit,omitempty"`
 	Digest  string            `json:"digest,omitempty"`
 	Error   string            `json:"error,omitempty"`
+	// WaitingFor names the check that delays the desired revision, such as hold or barrier.
+	WaitingFor string `json:"waits,omitempty"`
 	// Health is the health of the running revision.
 	Health status.Health `json:"health,omitempty"`
 	// Newest is the latest commit fetched from Git, even if the node cannot use it.

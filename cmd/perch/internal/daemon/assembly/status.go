@@ -33,6 +33,9 @@ func NewControlNode(c config.AgentConfiguration) control.Node {
 func NewSyncResult(now status.Node) api.Result {
 	last := now.LastSync
 	result := api.Result{Outcome: last.Outcome, Error: last.Error, Newest: now.Newest, Health: now.Health, Fallback: last.Fallback}
+	if now.Wait != nil {
+		result.WaitingFor = now.Wait.Check
+	}
 	if now.Confirmed != nil {
 		result.Commit, result.Digest = now.Confirmed.Commit, now.Confirmed.Digest
 	}
