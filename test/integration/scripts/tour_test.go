@@ -215,6 +215,12 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	says(t, s.tour("cd fleet\n"+section(t, "docs/pull-requests.md", "Sample values", 1)[0]), "valid: 3 nodes")
 }
 
+func TestExampleFleet_UpgradesAsItsREADMESays(t *testing.T) {
+	s := fleetSite(t)
+	says(t, s.sh("cd fleet\n"+commands(read(t, "examples/fleet/README.md"))[0]), "git commit")
+	says(t, s.sh("cd fleet; perch render . --node cp-1 --label node-role.kubernetes.io/control-plane="), "kube-apiserver:v1.37.3", "kube-scheduler:v1.37.3")
+}
+
 func TestOperationsAsTheyAreWritten(t *testing.T) {
 	s := fleetSite(t)
 	block := func(heading string) string { return section(t, "docs/operations.md", heading, 1)[0] }

@@ -2,7 +2,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
 - ../../base
-# To upgrade a component, change its tag here and push.
+# `perch upgrade` changes these tags in a safe order.
 images:
 - name: registry.k8s.io/etcd
   newTag: 3.7.3-0
