@@ -39,7 +39,7 @@ func (c *Commit) BarrierParent(ctx context.Context, barrier, base string) (commi
 
 // VerifyAncestor applies the trust policy to a commit in the history of this one. It returns a *Refusal if the ancestor is
 // older than Config.MinimumCommit, or if a branch requires signatures and neither the ancestor nor one of the vouchers
-// has a valid one. A voucher must be a commit with the trailer "Barrier: true" whose first parent is the ancestor.
+// has a valid one. A voucher must be a commit with the trailer "Barrier: true" whose first parent is the ancestor, or has its content.
 //
 // A signed tag vouches for its whole history. A signed commit on a branch does not, because it may be the revert of
 // commits that the nodes have refused.
@@ -49,6 +49,10 @@ func (c *Commit) VerifyAncestor(ctx context.Context, ancestor string, vouchers .
 	if s == nil {
 		return nil
 	}
+	if err := s.verifyAnySignature(append([]string{ancestor}, vouchers...)); err != nil {
+		return err
+	}
+	// This check comes last, because it may have to read the whole history.
 	if minimum := s.cfg.MinimumCommit; minimum != "" {
 		isDescendant, err := s.isDescendant(ctx, plumbing.NewHash(ancestor), plumbing.NewHash(minimum))
 		if err != nil && !errors.Is(err, errTooShallow) {
@@ -58,10 +62,15 @@ func (c *Commit) VerifyAncestor(ctx context.Context, ancestor string, vouchers .
 			return &Refusal{ReasonBelowMinimum, ancestor, "it precedes a barrier, but is not a descendant of source.minimumCommit " + minimum}
 		}
 	}
+	return nil
+}
+
+// verifyAnySignature returns a *Refusal if a branch requires signatures, and none of the commits has a valid one.
+func (s *Source) verifyAnySignature(commits []string) (err error) {
 	if s.target.isTagBased() {
 		return nil
 	}
-	for _, commit := range append([]string{ancestor}, vouchers...) {
+	for _, commit := range commits {
 		if _, err = s.verifySignature(peeledRef{commit: plumbing.NewHash(commit)}, remote.Ref{}); !isRefusal(err) {
 			return err
 		}

@@ -22,6 +22,8 @@ type Graph struct {
 	Commits map[string]GraphCommit
 	// IsShallow is true if there is no base, and the graph ends where the fetched history ends.
 	IsShallow bool
+	// Inputs identifies the files that a Scope has in each commit, and in each missing parent; see Scope.Identify.
+	Inputs map[string]string
 }
 
 // GraphCommit is a commit in a Graph.
@@ -38,6 +40,11 @@ type GraphCommit struct {
 	// Cancels lists the commits that the message names in a Cancel-Barrier line, or as reverted. Each is a lowercase hash,
 	// which may be abbreviated.
 	Cancels []string
+	// Changes has a checksum of the added and removed lines for each file in a Scope that differs from the first parent. The
+	// checksums of a change and of its revert add up to zero; see Scope.Identify.
+	Changes map[string]uint64
+	// IsUnrelated is true if the commit changes no file in a Scope, and cancels none of its barriers; see Scope.MarkUnrelated.
+	IsUnrelated bool
 }
 
 // Graph returns the history of the commit since it has branched off from the commit base, which may be empty. It fetches

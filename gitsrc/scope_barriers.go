@@ -12,10 +12,48 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
+// MarkUnrelated does what RemoveUnrelatedBarriers and Identify do, and then sets GraphCommit.IsUnrelated.
+func (s *Scope) MarkUnrelated(ctx context.Context, head *Commit, graph *Graph) (err error) {
+	defer recoverPanic(&err)
+	gapEnd, err := s.findUnchangedGap(ctx, head, *graph)
+	if err != nil {
+		return err
+	}
+	if err := s.removeUnrelatedBarriers(ctx, head, *graph, func() (string, error) { return gapEnd, nil }); err != nil {
+		return err
+	}
+	if err := s.Identify(ctx, head, graph); err != nil {
+		return err
+	}
+	for hash := gapEnd; hash != "" && hash != graph.Root; hash = graph.Commits[hash].Parents[0] {
+		graph.Inputs[hash] = graph.Inputs[graph.Root]
+	}
+	search := barrierSearch{scope: s, head: head, isVisited: map[string]bool{}}
+	for hash, commit := range graph.Commits {
+		if id := graph.Inputs[hash]; id == "" || len(commit.Parents) == 0 || id != graph.Inputs[commit.Parents[0]] {
+			continue
+		}
+		clear(search.isVisited)
+		cancelsBarrier, err := search.cancelsBarrier(ctx, hash, commit)
+		if err != nil {
+			return err
+		}
+		if !cancelsBarrier {
+			commit.IsUnrelated = true
+			commit.Cancels = nil
+			graph.Commits[hash] = commit
+		}
+	}
+	return nil
+}
+
 // RemoveUnrelatedBarriers removes the barrier lines of the commits that change nothing in the scope from a graph of head.
 func (s *Scope) RemoveUnrelatedBarriers(ctx context.Context, head *Commit, graph Graph) (err error) {
 	defer recoverPanic(&err)
-	findGap := sync.OnceValues(func() (string, error) { return s.findUnchangedGap(ctx, head, graph) })
+	return s.removeUnrelatedBarriers(ctx, head, graph, sync.OnceValues(func() (string, error) { return s.findUnchangedGap(ctx, head, graph) }))
+}
+
+func (s *Scope) removeUnrelatedBarriers(ctx context.Context, head *Commit, graph Graph, findGap func() (string, error)) error {
 	for _, hash := range slices.Sorted(maps.Keys(graph.Commits)) {
 		commit := graph.Commits[hash]
 		if commit.BarrierLines == 0 || len(commit.Parents) == 0 || hash == graph.Root {
@@ -37,6 +75,9 @@ func (s *Scope) RemoveUnrelatedBarriers(ctx context.Context, head *Commit, graph
 // findUnchangedGap returns the newest first parent whose files a shallow cache lacks, provided that nothing in the scope has
 // changed between the root of the graph and that commit. That takes two downloads, instead of two for each barrier before it.
 func (s *Scope) findUnchangedGap(ctx context.Context, head *Commit, graph Graph) (end string, err error) {
+	if head.cache.shallow == nil {
+		return "", nil
+	}
 	for _, hash := range graph.listFirstParents() {
 		hasFiles, err := head.hasFiles(hash)
 		if err != nil {

@@ -51,6 +51,8 @@ type Agent struct {
 	barrier   barrierState
 	merged    mergedSteps
 	pods      podWatch
+	// stepNameCheckedAt is when isStepRenamed last asked the other nodes.
+	stepNameCheckedAt time.Time
 
 	restart      restartState
 	certificates certificateState

@@ -110,12 +110,20 @@ func (a *ancestors) IsAncestor(commit string) bool {
 }
 
 func (a *ancestors) Verify(step route.Step) error {
-	err := a.head.VerifyAncestor(a.ctx, step.Commit, step.Vouchers...)
-	if refusal, ok := errors.AsType[*gitsrc.Refusal](err); ok {
-		return errors.New(refusal.Text)
+	var reason string
+	for i, commit := range slices.Concat([]string{step.Commit}, step.Copies) {
+		err := a.head.VerifyAncestor(a.ctx, commit, step.Vouchers...)
+		refusal, isRefused := errors.AsType[*gitsrc.Refusal](err)
+		if !isRefused {
+			a.err = cmp.Or(a.err, err)
+			return err
+		}
+		reason = cmp.Or(reason, refusal.Text)
+		if i > 0 && refusal.Reason == gitsrc.ReasonBelowMinimum { // The remaining copies are even older.
+			break
+		}
 	}
-	a.err = cmp.Or(a.err, err)
-	return err
+	return errors.New(reason)
 }
 
 func (a *ancestors) Render(step route.Step) error {

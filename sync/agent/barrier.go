@@ -52,6 +52,9 @@ func (a *Agent) currentPosition(req *request) position {
 
 // applyStep applies the revision of a poll, unless a barrier delays it.
 func (a *Agent) applyStep(ctx context.Context, req *request, commit PollResult) Result {
+	if a.isStepRenamed(ctx, req, commit, openBarrierTTL) {
+		return Result{Outcome: lifecycle.Interrupted, Err: errSuperseded}
+	}
 	if err := a.checkStep(ctx, req, commit, openBarrierTTL); err != nil {
 		return a.fallBackToConfirmed(ctx, req, Result{Outcome: lifecycle.Held, Err: err})
 	}
@@ -112,8 +115,26 @@ func (a *Agent) checkStep(ctx context.Context, req *request, commit PollResult, 
 	return nil
 }
 
-// checkNotOvertaken returns errSuperseded if the other nodes have finished the step of a poll while it was waiting.
+// isStepRenamed reports whether other nodes now wait for this one to run the step of a released agent, so that the route must be
+// planned again. It asks them at most once within maxAge.
+func (a *Agent) isStepRenamed(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) bool {
+	isAlone := req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil
+	if isAlone || len(commit.step.ReleasedSteps) == 0 || commit.step.undecided != nil {
+		return false
+	}
+	if age := time.Since(a.stepNameCheckedAt); age >= 0 && age < maxAge {
+		return false
+	}
+	a.stepNameCheckedAt = time.Now()
+	peers, err := a.Fleet.ListNodesAt(ctx, commit.step.ReleasedSteps)
+	return err == nil && commit.step.IsRenamed(peers)
+}
+
+// checkNotOvertaken returns errSuperseded if the other nodes have finished or renamed the step of a poll while it was waiting.
 func (a *Agent) checkNotOvertaken(ctx context.Context, req *request, commit PollResult) error {
+	if len(commit.step.Steps) > 0 && a.isStepRenamed(ctx, req, commit, 0) { // They may have blocked it under that name.
+		return errSuperseded
+	}
 	if len(commit.step.Steps) == 0 || req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil {
 		return nil
 	}
@@ -165,6 +186,7 @@ func (a *Agent) barrierWarnings() (warnings []state.Warning) {
 type Neighbors interface {
 	CheckBarrier(ctx context.Context, barrier rule.Barrier) (holder *rule.Node, ignored []string, err error)
 	SamplePeers(ctx context.Context, commits []string) ([]rule.Node, error)
+	ListNodesAt(ctx context.Context, commits []string) ([]rule.Node, error)
 	ReadVersions(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error)
 	FindRegression(ctx context.Context) (string, error)
 	WasSoaking(ctx context.Context, current status.Node, at time.Time) bool

@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/state"
@@ -123,8 +124,12 @@ func (p *Poller) readGraph(ctx context.Context, head *gitsrc.Commit, base string
 		return cached.graph, cached.err
 	}
 	graph, err := head.Graph(ctx, base)
-	if scope := p.findScope(); scope != nil && err == nil {
-		err = scope.RemoveUnrelatedBarriers(ctx, head, graph)
+	if err == nil {
+		describe := p.DescribeGraph
+		if describe == nil {
+			describe = clusterdir.DescribeGraph
+		}
+		err = describe(ctx, p.Path, head, &graph)
 	}
 	if err == nil || errors.Is(err, gitsrc.ErrShallowHistory) {
 		p.graphs.byBase[base] = graphResult{graph, err}

@@ -73,6 +73,10 @@ func NewScope(dir string) *gitsrc.Scope {
 	if dir == Root {
 		return nil
 	}
+	return newScope(dir)
+}
+
+func newScope(dir string) *gitsrc.Scope {
 	return gitsrc.NewScope(func(ctx context.Context, repository fs.FS) ([]string, error) { return ListInputs(ctx, repository, dir) })
 }
 

@@ -97,16 +97,29 @@ func (c *Cluster) CheckBarrier(ctx context.Context, barrier rule.Barrier) (holde
 	return holder, ignored, err
 }
 
-// SamplePeers returns the other nodes of a small fleet. Of a large one, it returns a sample, the control plane, and some
-// nodes that run one of the given commits.
-func (c *Cluster) SamplePeers(ctx context.Context, commits []string) (peers []rule.Node, err error) {
-	selectors := []string{LabelGroup, LabelGroup + "," + labelControlPlane}
+// SamplePeers returns the other nodes of a small fleet. Of a large one, it returns a sample, the control plane, and the
+// result of ListNodesAt.
+func (c *Cluster) SamplePeers(ctx context.Context, commits []string) ([]rule.Node, error) {
+	return c.listPeers(ctx, append([]string{LabelGroup, LabelGroup + "," + labelControlPlane}, selectNodesAt(commits)...))
+}
+
+// ListNodesAt returns some of the other nodes that run or desire one of the given commits.
+func (c *Cluster) ListNodesAt(ctx context.Context, commits []string) ([]rule.Node, error) {
+	return c.listPeers(ctx, selectNodesAt(commits))
+}
+
+func selectNodesAt(commits []string) (selectors []string) {
 	for batch := range slices.Chunk(commits, maxSelectedCommits) {
-		selectors = append(selectors, LabelGroup+","+LabelStep+","+setSelector(LabelCommit, batch...))
+		selectors = append(selectors, LabelGroup+","+LabelStep+","+setSelector(LabelCommit, batch...), LabelGroup+","+setSelector(LabelStep, batch...))
 	}
+	return selectors
+}
+
+// listPeers returns the other nodes on the first page of each selector.
+func (c *Cluster) listPeers(ctx context.Context, selectors []string) (peers []rule.Node, err error) {
 	err = c.query(ctx, func(ctx context.Context, client *apiClient) error {
 		isListed := map[string]bool{c.config.Node: true}
-		for i, selector := range selectors {
+		for _, selector := range selectors {
 			members, continueToken, err := client.listNodesPage(ctx, newPageQuery(selector, peerSampleSize))
 			for _, m := range members {
 				if !isListed[m.Name] {
@@ -114,7 +127,7 @@ func (c *Cluster) SamplePeers(ctx context.Context, commits []string) (peers []ru
 					peers = append(peers, m.Node)
 				}
 			}
-			if isComplete := i == 0 && continueToken == ""; err != nil || isComplete {
+			if isComplete := selector == LabelGroup && continueToken == ""; err != nil || isComplete {
 				return err
 			}
 		}

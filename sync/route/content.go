@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// maxComparedCommits limits the commits that are rendered to find equal content. Others are compared by their trees.
+// maxComparedCommits limits the commits that are rendered to find the node's content. Others are compared by their files.
 const maxComparedCommits = 200
 
 // locate determines the commit at which the node stands. That is the commit that it runs, unless the history lacks that
@@ -24,6 +24,13 @@ func (p *planner) locate() {
 	if copies := p.findCopies(); len(copies) > 0 {
 		p.position = p.selectCopy(copies)
 		p.visited = append(p.visited, p.position)
+		return
+	}
+	// The node's commit may have been merged without any effect.
+	merges := mapCommits(p.complete.listMerges(p.confirmed), p.name)
+	if i := slices.IndexFunc(merges, p.has); i >= 0 && p.position == "" {
+		p.position = merges[i]
+		p.visited = append(p.visited, p.position)
 	}
 }
 
@@ -37,19 +44,19 @@ func (p *planner) countStepsBeside(commit string) (count int) {
 	return count
 }
 
-// findCopies returns the newest commits with the content that the node runs, newest first. Commits with the tree of the
-// node's commit take precedence, because they also tell apart the commits that change only other nodes.
+// findCopies returns the newest commits with the content that the node runs, newest first. Commits with the tree or the inputs
+// of the node's commit take precedence, because they also tell apart the commits that change only other nodes.
 func (p *planner) findCopies() []string {
 	if p.RunningContent == "" {
 		return nil
 	}
 	candidates := p.listCandidates()
-	tree := p.Commits[p.Running].Tree
-	hasSameTree := func(commit string) bool { return tree != "" && p.Commits[commit].Tree == tree }
-	if slices.ContainsFunc(candidates, hasSameTree) {
-		return p.listNewest(candidates, hasSameTree)
+	for _, isEqual := range []func(a, b string) bool{p.hasSameTree, p.hasSameInputs} {
+		if matches := func(commit string) bool { return isEqual(commit, p.Running) }; slices.ContainsFunc(candidates, matches) {
+			return p.listNewest(candidates, matches)
+		}
 	}
-	return p.listNewest(candidates, func(commit string) bool { return p.content(commit) == p.RunningContent })
+	return p.listNewest(candidates, p.hasRunningContent)
 }
 
 // listCandidates returns the commits at which the node may stand instead of its own, oldest first.
@@ -104,63 +111,8 @@ func (p *planner) isStep(commit string) bool {
 	return slices.ContainsFunc(p.steps, func(step Step) bool { return step.Commit == commit })
 }
 
-// isDetour reports whether a step lies between two commits with equal content that are not behind the node. A step with that
-// same content is no detour, so the nodes that a series of steps does not change still pass its barriers with the others.
-func (p *planner) isDetour(step Step) bool {
-	own := []string{p.Commits[step.Commit].Tree}
-	if p.Repository.Render(step) == nil {
-		own = append(own, p.Repository.Content(step.Commit))
-	}
-	if p.RunningContent != "" && slices.Contains(own, p.RunningContent) {
-		return false
-	}
-	before := p.findContentsBefore(step)
-	isRestored := func(key string) bool { return before[key] != "" && !slices.Contains(own, key) }
-	return slices.ContainsFunc(p.order, func(commit string) bool {
-		// If the revert was reverted, the steps are wanted again.
-		return p.contains(commit, step.Barrier) && p.cancellations[commit] == "" && slices.ContainsFunc(p.listContentKeys(commit), isRestored)
-	})
-}
-
-// findContentsBefore maps the content keys on the node's way to a step to the first commit that has them. It omits the
-// commits that are reverted on that way: the node never runs them, so a later commit with their content is a second
-// attempt, whose steps are wanted.
-func (p *planner) findContentsBefore(step Step) map[string]string {
-	origins := map[string]string{}
-	if p.position != "" && p.RunningContent != "" {
-		origins[p.RunningContent] = p.position
-	}
-	ancestors := p.findAncestors(step.Commit)
-	for _, commit := range p.list(func(commit string) bool { return ancestors[commit] && p.contains(commit, p.floor) }) {
-		for _, key := range p.listContentKeys(commit) {
-			origin := origins[key]
-			if origin == "" {
-				origins[key] = commit
-				continue
-			}
-			if p.cancellations[commit] != "" || slices.Contains(p.parents(commit), origin) {
-				continue
-			}
-			earlier := p.findAncestors(commit)
-			maps.DeleteFunc(origins, func(_, other string) bool {
-				return other != origin && other != commit && earlier[other] && p.contains(other, origin)
-			})
-		}
-	}
-	return origins
-}
-
-// listContentKeys returns the values that a commit shares with any commit that has equal content.
-func (p *planner) listContentKeys(commit string) []string {
-	return slices.DeleteFunc([]string{p.Commits[commit].Tree, p.content(commit)}, func(key string) bool { return key == "" })
-}
-
-func (p *planner) content(commit string) string {
-	if commit == p.Running {
-		return p.RunningContent
-	}
-	if len(p.order)-p.indexes[commit] > maxComparedCommits {
-		return ""
-	}
-	return p.Repository.Content(commit)
+// hasRunningContent reports whether a commit renders to the manifests that the node runs.
+func (p *planner) hasRunningContent(commit string) bool {
+	isRecent := len(p.order)-p.indexes[commit] <= maxComparedCommits
+	return p.RunningContent != "" && isRecent && p.Repository.Content(commit) == p.RunningContent
 }

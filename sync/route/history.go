@@ -17,12 +17,14 @@ type history struct {
 	broughtBy map[string]string
 	// older lists the parents at which the graph ends. The root contains them.
 	older []string
+	// equalBases maps a merged commit to another one from which it descends by content; see linkEqualBases.
+	equalBases map[string]string
 
 	descendants map[string]map[string]bool
 }
 
 func newHistory(graph gitsrc.Graph) *history {
-	h := &history{Graph: graph, indexes: map[string]int{}, broughtBy: map[string]string{}, descendants: map[string]map[string]bool{}}
+	h := &history{Graph: graph, indexes: map[string]int{}, broughtBy: map[string]string{}, equalBases: map[string]string{}, descendants: map[string]map[string]bool{}}
 	h.addBranch(graph.Head, "")
 	h.order = slices.Concat(h.older, h.order)
 	for i, commit := range h.order {
@@ -102,7 +104,7 @@ func (h *history) contains(commit, ancestor string) bool {
 			found[h.Root] = true
 		}
 		for _, later := range h.order[h.indexes[ancestor]:] {
-			if slices.ContainsFunc(h.parents(later), func(parent string) bool { return found[parent] }) {
+			if found[h.equalBases[later]] || slices.ContainsFunc(h.parents(later), func(parent string) bool { return found[parent] }) {
 				found[later] = true
 			}
 		}
@@ -125,8 +127,22 @@ func (h *history) findAncestors(commit string) map[string]bool {
 		for _, parent := range parents {
 			found[parent] = true
 		}
+		if base := h.equalBases[earlier]; base != "" {
+			found[base] = true
+		}
 	}
 	return found
+}
+
+// isSame reports whether two commits are known to have the same files, as far as they concern the cluster.
+func (h *history) isSame(a, b string) bool { return h.hasSameTree(a, b) || h.hasSameInputs(a, b) }
+
+func (h *history) hasSameTree(a, b string) bool {
+	return h.Commits[a].Tree != "" && h.Commits[a].Tree == h.Commits[b].Tree
+}
+
+func (h *history) hasSameInputs(a, b string) bool {
+	return h.Inputs[a] != "" && h.Inputs[a] == h.Inputs[b]
 }
 
 // list returns the commits that satisfy a condition, oldest first.

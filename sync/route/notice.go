@@ -24,12 +24,14 @@ const (
 type Notice struct {
 	Kind NoticeKind
 	Step Step
+	// Cancellation is the commit that cancels the barrier, if the kind is Canceled.
+	Cancellation string
 	// Message says which commits are merged, and why.
 	Message string
 }
 
 func (p *planner) addNotice(kind NoticeKind, step Step, format string, args ...any) {
-	p.route.Notices = append(p.route.Notices, Notice{Kind: kind, Step: step, Message: fmt.Sprintf(format, args...)})
+	p.route.Notices = append(p.route.Notices, Notice{Kind: kind, Step: step, Cancellation: p.cancellations[step.Barrier], Message: fmt.Sprintf(format, args...)})
 }
 
 // addSkipNotice reports a step that is left out. Once the step is finished, no order remains to be kept.

@@ -10,15 +10,15 @@ import (
 type Query struct {
 	// NeedsPeers is false if Input.Peers has no effect on the route.
 	NeedsPeers bool
-	// Contested lists the commits between a canceled barrier and its cancellation. If Input.Peers is only a sample, it must
-	// include some of the nodes that run them.
+	// Contested lists the commits between a canceled barrier and its cancellation, and Route.ReleasedSteps. If Input.Peers is
+	// only a sample, it must include some of the nodes that run or desire them.
 	Contested []string
 }
 
 // NewQuery returns the query for an input whose peers are not set yet.
 func NewQuery(in Input) Query {
 	p := newPlanner(in)
-	q := Query{NeedsPeers: p.position == "" && in.Graph.IsShallow}
+	q := Query{NeedsPeers: len(p.unadopted) > 0 || (p.position == "" && in.Graph.IsShallow), Contested: p.route.ReleasedSteps}
 	for _, step := range p.steps {
 		if p.hasPassed(step) {
 			continue
@@ -37,17 +37,29 @@ func (r Route) IsOvertaken(peers []rule.Node) bool {
 	if len(r.Steps) == 0 {
 		return false
 	}
+	step := r.Steps[0]
+	step.Commit = r.planner.name(step.Commit)
 	current := *r.planner
 	current.Peers = peers
 	current.voters = current.selectVoters()
-	return current.isFinished(r.Steps[0]) && !r.planner.isFinished(r.Steps[0])
+	return current.isFinished(step) && !r.planner.isFinished(step)
+}
+
+// listPeers returns the other nodes with their commits in the reduced history.
+func (p *planner) listPeers() []rule.Node {
+	peers := slices.Clone(p.Peers)
+	for i := range peers {
+		peers[i].Commit = p.name(peers[i].Commit)
+		peers[i].DesiredCommit = p.name(peers[i].DesiredCommit)
+	}
+	return peers
 }
 
 // selectVoters returns the peers that decide whether a step is finished. A control-plane node follows only the control
 // plane: workers that join need not be affected by a step, and may well be the majority. A node without a position
 // follows only the nodes that have one.
 func (p *planner) selectVoters() []rule.Node {
-	voters := slices.DeleteFunc(slices.Clone(p.Peers), func(peer rule.Node) bool {
+	voters := slices.DeleteFunc(p.listPeers(), func(peer rule.Node) bool {
 		return !peer.CountsAtBarriers() || (p.position == "" && !p.has(peer.Commit))
 	})
 	controlPlane := slices.DeleteFunc(slices.Clone(voters), func(peer rule.Node) bool { return !peer.IsControlPlane })
@@ -105,10 +117,11 @@ func (p *planner) isCancellationVoid(step Step) bool {
 	}
 	barrier := p.describeBarrier(step)
 	contested := p.listContested(step)
-	isHeld := slices.ContainsFunc(p.Peers, func(peer rule.Node) bool {
+	peers := p.listPeers()
+	isHeld := slices.ContainsFunc(peers, func(peer rule.Node) bool {
 		return barrier.IsSeenBy(peer) && peer.CountsAtBarriers() && !slices.Contains(barrier.Reached, peer.Commit)
 	})
-	return slices.ContainsFunc(p.Peers, func(peer rule.Node) bool {
+	return slices.ContainsFunc(peers, func(peer rule.Node) bool {
 		runsLaterStep := p.isStep(peer.Commit)
 		return barrier.IsSeenBy(peer) && slices.Contains(contested, peer.Commit) && !(runsLaterStep && isHeld)
 	})

@@ -3,6 +3,7 @@
 // A node goes straight to the head unless there are barriers. A barrier asks all nodes to run an earlier commit, its step,
 // before any of them goes further. Plan keeps that order wherever it can, subject to these rules:
 //
+//   - Commits that do not concern the cluster have no effect. A step is known by the last change before its barrier.
 //   - The head is the only goal. If the node could not get there, it takes no step at all.
 //   - Content decides where a node stands, so neither a revert nor a rewritten history replays a step.
 //   - A node never goes behind the cluster, or behind itself.
@@ -12,7 +13,9 @@
 package route
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/perch-gitops/perch/gitsrc"
@@ -65,6 +68,8 @@ type Route struct {
 	// UnplacedPeer names a node on another version of the history that may have finished the first step. The route is only
 	// provisional until that node has found its place in this one.
 	UnplacedPeer string
+	// ReleasedSteps lists the commits that released agents would run instead of the node's steps; see IsRenamed.
+	ReleasedSteps []string
 
 	planner *planner
 }
@@ -79,18 +84,25 @@ func Plan(in Input) (Route, error) {
 	if err != nil && mustStop { // Otherwise no barrier is at fault, and the node reports why it refuses the head.
 		return Route{Notices: p.route.Notices}, err
 	}
-	p.route.Steps = steps
+	for _, step := range steps {
+		step.Commit = cmp.Or(p.aliases[step.Commit], step.Commit)
+		p.route.Steps = append(p.route.Steps, step)
+	}
 	next := p.Head
 	if len(steps) > 0 {
 		next = steps[0].Commit
-		p.route.LaterCommits = p.describeBarrier(steps[0]).Reached[1:]
+		p.route.LaterCommits = p.exportBarrier(steps[0]).Reached[1:]
+		if alias := p.aliases[next]; alias != "" { // A node that desires the step by an earlier name has yet to evaluate it.
+			earlier := p.complete.findAncestors(alias)
+			p.route.LaterCommits = slices.DeleteFunc(p.route.LaterCommits, func(commit string) bool { return earlier[commit] && p.name(commit) == next })
+		}
 		if !p.isFinished(steps[0]) && next != p.position {
 			p.route.UnplacedPeer = p.findUnplacedPeer(steps[0])
 		}
 	}
 	for _, step := range reached {
 		if p.contains(next, step.Barrier) {
-			p.route.Barriers = append(p.route.Barriers, p.describeBarrier(step))
+			p.route.Barriers = append(p.route.Barriers, p.exportBarrier(step))
 		}
 	}
 	p.route.IsOwn = p.route.IsOwn || !p.isFirstParentRoute(slices.Concat(reached, steps))
@@ -98,10 +110,29 @@ func Plan(in Input) (Route, error) {
 	return p.route, nil
 }
 
-// planner holds the state of one call of Plan.
+// exportBarrier returns the barrier of a step with all commits by which other nodes may know its sides.
+func (p *planner) exportBarrier(step Step) rule.Barrier {
+	barrier := p.describeBarrier(step)
+	barrier.Reached = p.expand(barrier.Reached)
+	barrier.Beyond = p.expand(barrier.Beyond)
+	if i := slices.Index(barrier.Reached, p.aliases[step.Commit]); i > 0 {
+		barrier.Reached[0], barrier.Reached[i] = barrier.Reached[i], barrier.Reached[0]
+	}
+	return barrier
+}
+
+// planner holds the state of one call of Plan. Its commits are those of the reduced history, except in Peers.
 type planner struct {
 	Input
 	*history
+	reduction
+	// confirmed is the commit that the node runs, of which Running is the name.
+	confirmed string
+	// aliases maps steps to the unrelated commits as which the node runs them.
+	aliases map[string]string
+	// unadopted lists the steps of released agents that no other node asks for.
+	unadopted []Step
+
 	steps         []Step
 	cancellations map[string]string
 	voters        []rule.Node
@@ -119,11 +150,15 @@ type planner struct {
 }
 
 func newPlanner(in Input) *planner {
-	p := &planner{Input: in, history: newHistory(in.Graph), deadEnds: map[string]error{}}
+	p := &planner{Input: in, confirmed: in.Running, aliases: map[string]string{}, deadEnds: map[string]error{}}
+	p.history, p.reduction = reduce(in.Graph)
+	p.Running = p.name(in.Running)
+	p.Entered = mapCommits(in.Entered, p.name)
 	if p.steps = p.findSteps(); len(p.steps) > 0 {
 		p.cancellations = p.findCancellations()
 	}
 	p.locate()
+	p.adoptReleasedSteps()
 	p.floor = p.position
 	if p.floor == "" {
 		p.floor = p.Root
@@ -164,6 +199,8 @@ func (p *planner) selectStops() (stops []stop, reached []Step) {
 			p.addNotice(Squashed, step, "commit %s has %d barriers, so the steps that were squashed into it are applied at once", p.describe(step.Barrier), count)
 		}
 		switch {
+		case p.mustRepeat(step) && len(stops) == 0:
+			stops = append(stops, stop{Step: step})
 		case p.contains(p.Running, step.Commit):
 			reached = append(reached, step)
 		case p.contains(last, step.Commit) && (last != step.Commit || len(stops) > 0):
@@ -173,7 +210,7 @@ func (p *planner) selectStops() (stops []stop, reached []Step) {
 			}
 		case last != "" && !p.contains(step.Commit, last):
 			p.addSkipNotice(Diverged, step, "the step lacks commit "+p.describe(last)+", and would undo it")
-		case p.canStopAt(step, isFinished):
+		case p.canStopAt(last, step, isFinished):
 			stops = append(stops, stop{Step: step, isFinished: isFinished})
 			last = step.Commit
 		}
@@ -190,15 +227,28 @@ func (p *planner) skipWithoutPosition(step Step) {
 }
 
 // canStopAt reports whether a step is trusted and still leads somewhere. A finished step is examined only when it is needed.
-func (p *planner) canStopAt(step Step, isFinished bool) bool {
+func (p *planner) canStopAt(from string, step Step, isFinished bool) bool {
 	if isFinished {
 		return true
 	}
-	if err := p.Repository.Verify(step); err != nil {
+	if err := p.verify(step); err != nil {
 		p.addSkipNotice(Unverified, step, err.Error())
 		return false
 	}
-	return !p.isDetour(step)
+	return !p.isDetour(from, step)
+}
+
+// verify returns an error unless a step, or a commit with its inputs before the barrier, is trusted.
+func (p *planner) verify(step Step) error {
+	before := p.complete.findAncestors(step.Barrier)
+	for _, merge := range p.complete.listMerges(step.Barrier) {
+		maps.Copy(before, p.complete.findAncestors(p.complete.firstParent(merge)))
+	}
+	step.Copies = p.complete.list(func(commit string) bool {
+		return before[commit] && commit != step.Commit && commit != step.Barrier && p.hasSameInputs(commit, step.Commit)
+	})
+	slices.Reverse(step.Copies)
+	return p.Repository.Verify(step)
 }
 
 // connect returns the steps on the way from a commit to the head. It skips as many finished steps as the guards allow.
@@ -218,7 +268,7 @@ func (p *planner) connect(from string, stops []stop) (steps []Step, err error) {
 		return steps, nil
 	}
 	for i, s := range slices.Backward(stops[:farthest]) {
-		if p.Repository.Verify(s.Step) != nil || p.isDetour(s.Step) {
+		if p.verify(s.Step) != nil || p.isDetour(from, s.Step) {
 			continue
 		}
 		if steps, err := p.connectThrough(from, s.Step, stops[i+1:]); err == nil {

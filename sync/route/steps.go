@@ -2,6 +2,7 @@ package route
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +15,9 @@ type Step struct {
 	Barrier string
 	// Vouchers lists the commits whose signatures cover the step: its children that have the barrier as a real trailer.
 	Vouchers []string
+	// Copies lists the other commits before the barrier that have the same inputs, newest first. It is set only for
+	// Repository.Verify, which may trust any of them instead.
+	Copies []string
 }
 
 // findSteps returns the steps of all barriers, in the order in which a node takes them.
@@ -21,16 +25,24 @@ func (h *history) findSteps() []Step {
 	barriers := h.findBarriers()
 	var steps []Step
 	for _, barrier := range barriers {
-		step := Step{Commit: h.findStepCommit(barrier, barriers), Barrier: barrier}
-		for _, commit := range append([]string{barrier}, h.listMerges(barrier)...) {
-			if h.Commits[commit].HasBarrierTrailer && h.firstParent(commit) == step.Commit {
-				step.Vouchers = append(step.Vouchers, commit)
-			}
-		}
-		steps = append(steps, step)
+		steps = append(steps, h.newStep(h.findStepCommit(barrier, barriers), barrier))
 	}
-	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(h.indexes[a.Commit], h.indexes[b.Commit]) })
+	h.sortSteps(steps)
 	return steps
+}
+
+func (h *history) newStep(commit, barrier string) Step {
+	step := Step{Commit: commit, Barrier: barrier}
+	for _, child := range append([]string{barrier}, h.listMerges(barrier)...) {
+		if h.Commits[child].HasBarrierTrailer && h.firstParent(child) == commit {
+			step.Vouchers = append(step.Vouchers, child)
+		}
+	}
+	return step
+}
+
+func (h *history) sortSteps(steps []Step) {
+	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(h.indexes[a.Commit], h.indexes[b.Commit]) })
 }
 
 // findBarriers returns the commits with a barrier line, except for the merges that repeat a line of their branch.
@@ -49,7 +61,7 @@ func (h *history) findBarriers() (barriers []string) {
 }
 
 // findStepCommit returns the parent of a barrier or, if the first parent of a merge that brought the barrier in contains
-// that commit, this first parent. The step stays in place if the merge brings in a later step as well, because a node
+// that commit or has its inputs, this first parent. The step stays in place if the merge brings in a later step as well, because a node
 // could not get to that one from the first parent.
 func (h *history) findStepCommit(barrier string, barriers []string) string {
 	step := h.firstParent(barrier)
@@ -59,7 +71,7 @@ func (h *history) findStepCommit(barrier string, barriers []string) string {
 			otherStep := h.firstParent(other)
 			return h.contains(otherStep, barrier) && h.contains(merge, other) && other != merge && !h.contains(otherStep, target)
 		}
-		if h.contains(target, step) && !slices.ContainsFunc(barriers, isStranded) {
+		if (h.contains(target, step) || h.hasSameInputs(target, step)) && !slices.ContainsFunc(barriers, isStranded) {
 			step = target
 		}
 	}
@@ -95,6 +107,40 @@ func (h *history) findCancellations() map[string]string {
 				cancellations[h.order[target]] = commit
 			}
 		}
+		for _, target := range h.listReverted(commit) {
+			cancellations[target] = commit
+		}
 	}
 	return cancellations
+}
+
+// listReverted returns the commits whose changes a commit undoes line by line, whatever its message says. Of several equal
+// changes, only the newest counts, along with the merges that have repeated it.
+func (h *history) listReverted(commit string) (reverted []string) {
+	if !h.canRevert(commit) {
+		return nil
+	}
+	remaining := maps.Clone(h.Commits[commit].Changes)
+	for i := h.indexes[commit] - 1; i >= 0 && len(remaining) > 0; i-- {
+		earlier := h.order[i]
+		changes := h.Commits[earlier].Changes
+		isUndone := len(changes) > 0
+		for file, checksum := range changes {
+			isUndone = isUndone && remaining[file] != 0 && remaining[file]+checksum == 0
+		}
+		if !isUndone || !h.contains(commit, earlier) {
+			continue
+		}
+		reverted = append(reverted, earlier)
+		if len(h.parents(earlier)) == 1 {
+			maps.DeleteFunc(remaining, func(file string, _ uint64) bool { return changes[file] != 0 })
+		}
+	}
+	return reverted
+}
+
+// canRevert reports whether a commit may be a revert without saying so. A barrier is a planned step, and a merge only repeats
+// other commits.
+func (h *history) canRevert(commit string) bool {
+	return h.Commits[commit].BarrierLines == 0 && len(h.parents(commit)) == 1
 }

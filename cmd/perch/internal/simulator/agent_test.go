@@ -15,9 +15,11 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -30,7 +32,7 @@ import (
 // agentConfiguration has an empty kubelet.restart, because the default would restart the kubelet of the test machine.
 const agentConfiguration = `apiVersion: perch/v1alpha1
 kind: AgentConfiguration
-source: {url: "https://git.example.com/fleet.git", schedule: "@every 10m", jitter: 1m}
+source: {url: "https://git.example.com/fleet.git", path: %q, schedule: "@every 10m", jitter: 1m}
 node: {name: %q}
 kubelet: {staticPodPath: %q, restart: []}
 health: {deadline: 2m, apiServer: "https://127.0.0.1:6443", rehearse: %t}
@@ -50,7 +52,7 @@ func (n *simNode) loadConfig() (config.AgentConfiguration, error) {
 		kubernetes = fmt.Sprintf("{kubeconfig: %q, coordination: none}", kubeconfig)
 	}
 	path := filepath.Join(n.configDir(), "perch.yaml")
-	text := fmt.Sprintf(agentConfiguration, n.name, n.folder(), !n.skipsRehearsals, n.state(), n.volumes(), n.keyFile(), kubernetes)
+	text := fmt.Sprintf(agentConfiguration, n.world.begin.path, n.name, n.folder(), !n.skipsRehearsals, n.state(), n.volumes(), n.keyFile(), kubernetes)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		return config.AgentConfiguration{}, err
 	}
@@ -89,6 +91,9 @@ func (n *simNode) runAgent() {
 		p.agent.Rollout.ReadLease = nil
 		p.agent.Fleet = ignoresRegressions{p.agent.Fleet}
 	}
+	if w.begin.plansOnAllCommits[n.index] {
+		p.agent.Poller.DescribeGraph = removeUnrelatedBarriers
+	}
 	if w.hasSlots() && !w.begin.keen {
 		p.agent.Fleet = &asksLess{Fleet: p.agent.Fleet, node: n}
 	}
@@ -105,6 +110,15 @@ func (n *simNode) runAgent() {
 	n.mutex.Lock()
 	n.process = nil
 	n.mutex.Unlock()
+}
+
+// removeUnrelatedBarriers is all that a released agent does to the history before it plans a route. On such a graph, the
+// planner takes the parent of a barrier as its step, and recognizes neither equal inputs nor a revert without a hash.
+func removeUnrelatedBarriers(ctx context.Context, dir string, head *gitsrc.Commit, graph *gitsrc.Graph) error {
+	if dir == clusterdir.Root {
+		return nil
+	}
+	return clusterdir.NewScope(dir).RemoveUnrelatedBarriers(ctx, head, *graph)
 }
 
 // newOptions replaces everything outside the agent with the fakes of its world.

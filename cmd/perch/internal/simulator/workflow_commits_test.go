@@ -21,8 +21,47 @@ type teamCommit struct {
 	parents       []string
 }
 
-// commit adds a commit to the repository without pushing it.
+// commit adds a commit to the repository without pushing it. In a monorepo, other teams may have committed after its parents.
 func (w *workflow) commit(message string, c content, parents ...string) string {
+	parents = slices.Clone(parents)
+	for i, parent := range parents {
+		if parent == w.newest {
+			parent = w.tip
+		}
+		parents[i] = w.addUnrelatedCommits(parent)
+	}
+	return w.storeCommit(message, c, parents...)
+}
+
+// addUnrelatedCommits returns a commit or, in a monorepo, perhaps a descendant with the work of other teams.
+func (w *workflow) addUnrelatedCommits(commit string) string {
+	for w.begin.path != "" && w.random.IntN(3) == 0 {
+		w.version++
+		w.readme = strconv.Itoa(w.version)
+		next := w.storeCommit("Update the shop"+[]string{"", "", barrierTrailer}[w.random.IntN(3)], w.names(commit), commit)
+		if w.random.IntN(3) == 0 {
+			next = w.storeCommit("Merge the shop", w.names(commit), commit, next)
+		}
+		w.forbid(next, w.findProhibition(commit))
+		commit = next
+	}
+	return commit
+}
+
+// findLastChange returns the commit that the nodes run once main points to the given one.
+func (w *workflow) findLastChange(hash string) string {
+	commit := w.history[slices.IndexFunc(w.history, func(c teamCommit) bool { return c.hash == hash })]
+	if w.begin.path == "" || len(commit.parents) == 0 || strings.Contains(commit.message, "Cancel-Barrier") || !maps.Equal(commit.content, w.names(commit.parents[0])) {
+		return hash
+	}
+	return w.findLastChange(commit.parents[0])
+}
+
+func (w *workflow) hasReleasedAgents() bool {
+	return slices.Contains(w.begin.plansOnAllCommits[:], true)
+}
+
+func (w *workflow) storeCommit(message string, c content, parents ...string) string {
 	w.content = c
 	files := w.files()
 	if w.readme != "" {
@@ -37,10 +76,11 @@ func (w *workflow) commit(message string, c content, parents ...string) string {
 
 // publish pushes a commit. The nodes are told of it at random, and otherwise poll.
 func (w *workflow) publish(commit string) {
-	w.say("", "> main is %.12s", commit)
-	w.newest = commit
+	w.tip = w.addUnrelatedCommits(commit)
+	w.newest = w.findLastChange(w.tip)
+	w.say("", "> main is %.12s, whose last change is %.12s", w.tip, w.newest)
 	w.content = w.names(commit)
-	w.git.SetMain(commit)
+	w.git.SetMain(w.tip)
 	w.tell(event{node: w.random.IntN(2)})
 }
 
@@ -158,6 +198,56 @@ func (w *workflow) pushRevertedSteps() {
 	w.publish(tip)
 }
 
+// revertWithoutHashes pushes two barriers with another change between them, and reverts that name no commit.
+func (w *workflow) revertWithoutHashes() {
+	first := w.commit("Take a step"+barrierTrailer, w.change(w.newest, "web"), w.newest)
+	step := w.commit("Change something else", w.change(first, "proxy"), first)
+	if !w.hasReleasedAgents() {
+		w.forbid(step, "the step of a reverted barrier")
+	}
+	second := w.commit("Take a step"+barrierTrailer, w.change(step, "web"), step)
+	revert := w.commit(`Revert "Take a step"`, w.names(step), second)
+	w.publish(w.commit(`Revert "Take a step"`, w.withVersion(revert, "web", w.names(w.newest)["web"]), revert))
+}
+
+// splitRefusedCommit pushes a commit that skips a minor version, and then follows the advice of the nodes that refuse it.
+func (w *workflow) splitRefusedCommit() {
+	if w.hasReleasedAgents() || w.begin.lastNodeJoinsLater { // A released agent skips the missing step.
+		return
+	}
+	minor := w.minorOf(w.newest)
+	wanted := w.withVersion(w.newest, "kube-apiserver", fmt.Sprintf("1.%d", minor+2))
+	refused := w.commit("Skip a minor version", wanted, w.newest)
+	w.forbid(refused, "refused")
+	w.publish(refused)
+	w.sleepMinutes(0, 12)
+	step := w.commit("Add the missing version", w.withVersion(refused, "kube-apiserver", fmt.Sprintf("1.%d", minor+1)), refused)
+	if w.random.IntN(2) == 0 {
+		w.publish(step)
+		w.sleepMinutes(0, 12)
+	}
+	barrier := w.commit("Take a step"+barrierTrailer, wanted, step)
+	w.expectOrder(step, barrier)
+	w.publish(barrier)
+}
+
+// promoteByMerge merges another branch repeatedly. That branch never gets the merges.
+func (w *workflow) promoteByMerge() {
+	tip := w.commit("Prepare", w.change(w.newest, "web"), w.newest)
+	w.publish(w.commit("Promote", w.names(tip), w.newest, tip))
+	for range w.drawCount(3) {
+		w.sleepMinutes(0, 8)
+		if w.hasReleasedAgents() { // They skip these steps, so the fleet only has to keep moving.
+			for range 2 {
+				tip = w.commit("Take a step"+barrierTrailer, w.change(tip, "web"), tip)
+			}
+		} else {
+			tip = w.commitSteps(tip)
+		}
+		w.publish(w.commit("Promote", w.names(tip), w.newest, tip))
+	}
+}
+
 // pushBrokenStep pushes a good step and then one that does not render or is refused. It cancels the barrier of the second
 // once the fleet has named it.
 func (w *workflow) pushBrokenStep() {
@@ -199,9 +289,9 @@ func (w *workflow) rewriteHistory() {
 				parents[i] = copied
 			}
 		}
-		copies[original.hash] = w.commit(message, original.content, parents...)
+		copies[original.hash] = w.storeCommit(message, original.content, parents...)
 		w.git.MarkCopy(copies[original.hash], original.hash)
 		w.forbid(copies[original.hash], w.findProhibition(original.hash))
 	}
-	w.publish(copies[w.newest])
+	w.publish(copies[w.tip])
 }

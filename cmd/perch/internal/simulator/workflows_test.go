@@ -24,6 +24,8 @@ type workflow struct {
 	version int
 	// readme is the content of a file that affects no node. The file is absent if it is empty.
 	readme string
+	// tip is the commit that main points to. In a monorepo, it may follow the newest commit of the cluster.
+	tip string
 	// absent is a node that does not follow the others until the current episode ends, or nil.
 	absent *simNode
 
@@ -61,9 +63,18 @@ func playWorkflow(t *testing.T, l *lab, seed uint64) (broken, story string) {
 	begin.wide = random.IntN(3) == 0
 	begin.lastNodeJoinsLater = random.IntN(5) == 0
 	begin.skipsRehearsals = [3]bool{random.IntN(8) > 0, true, true}
+	if random.IntN(2) == 0 {
+		begin.path = "control-planes/a"
+	}
+	if random.IntN(3) == 0 {
+		released := 1 + random.IntN(6) // Each bit stands for a node, and at least one node is upgraded.
+		begin.plansOnAllCommits = [3]bool{released&1 != 0, released&2 != 0, released&4 != 0}
+	}
 	w := &workflow{upgrade: startUpgrade(t, l, begin, random), version: 10, forbidden: map[string]string{}}
 	defer w.end()
 	w.history = []teamCommit{{hash: w.newest, content: w.content}}
+	w.tip = w.newest
+	w.say("", "> the path is %q; the agents that plan on all commits are %v", begin.path, begin.plansOnAllCommits)
 	w.world.workflow.Store(w)
 
 	for episode := range w.drawCount(8) {
@@ -166,15 +177,19 @@ func (w *workflow) join() {
 // playEpisode pushes one or more changes with barriers, and may rewrite the history while the nodes follow them.
 func (w *workflow) playEpisode() {
 	// These need a fleet at rest, so they come first.
-	switch w.random.IntN(8) {
+	switch w.random.IntN(10) {
 	case 0:
 		w.pushRevertedSteps()
 	case 1:
 		w.pushBrokenStep()
 	case 2:
 		w.squashTwoSteps()
+	case 3:
+		w.revertWithoutHashes()
+	case 4:
+		w.splitRefusedCommit()
 	}
-	changes := []func(){w.pushDirectly, w.mergeSteps, w.mergeOneStep, w.squashOneStep, w.pullOverSteps, w.mergeStaleSteps}
+	changes := []func(){w.pushDirectly, w.mergeSteps, w.mergeOneStep, w.squashOneStep, w.pullOverSteps, w.mergeStaleSteps, w.promoteByMerge}
 	for range w.drawCount(4) {
 		changes[w.random.IntN(len(changes))]()
 		w.sleepMinutes(0, 12)

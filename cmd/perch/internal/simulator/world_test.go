@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -100,6 +101,9 @@ type start struct {
 	election        *fakes.Election // This is nil unless the nodes run a controller manager.
 
 	lastNodeJoinsLater bool // This is true if the test starts the agent of the third node.
+
+	path              string  // This is the directory of the cluster in a monorepo, or empty.
+	plansOnAllCommits [3]bool // This is true for the nodes whose agents do not reduce the history, like released ones.
 
 	usesSlotsAlone bool // This is true if even a single node uses rollout slots.
 
@@ -278,7 +282,11 @@ func (w *world) files() map[string]string {
 	if w.isWindowClosed {
 		files["perch.yaml"] += closedWindow
 	}
-	return files
+	inCluster := map[string]string{}
+	for name, text := range files {
+		inCluster[path.Join(w.begin.path, name)] = text
+	}
+	return inCluster
 }
 
 func (w *world) push(subject string) string {

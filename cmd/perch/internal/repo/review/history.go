@@ -2,33 +2,23 @@ package review
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/route"
 )
 
+// maxRevertDistance is the number of earlier changes among which the barrier of a revert without a hash is searched.
+const maxRevertDistance = 10
+
 // clusterHistory is the history of a commit as the nodes of one cluster see it.
 type clusterHistory struct {
-	// scope is nil if every commit concerns the cluster.
-	scope *gitsrc.Scope
-	tip   *gitsrc.Commit
-}
-
-// findLastChange returns the commit that the nodes run once they have applied the given one.
-func (h clusterHistory) findLastChange(ctx context.Context, commit *gitsrc.Commit) (*gitsrc.Commit, error) {
-	if h.scope == nil {
-		return commit, nil
-	}
-	return h.scope.LastChange(ctx, commit, gitsrc.Accepted{})
-}
-
-// readGraph returns the history since base, with only the barriers that apply to the cluster.
-func (h clusterHistory) readGraph(ctx context.Context, base *gitsrc.Commit) (gitsrc.Graph, error) {
-	graph, err := h.tip.Graph(ctx, base.Hash)
-	if err == nil && h.scope != nil {
-		err = h.scope.RemoveUnrelatedBarriers(ctx, h.tip, graph)
-	}
-	return graph, err
+	dir string
+	git *gitsrc.Repository
+	tip *gitsrc.Commit
 }
 
 // readMergedGraph returns the history that nodes would see if the tip were merged into base.
@@ -42,16 +32,65 @@ func (h clusterHistory) readMergedGraph(ctx context.Context, base *gitsrc.Commit
 	return graph, nil
 }
 
-// omitRunningSteps removes the first steps if only unrelated commits separate them from base.
-func (h clusterHistory) omitRunningSteps(ctx context.Context, base *gitsrc.Commit, steps []route.Step) ([]route.Step, error) {
-	for ; h.scope != nil && len(steps) > 0; steps = steps[1:] {
-		commit, err := h.tip.Ancestor(ctx, steps[0].Commit)
-		if err == nil {
-			commit, err = h.findLastChange(ctx, commit)
+func (h clusterHistory) readGraph(ctx context.Context, base *gitsrc.Commit) (gitsrc.Graph, error) {
+	graph, err := h.tip.Graph(ctx, base.Hash)
+	if err == nil {
+		err = clusterdir.DescribeGraph(ctx, h.dir, h.tip, &graph)
+	}
+	return graph, err
+}
+
+// findEarlierCancellations returns the notices for the barriers that a change cancels although its base already contains
+// them. They concern the nodes that have not reached that revision.
+func (h clusterHistory) findEarlierCancellations(ctx context.Context, base *gitsrc.Commit, graph gitsrc.Graph) (notices []route.Notice) {
+	for _, hash := range slices.Sorted(maps.Keys(graph.Commits)) {
+		commit := graph.Commits[hash]
+		var starts []*gitsrc.Commit
+		for _, canceled := range commit.Cancels {
+			starts = append(starts, h.goBack(ctx, canceled+"~1", 1))
 		}
-		if err != nil || commit.Hash != base.Hash {
-			return steps, err
+		// The buttons of Git hosts keep the subject that git revert writes.
+		if len(starts) == 0 && strings.HasPrefix(commit.Subject, "Revert") && !commit.IsUnrelated {
+			starts = append(starts, h.goBack(ctx, base.Hash, maxRevertDistance))
+		}
+		for _, start := range starts {
+			if start == nil || h.isInHistory(ctx, base, hash) {
+				continue
+			}
+			longer, err := h.readGraph(ctx, start)
+			if err != nil {
+				continue
+			}
+			planned, _ := route.Plan(route.Input{Graph: longer, Repository: unreadCommits{}, Running: start.Hash}) //nolint:errcheck // No hop is refused.
+			notices = append(notices, slices.DeleteFunc(planned.Notices, func(n route.Notice) bool {
+				return n.Kind != route.Canceled || n.Cancellation != hash
+			})...)
 		}
 	}
-	return steps, nil
+	return notices
+}
+
+func (h clusterHistory) isInHistory(ctx context.Context, commit *gitsrc.Commit, ancestor string) bool {
+	found, err := commit.Contains(ctx, ancestor)
+	return found && err == nil
+}
+
+// goBack returns the commit before the last changes of the cluster up to a revision, or the oldest one that can be read. It
+// returns nil if the revision is unknown.
+func (h clusterHistory) goBack(ctx context.Context, revision string, changes int) *gitsrc.Commit {
+	commit, err := h.git.Commit(revision)
+	scope := clusterdir.NewScope(h.dir)
+	for ; err == nil && changes > 0; changes-- {
+		last := commit
+		if scope != nil {
+			last, err = scope.LastChange(ctx, commit, gitsrc.Accepted{})
+		}
+		if err == nil {
+			last, err = h.git.Commit(last.Hash + "~1")
+		}
+		if err == nil {
+			commit = last
+		}
+	}
+	return commit
 }

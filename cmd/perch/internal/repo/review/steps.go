@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/sanitize"
-	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/route"
 )
 
@@ -39,11 +37,7 @@ func (e *Engine) reviewSteps(ctx context.Context, old, next *Fleet, report *Repo
 	if old.revision.git == nil || tip == nil || base.Hash == tip.Hash {
 		return nil
 	}
-	history := clusterHistory{scope: clusterdir.NewScope(next.revision.dir), tip: tip}
-	base, err := history.findLastChange(ctx, base)
-	if err != nil {
-		return err
-	}
+	history := clusterHistory{dir: next.revision.dir, git: old.revision.git, tip: tip}
 	graph, err := history.readMergedGraph(ctx, base)
 	if errors.Is(err, gitsrc.ErrShallowHistory) {
 		report.Warnings = append(report.Warnings, newHistoryFinding("barriers are not checked, because the clone lacks a part of the history; run git fetch --unshallow"))
@@ -57,42 +51,14 @@ func (e *Engine) reviewSteps(ctx context.Context, old, next *Fleet, report *Repo
 	if err = cmp.Or(commits.err, err); err != nil {
 		return err
 	}
-	if planned.Steps, err = history.omitRunningSteps(ctx, base, planned.Steps); err != nil {
-		return err
-	}
 	for _, step := range planned.Steps {
 		report.Steps = append(report.Steps, Step{Commit: step.Commit, Subject: graph.Commits[step.Commit].Subject, Barrier: step.Barrier})
 	}
 	if len(planned.Steps) > 0 {
 		commits.checkHops(old, planned.Steps, report)
 	}
-	addNotices(report, slices.Concat(planned.Notices, findEarlierCancellations(ctx, old.revision, history, graph)))
+	addNotices(report, slices.Concat(planned.Notices, history.findEarlierCancellations(ctx, base, graph)))
 	return commits.err
-}
-
-// findEarlierCancellations returns the notices for the barriers that a change cancels although the earlier revision already
-// contains them. They concern the nodes that have not reached that revision.
-func findEarlierCancellations(ctx context.Context, base Revision, history clusterHistory, graph gitsrc.Graph) (notices []route.Notice) {
-	for _, hash := range slices.Sorted(maps.Keys(graph.Commits)) {
-		if hash == graph.Root || hash == base.Commit {
-			continue
-		}
-		for _, canceled := range graph.Commits[hash].Cancels {
-			beforeStep, err := base.git.Commit(canceled + "~2")
-			if err != nil {
-				continue
-			}
-			longer, err := history.readGraph(ctx, beforeStep)
-			if err != nil {
-				continue
-			}
-			planned, _ := route.Plan(route.Input{Graph: longer, Repository: unreadCommits{}, Running: beforeStep.Hash}) //nolint:errcheck // No hop is refused.
-			notices = append(notices, slices.DeleteFunc(planned.Notices, func(n route.Notice) bool {
-				return n.Kind != route.Canceled || !strings.HasPrefix(n.Step.Barrier, canceled)
-			})...)
-		}
-	}
-	return notices
 }
 
 // addNotices refuses a change that merges steps, unless it says so with a cancellation.
