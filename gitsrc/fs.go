@@ -3,6 +3,7 @@ package gitsrc
 import (
 	"bytes"
 	"io/fs"
+	"maps"
 	"sync"
 	"time"
 
@@ -44,7 +45,9 @@ func newTreeFS(c *cache, o *object.Commit, limits Limits) *treeFS {
 
 // clone returns the same files with limits of their own.
 func (t *treeFS) clone() *treeFS {
-	return &treeFS{cache: t.cache, root: t.root, modTime: t.modTime, limits: t.limits, dirs: map[plumbing.Hash][]treeEntry{}, countedFiles: map[string]bool{}}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return &treeFS{cache: t.cache, root: t.root, modTime: t.modTime, limits: t.limits, dirs: maps.Clone(t.dirs), countedFiles: map[string]bool{}}
 }
 
 // Open opens a file or directory. The content of a file is read immediately.

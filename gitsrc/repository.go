@@ -10,6 +10,7 @@ import (
 	"github.com/go-git/go-billy/v5"
 	"github.com/go-git/go-billy/v5/osfs"
 	"github.com/go-git/go-git/v5/plumbing"
+	objcache "github.com/go-git/go-git/v5/plumbing/cache"
 	"github.com/go-git/go-git/v5/plumbing/object"
 	"github.com/go-git/go-git/v5/storage/filesystem"
 	"github.com/go-git/go-git/v5/storage/filesystem/dotgit"
@@ -41,7 +42,8 @@ func OpenRepository(dir string, limits Limits) (*Repository, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", gitDir, err)
 	}
-	return &Repository{cache: &cache{dir: gitDir, store: &objectStore{Storage: store}, isUnmanaged: true}, limits: limits.withDefaults(), isShallow: isShallow}, nil
+	objects := &objectStore{Storage: store, recent: objcache.NewObjectLRU(objectCacheBytes)}
+	return &Repository{cache: &cache{dir: gitDir, store: objects, isUnmanaged: true}, limits: limits.withDefaults(), isShallow: isShallow}, nil
 }
 
 // resolveGitDirs returns the Git directory for dir. For a linked worktree, it also returns the common directory that

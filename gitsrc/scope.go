@@ -9,8 +9,12 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// maxKnownInputs is the number of versions of its inputs that a Scope remembers.
-const maxKnownInputs = 8
+const (
+	// maxKnownInputs is the number of versions of its inputs with which a Scope compares a new commit.
+	maxKnownInputs = 8
+	// maxKnownTrees is the number of commits whose inputs a Scope remembers.
+	maxKnownTrees = 64
+)
 
 // Scope is the part of a repository that one reader depends on. Its methods tell the commits that concern that reader from
 // those that do not. It is not safe for concurrent use.
@@ -18,6 +22,8 @@ type Scope struct {
 	list func(context.Context, fs.FS) ([]string, error)
 	// known holds the inputs of recent commits, newest first.
 	known []inputs
+	// byTree holds the inputs of recent commits by their root directories.
+	byTree map[plumbing.Hash]inputs
 
 	// failedCommit is the last commit whose inputs could not be listed, and failure is the reason.
 	failedCommit string
@@ -29,11 +35,22 @@ type inputs struct {
 	paths  []string
 	set    *pathSet
 	digest string
+	// files holds the entries at those paths that are files.
+	files map[string]*inputFile
+}
+
+// inputFile is a file in a scope.
+type inputFile struct {
+	treeEntry
+	// lineSum is zero until it is needed; see sumLines.
+	lineSum uint64
 }
 
 // NewScope returns the scope of a reader. The function list returns the paths of all files that the reader would open or
 // look for in a tree. Its result must depend on nothing but those files.
-func NewScope(list func(context.Context, fs.FS) ([]string, error)) *Scope { return &Scope{list: list} }
+func NewScope(list func(context.Context, fs.FS) ([]string, error)) *Scope {
+	return &Scope{list: list, byTree: map[plumbing.Hash]inputs{}}
+}
 
 // DigestWithout returns a digest of the files of a commit that are in the scope, except for the one at the given path.
 func (s *Scope) DigestWithout(ctx context.Context, c *Commit, path string) (string, error) {
@@ -44,9 +61,25 @@ func (s *Scope) DigestWithout(ctx context.Context, c *Commit, path string) (stri
 	return newPathSet(slices.DeleteFunc(slices.Clone(found.paths), func(p string) bool { return p == path })).digestOf(c)
 }
 
-// findInputs returns the inputs of a commit. A commit that has the same content at the paths of a known one has the same
-// paths too, so most commits need no file to be read.
+// findInputs returns the inputs of a commit.
 func (s *Scope) findInputs(ctx context.Context, c *Commit) (inputs, error) {
+	if found, isKnown := s.byTree[c.files.root.hash]; isKnown {
+		return found, nil
+	}
+	found, err := s.readInputs(ctx, c)
+	if err != nil {
+		return inputs{}, err
+	}
+	if len(s.byTree) == maxKnownTrees {
+		clear(s.byTree)
+	}
+	s.byTree[c.files.root.hash] = found
+	return found, nil
+}
+
+// readInputs implements findInputs. A commit that has the same content at the paths of a known one has the same paths too, so
+// most commits need no file to be read.
+func (s *Scope) readInputs(ctx context.Context, c *Commit) (inputs, error) {
 	for _, known := range s.known {
 		if isSame, err := known.matches(c); isSame || err != nil {
 			return known, err
@@ -64,9 +97,14 @@ func (s *Scope) findInputs(ctx context.Context, c *Commit) (inputs, error) {
 	if err != nil {
 		return inputs{}, err
 	}
-	found := inputs{paths: paths, set: newPathSet(paths)}
+	found := inputs{paths: paths, set: newPathSet(paths), files: map[string]*inputFile{}}
 	if found.digest, err = found.set.digestOf(c); err != nil {
 		return inputs{}, err
+	}
+	for _, path := range paths { // The digest has read these directories, so only a path itself can be at fault.
+		if entry, err := readEntry(c.files, "stat", path, func(e treeEntry) (treeEntry, error) { return e, nil }); err == nil && entry.mode.isBlob() {
+			found.files[path] = &inputFile{treeEntry: entry}
+		}
 	}
 	s.known = slices.Insert(s.known[:min(len(s.known), maxKnownInputs-1)], 0, found)
 	return found, nil
@@ -102,6 +140,9 @@ func (s *Scope) hasSameInputs(ctx context.Context, head *Commit, first, second s
 	b, err := head.Ancestor(ctx, second)
 	if err != nil {
 		return false, err
+	}
+	if other, isKnown := s.byTree[b.files.root.hash]; isKnown {
+		return other.digest == found.digest, nil
 	}
 	return found.matches(b)
 }

@@ -2,11 +2,12 @@ package gitsrc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"io/fs"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -17,26 +18,29 @@ import (
 // not been fetched.
 func (s *Scope) Identify(ctx context.Context, head *Commit, graph *Graph) (err error) {
 	defer recoverPanic(&err)
-	r := inputReader{scope: s, head: head, versions: map[string]*inputVersion{}, lineSums: map[plumbing.Hash]uint64{}}
 	graph.Inputs = map[string]string{}
+	versions := map[string]inputs{}
+	var last inputs
 	for _, hash := range graph.listDepthFirst() {
-		id, err := r.identify(ctx, hash, graph.Commits[hash].Tree)
+		found, err := s.findInputsOfAncestor(ctx, head, hash, graph.Commits[hash].Tree, last)
 		if err != nil {
 			return err
 		}
-		if id != "" {
-			graph.Inputs[hash] = id
+		if found.set != nil {
+			last = found
+			graph.Inputs[hash] = "inputs:" + found.digest // The digest is empty if none of the files exists.
+			versions[graph.Inputs[hash]] = found
 		}
 	}
 	for hash, commit := range graph.Commits {
 		if len(commit.Parents) == 0 {
 			continue
 		}
-		before, after := r.versions[graph.Inputs[commit.Parents[0]]], r.versions[graph.Inputs[hash]]
-		if before == nil || after == nil || before == after {
+		before, after := graph.Inputs[commit.Parents[0]], graph.Inputs[hash]
+		if before == "" || after == "" || before == after {
 			continue
 		}
-		if commit.Changes, err = r.compare(before, after); err != nil {
+		if commit.Changes, err = compareInputs(head, versions[before], versions[after]); err != nil {
 			return err
 		}
 		graph.Commits[hash] = commit
@@ -63,113 +67,69 @@ func (g Graph) listDepthFirst() (commits []string) {
 	return commits
 }
 
-// inputReader reads the inputs of the ancestors of one commit.
-type inputReader struct {
-	scope    *Scope
-	head     *Commit
-	versions map[string]*inputVersion
-	last     *inputVersion
-	lineSums map[plumbing.Hash]uint64
-}
-
-// inputVersion is one version of the files in a scope.
-type inputVersion struct {
-	inputs
-	id    string
-	files *treeFS
-	// blobs holds the entries at those paths that are files.
-	blobs map[string]treeEntry
-}
-
-// identify returns the ID of a commit's inputs, or an empty string. The tree is empty for a commit outside the graph.
-func (r *inputReader) identify(ctx context.Context, hash, tree string) (string, error) {
-	if err := ctx.Err(); err != nil {
-		return "", err
+// findInputsOfAncestor returns the inputs of a commit, which are likely to be the given ones, or the zero value if they are
+// unknown. The tree is empty for a commit outside the graph.
+func (s *Scope) findInputsOfAncestor(ctx context.Context, head *Commit, hash, tree string, likely inputs) (inputs, error) {
+	if found, isKnown := s.byTree[plumbing.NewHash(tree)]; isKnown || ctx.Err() != nil {
+		return found, ctx.Err()
 	}
-	if tree == "" || r.head.cache.shallow != nil {
-		if hasFiles, err := r.head.hasFiles(hash); !hasFiles || err != nil {
-			return "", err
+	if tree == "" || head.cache.shallow != nil {
+		if hasFiles, err := head.hasFiles(hash); !hasFiles || err != nil {
+			return inputs{}, err
 		}
 	}
-	if r.last != nil && plumbing.IsHash(tree) {
-		if digest, err := r.last.set.digest(r.head.files.clone(), plumbing.NewHash(tree)); err == nil && digest == r.last.digest {
-			return r.last.id, nil
+	if likely.set != nil && plumbing.IsHash(tree) {
+		files := &treeFS{cache: head.cache, limits: head.limits, dirs: map[plumbing.Hash][]treeEntry{}}
+		if digest, err := likely.set.digest(files, plumbing.NewHash(tree)); err == nil && digest == likely.digest {
+			return likely, nil
 		}
 	}
-	commit, err := r.head.readAncestor(hash)
+	commit, err := head.readAncestor(hash)
 	if err != nil {
-		return "", err
+		return inputs{}, err
 	}
-	found, err := r.scope.findInputs(ctx, commit)
+	found, err := s.findInputs(ctx, commit)
 	if isContentError(err) || isInvalidContent(ctx, err) {
-		return "", nil
+		return inputs{}, nil
 	}
-	if err != nil {
-		return "", err
-	}
-	id := "inputs:" + found.digest // The digest is empty if none of the files exists.
-	if r.versions[id] == nil {
-		version := &inputVersion{inputs: found, id: id, files: commit.files.clone()}
-		if version.blobs, err = listBlobs(commit.files, found.paths); err != nil {
-			return "", err
-		}
-		r.versions[id] = version
-	}
-	r.last = r.versions[id]
-	return id, nil
+	return found, err
 }
 
-func listBlobs(files *treeFS, paths []string) (map[string]treeEntry, error) {
-	blobs := map[string]treeEntry{}
-	for _, path := range paths {
-		entry, err := files.lookup(path)
-		if errors.Is(err, ErrDamagedCache) {
-			return nil, err
-		}
-		if err == nil && entry.mode.isBlob() {
-			blobs[path] = entry
-		}
-	}
-	return blobs, nil
-}
-
-// compare returns the value of GraphCommit.Changes for a commit that replaces one version with another.
-func (r *inputReader) compare(before, after *inputVersion) (map[string]uint64, error) {
+// compareInputs returns the value of GraphCommit.Changes for a commit that replaces one version of the inputs with another.
+func compareInputs(head *Commit, before, after inputs) (map[string]uint64, error) {
 	changes := map[string]uint64{}
 	for _, path := range slices.Concat(before.paths, after.paths) {
-		oldBlob, newBlob := before.blobs[path].hash, after.blobs[path].hash
-		if oldBlob == newBlob {
+		oldFile, newFile := cmp.Or(before.files[path], &inputFile{}), cmp.Or(after.files[path], &inputFile{})
+		if oldFile.hash == newFile.hash {
 			continue
 		}
-		oldSum, oldErr := r.sumLines(before, path)
-		newSum, newErr := r.sumLines(after, path)
-		if err := errors.Join(oldErr, newErr); err != nil {
-			return nil, err
+		if err := errors.Join(oldFile.sumLines(head), newFile.sumLines(head)); err != nil {
+			return nil, fmt.Errorf("read %s: %w", path, err)
 		}
-		changes[path] = newSum - oldSum
-		if newSum == oldSum { // Lines have only moved.
-			changes[path] = binary.BigEndian.Uint64(newBlob[:]) - binary.BigEndian.Uint64(oldBlob[:])
+		changes[path] = newFile.lineSum - oldFile.lineSum
+		if changes[path] == 0 { // Lines have only moved.
+			changes[path] = binary.BigEndian.Uint64(newFile.hash[:]) - binary.BigEndian.Uint64(oldFile.hash[:])
 		}
 	}
 	return changes, nil
 }
 
 // sumLines adds up the hashes of a file's lines. The difference between two such sums depends only on the lines that were
-// added and removed. The sum is zero for a file that is missing or exceeds the limits.
-func (r *inputReader) sumLines(version *inputVersion, path string) (uint64, error) {
-	entry, exists := version.blobs[path]
-	if sum, isCached := r.lineSums[entry.hash]; isCached || !exists {
-		return sum, nil
+// added and removed. The sum stays zero for a file that is missing or exceeds the limits.
+func (f *inputFile) sumLines(head *Commit) error {
+	if f.lineSum != 0 || f.hash.IsZero() {
+		return nil
 	}
-	data, err := version.files.clone().readBlob(path, entry)
+	if isPresent, err := head.cache.hasObject(f.hash); !isPresent || err != nil { // The cache may have become shallow.
+		return err
+	}
+	data, err := head.files.clone().readBlob(f.name, f.treeEntry)
 	if errors.Is(err, ErrDamagedCache) || isResourceError(err) {
-		return 0, &fs.PathError{Op: "read", Path: path, Err: err}
+		return err
 	}
-	var sum uint64
 	for line := range bytes.Lines(data) {
 		hash := sha256.Sum256(line)
-		sum += binary.BigEndian.Uint64(hash[:])
+		f.lineSum += binary.BigEndian.Uint64(hash[:])
 	}
-	r.lineSums[entry.hash] = sum
-	return sum, nil
+	return nil
 }

@@ -1,6 +1,7 @@
 package gitsrc
 
 import (
+	"errors"
 	"io/fs"
 	"slices"
 	"strings"
@@ -19,6 +20,9 @@ type objectStore struct {
 	objects objcache.Object
 	// added has a storage for each of those packs, newest first.
 	added []*filesystem.Storage
+	// recent holds the objects that were read last from a user's repository. go-git opens a file even for an object in its
+	// own cache. It is nil for the cache of a node, whose damage must be noticed.
+	recent objcache.Object
 }
 
 func newObjectStore(files billy.Filesystem) *objectStore {
@@ -67,15 +71,39 @@ func (s *objectStore) findStorage(h plumbing.Hash) *filesystem.Storage {
 }
 
 func (s *objectStore) HasEncodedObject(h plumbing.Hash) error {
-	return s.findStorage(h).HasEncodedObject(h)
+	if _, isRecent := s.findRecent(h); isRecent {
+		return nil
+	}
+	err := s.findStorage(h).HasEncodedObject(h)
+	if s.recent != nil && errors.Is(err, plumbing.ErrObjectNotFound) { // Only EncodedObject searches alternate object directories.
+		_, err = s.EncodedObject(plumbing.AnyObject, h)
+	}
+	return err
 }
 
 func (s *objectStore) EncodedObjectSize(h plumbing.Hash) (int64, error) {
+	if object, isRecent := s.findRecent(h); isRecent {
+		return object.Size(), nil
+	}
 	return s.findStorage(h).EncodedObjectSize(h)
 }
 
 func (s *objectStore) EncodedObject(t plumbing.ObjectType, h plumbing.Hash) (plumbing.EncodedObject, error) {
-	return s.findStorage(h).EncodedObject(t, h)
+	if object, isRecent := s.findRecent(h); isRecent && (t == plumbing.AnyObject || t == object.Type()) {
+		return object, nil
+	}
+	object, err := s.findStorage(h).EncodedObject(t, h)
+	if _, isInMemory := object.(*plumbing.MemoryObject); isInMemory && err == nil && s.recent != nil {
+		s.recent.Put(object)
+	}
+	return object, err
+}
+
+func (s *objectStore) findRecent(h plumbing.Hash) (plumbing.EncodedObject, bool) {
+	if s.recent == nil {
+		return nil, false
+	}
+	return s.recent.Get(h)
 }
 
 func (s *objectStore) DeltaObject(t plumbing.ObjectType, h plumbing.Hash) (plumbing.EncodedObject, error) {

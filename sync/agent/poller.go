@@ -44,8 +44,8 @@ type Poller struct {
 	ManifestDir string
 	// Render replaces render.OverlaysWithVariables if it is not nil.
 	Render Renderer
-	// DescribeGraph replaces clusterdir.DescribeGraph if it is not nil.
-	DescribeGraph func(ctx context.Context, dir string, head *gitsrc.Commit, graph *gitsrc.Graph) error
+	// DescribeGraph defaults to the Describer of Path.
+	DescribeGraph clusterdir.Describer
 
 	mutex     sync.Mutex
 	scope     *gitsrc.Scope

@@ -124,12 +124,11 @@ func (p *Poller) readGraph(ctx context.Context, head *gitsrc.Commit, base string
 		return cached.graph, cached.err
 	}
 	graph, err := head.Graph(ctx, base)
+	if p.DescribeGraph == nil {
+		p.DescribeGraph = clusterdir.NewDescriber(p.Path)
+	}
 	if err == nil {
-		describe := p.DescribeGraph
-		if describe == nil {
-			describe = clusterdir.DescribeGraph
-		}
-		err = describe(ctx, p.Path, head, &graph)
+		err = p.DescribeGraph(ctx, head, &graph)
 	}
 	if err == nil || errors.Is(err, gitsrc.ErrShallowHistory) {
 		p.graphs.byBase[base] = graphResult{graph, err}

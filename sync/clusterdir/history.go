@@ -8,15 +8,20 @@ import (
 	"github.com/perch-gitops/perch/gitsrc"
 )
 
-// DescribeGraph adds to a graph of head what its commits mean for the cluster in dir, which a route is planned from. Without
-// barriers, a node goes straight to the head, so nothing is read.
-func DescribeGraph(ctx context.Context, dir string, head *gitsrc.Commit, graph *gitsrc.Graph) error {
+// Describer adds to a graph of head what its commits mean for one cluster, so that a route can be planned from it.
+type Describer func(ctx context.Context, head *gitsrc.Commit, graph *gitsrc.Graph) error
+
+// NewDescriber returns the Describer of the cluster in dir. It remembers recent commits, and is not safe for concurrent use.
+func NewDescriber(dir string) Describer {
+	scope := newScope(dir)
 	hasBarrier := func(commit gitsrc.GraphCommit) bool { return commit.BarrierLines > 0 }
-	switch {
-	case !slices.ContainsFunc(slices.Collect(maps.Values(graph.Commits)), hasBarrier):
-		return nil
-	case dir == Root:
-		return newScope(dir).Identify(ctx, head, graph)
+	return func(ctx context.Context, head *gitsrc.Commit, graph *gitsrc.Graph) error {
+		switch {
+		case !slices.ContainsFunc(slices.Collect(maps.Values(graph.Commits)), hasBarrier):
+			return nil // A node goes straight to the head.
+		case dir == Root:
+			return scope.Identify(ctx, head, graph)
+		}
+		return scope.MarkUnrelated(ctx, head, graph)
 	}
-	return newScope(dir).MarkUnrelated(ctx, head, graph)
 }

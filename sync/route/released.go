@@ -18,6 +18,9 @@ func (p *planner) adoptReleasedSteps() {
 			continue
 		}
 		name := p.name(released.Commit)
+		if !p.isStep(name) && !p.complete.contains(p.steps[i].Commit, released.Commit) {
+			continue // The steps are on different branches, so each node counts the other as skipping its own.
+		}
 		if !p.isWantedBy(p.Peers, released) && (name != p.steps[i].Commit || !p.isEstimate(name)) {
 			p.route.ReleasedSteps = append(p.route.ReleasedSteps, released.Commit)
 			p.unadopted = append(p.unadopted, released)

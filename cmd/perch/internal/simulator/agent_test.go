@@ -92,7 +92,7 @@ func (n *simNode) runAgent() {
 		p.agent.Fleet = ignoresRegressions{p.agent.Fleet}
 	}
 	if w.begin.plansOnAllCommits[n.index] {
-		p.agent.Poller.DescribeGraph = removeUnrelatedBarriers
+		p.agent.Poller.DescribeGraph = newReleasedDescriber(w.begin.path)
 	}
 	if w.hasSlots() && !w.begin.keen {
 		p.agent.Fleet = &asksLess{Fleet: p.agent.Fleet, node: n}
@@ -112,13 +112,16 @@ func (n *simNode) runAgent() {
 	n.mutex.Unlock()
 }
 
-// removeUnrelatedBarriers is all that a released agent does to the history before it plans a route. On such a graph, the
+// newReleasedDescriber does all that a released agent does to the history before it plans a route. On such a graph, the
 // planner takes the parent of a barrier as its step, and recognizes neither equal inputs nor a revert without a hash.
-func removeUnrelatedBarriers(ctx context.Context, dir string, head *gitsrc.Commit, graph *gitsrc.Graph) error {
-	if dir == clusterdir.Root {
-		return nil
+func newReleasedDescriber(dir string) clusterdir.Describer {
+	scope := clusterdir.NewScope(dir)
+	return func(ctx context.Context, head *gitsrc.Commit, graph *gitsrc.Graph) error {
+		if scope == nil {
+			return nil
+		}
+		return scope.RemoveUnrelatedBarriers(ctx, head, *graph)
 	}
-	return clusterdir.NewScope(dir).RemoveUnrelatedBarriers(ctx, head, *graph)
 }
 
 // newOptions replaces everything outside the agent with the fakes of its world.

@@ -64,7 +64,7 @@ func (n *simNode) begins(p *process, file string) {
 		w.fault("blocked: node %s begins revision %s again, which it has blocked itself", n.name, inProgress.To.Short())
 	}
 	n.again(stored)
-	if begun != "" && !w.git.IsDescendant(inProgress.To.Commit, begun) {
+	if begun != "" && !w.git.IsDescendant(inProgress.To.Commit, begun) && !w.isPromotionOf(begun, inProgress.To.Commit) {
 		w.fault("accepted: node %s begins commit %s, which does not descend from %s", n.name, inProgress.To.Commit, begun)
 	}
 	if accepted, err := p.store().LoadAccepted(fakes.MainRef); err == nil && !w.git.IsDescendant(accepted.Commit, inProgress.To.Commit) {

@@ -148,8 +148,12 @@ func (w *workflow) mergeSteps() {
 // mergeOneStep merges a barrier into a branch that has moved on, whose newest commit then is the step.
 func (w *workflow) mergeOneStep() {
 	barrier := w.commit("Take a step"+barrierTrailer, w.nextStep(w.newest), w.newest)
+	parent := w.history[len(w.history)-1].parents[0]
 	w.advanceMain()
-	w.expectOrder(w.newest, barrier)
+	// If the branch begins with an unrelated commit, a released agent takes that one as the step.
+	if !w.hasReleasedAgents() || w.git.IsDescendant(w.tip, parent) {
+		w.expectOrder(w.newest, barrier)
+	}
 	w.publish(w.mergeCommits(w.mergeMessage(), barrier, w.newest, w.newest, barrier))
 }
 
@@ -234,7 +238,7 @@ func (w *workflow) splitRefusedCommit() {
 // promoteByMerge merges another branch repeatedly. That branch never gets the merges.
 func (w *workflow) promoteByMerge() {
 	tip := w.commit("Prepare", w.change(w.newest, "web"), w.newest)
-	w.publish(w.commit("Promote", w.names(tip), w.newest, tip))
+	w.promote(tip)
 	for range w.drawCount(3) {
 		w.sleepMinutes(0, 8)
 		if w.hasReleasedAgents() { // They skip these steps, so the fleet only has to keep moving.
@@ -244,8 +248,15 @@ func (w *workflow) promoteByMerge() {
 		} else {
 			tip = w.commitSteps(tip)
 		}
-		w.publish(w.commit("Promote", w.names(tip), w.newest, tip))
+		w.promote(tip)
 	}
+}
+
+func (w *workflow) promote(tip string) {
+	w.mutex.Lock()
+	w.promoted = append(w.promoted, tip)
+	w.mutex.Unlock()
+	w.publish(w.commit("Promote", w.names(tip), w.newest, tip))
 }
 
 // pushBrokenStep pushes a good step and then one that does not render or is refused. It cancels the barrier of the second

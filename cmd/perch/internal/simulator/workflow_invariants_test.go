@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -96,4 +97,16 @@ func (w *workflow) checkWarning(text string) {
 		}
 	}
 	w.fault("silent: no node has a warning with %q", text)
+}
+
+// isPromotionOf reports whether a commit is a promotion, or has the files of one, whose branch has continued with another commit.
+func (w *world) isPromotionOf(commit, later string) (found bool) {
+	if team := w.workflow.Load(); team != nil {
+		team.mutex.Lock()
+		defer team.mutex.Unlock()
+		found = slices.ContainsFunc(team.promoted, func(tip string) bool {
+			return maps.Equal(w.names(tip), w.names(commit)) && w.git.IsDescendant(later, tip)
+		})
+	}
+	return found
 }

@@ -31,6 +31,8 @@ type workflow struct {
 
 	// The mutex of the upgrade guards these fields.
 	orders []order
+	// promoted lists the commits of other branches that main has merged without any change of its own.
+	promoted []string
 	// forbidden maps each commit that no node may begin to the reason.
 	forbidden map[string]string
 }

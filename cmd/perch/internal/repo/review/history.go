@@ -35,7 +35,7 @@ func (h clusterHistory) readMergedGraph(ctx context.Context, base *gitsrc.Commit
 func (h clusterHistory) readGraph(ctx context.Context, base *gitsrc.Commit) (gitsrc.Graph, error) {
 	graph, err := h.tip.Graph(ctx, base.Hash)
 	if err == nil {
-		err = clusterdir.DescribeGraph(ctx, h.dir, h.tip, &graph)
+		err = clusterdir.NewDescriber(h.dir)(ctx, h.tip, &graph)
 	}
 	return graph, err
 }
