@@ -56,6 +56,11 @@ func (t *treeFS) readTree(name string, h plumbing.Hash) ([]treeEntry, error) {
 		return entries, nil
 	}
 	tooMany := &LimitError{What: "entries in a directory", Path: name, Limit: t.limits.FolderEntries}
+	if t.cache.isUnmanaged { // In a user's repository, it is faster to load the object than to look up its size first.
+		if _, err := t.cache.hasObject(h); err != nil {
+			return nil, err
+		}
+	}
 	size, err := t.cache.objectSize(h)
 	if err != nil {
 		return nil, err

@@ -16,6 +16,10 @@ import (
 	"github.com/go-git/go-git/v5/storage/filesystem/dotgit"
 )
 
+// maxOpenPacks is the number of packs that stay open until a Repository is garbage collected. To open one takes longer than to
+// read an object.
+const maxOpenPacks = 8
+
 // Repository is a local repository whose commits are read in the same way as on a node. It is read-only, never uses the
 // network, and may be a shallow clone. It is not safe for concurrent use.
 type Repository struct {
@@ -38,7 +42,7 @@ func OpenRepository(dir string, limits Limits) (*Repository, error) {
 	if commonDir != "" {
 		files = dotgit.NewRepositoryFilesystem(files, osfs.New(commonDir, osfs.WithBoundOS()))
 	}
-	store, isShallow, err := openStore(files, filesystem.Options{})
+	store, isShallow, err := openStore(files, filesystem.Options{MaxOpenDescriptors: maxOpenPacks})
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", gitDir, err)
 	}

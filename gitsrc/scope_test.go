@@ -176,4 +176,17 @@ func TestScope_ShallowHistory(t *testing.T) {
 	if got := listBarriers(t, running.scope, running.poll(), last); fmt.Sprint(got) != fmt.Sprint([]string{own}) {
 		t.Errorf("barriers = %v, want only %s", got, own)
 	}
+	head := running.poll()
+	graph, err := head.Graph(t.Context(), last)
+	if err == nil {
+		err = running.scope.MarkUnrelated(t.Context(), head, &graph)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for hash, commit := range graph.Commits {
+		if isRelated := hash == own || hash == last; commit.IsUnrelated == isRelated {
+			t.Errorf("commit %s (%s) is unrelated: %t", hash, commit.Subject, commit.IsUnrelated)
+		}
+	}
 }

@@ -1,7 +1,6 @@
 package gitsrc
 
 import (
-	"errors"
 	"io/fs"
 	"slices"
 	"strings"
@@ -71,14 +70,11 @@ func (s *objectStore) findStorage(h plumbing.Hash) *filesystem.Storage {
 }
 
 func (s *objectStore) HasEncodedObject(h plumbing.Hash) error {
-	if _, isRecent := s.findRecent(h); isRecent {
-		return nil
+	if s.recent != nil { // Only EncodedObject searches alternate object directories.
+		_, err := s.EncodedObject(plumbing.AnyObject, h)
+		return err
 	}
-	err := s.findStorage(h).HasEncodedObject(h)
-	if s.recent != nil && errors.Is(err, plumbing.ErrObjectNotFound) { // Only EncodedObject searches alternate object directories.
-		_, err = s.EncodedObject(plumbing.AnyObject, h)
-	}
-	return err
+	return s.findStorage(h).HasEncodedObject(h)
 }
 
 func (s *objectStore) EncodedObjectSize(h plumbing.Hash) (int64, error) {

@@ -115,18 +115,18 @@ func (a *Agent) checkStep(ctx context.Context, req *request, commit PollResult, 
 	return nil
 }
 
-// isStepRenamed reports whether other nodes now wait for this one to run the step of a released agent, so that the route must be
+// isStepRenamed reports whether other nodes now wait for this one to run a step by its alias, so that the route must be
 // planned again. It asks them at most once within maxAge.
 func (a *Agent) isStepRenamed(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) bool {
 	isAlone := req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil
-	if isAlone || len(commit.step.ReleasedSteps) == 0 || commit.step.undecided != nil {
+	if isAlone || len(commit.step.UnusedAliases) == 0 || commit.step.undecided != nil {
 		return false
 	}
 	if age := time.Since(a.stepNameCheckedAt); age >= 0 && age < maxAge {
 		return false
 	}
 	a.stepNameCheckedAt = time.Now()
-	peers, err := a.Fleet.ListNodesAt(ctx, commit.step.ReleasedSteps)
+	peers, err := a.Fleet.ListNodesDesiring(ctx, commit.step.UnusedAliases)
 	return err == nil && commit.step.IsRenamed(peers)
 }
 
@@ -186,7 +186,7 @@ func (a *Agent) barrierWarnings() (warnings []state.Warning) {
 type Neighbors interface {
 	CheckBarrier(ctx context.Context, barrier rule.Barrier) (holder *rule.Node, ignored []string, err error)
 	SamplePeers(ctx context.Context, commits []string) ([]rule.Node, error)
-	ListNodesAt(ctx context.Context, commits []string) ([]rule.Node, error)
+	ListNodesDesiring(ctx context.Context, commits []string) ([]rule.Node, error)
 	ReadVersions(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error)
 	FindRegression(ctx context.Context) (string, error)
 	WasSoaking(ctx context.Context, current status.Node, at time.Time) bool

@@ -30,6 +30,7 @@ func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
 	current.Desired = &desired.Origin
 	current.Place = &desired.Place
 	current.LaterCommits = desired.LaterCommits
+	current.ReleasedStep = desired.ReleasedStep
 	current.HasOwnRoute = desired.HasOwnRoute
 	return current
 }

@@ -1,9 +1,14 @@
 package agent_test
 
 import (
+	"os/exec"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/gitsrc/signature"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -139,5 +144,61 @@ func TestAgent_KeepsOnlyTheBarriersOfItsCluster(t *testing.T) {
 	s.sync(lifecycle.Confirmed)
 	if !strings.Contains(s.image(), "app:5") {
 		t.Errorf("the node runs %s after the cancellation", s.image())
+	}
+}
+
+func TestAgent_NamesAStepByItsLastChange(t *testing.T) {
+	s := newClusterSite(t)
+	s.commitImage("app:1", "")
+	s.sync(lifecycle.Confirmed)
+	s.commitImage("app:2", "")
+	s.commitFile("apps/web.yaml", "1", "")
+	s.commitImage("app:3", "Barrier: true")
+	s.sync(lifecycle.Confirmed)
+	s.expectChanges("app:1", "app:2", "app:3")
+}
+
+func TestAgent_TrustsAStepByItsContent(t *testing.T) {
+	key := filepath.Join(t.TempDir(), "key")
+	script := `ssh-keygen -q -t ed25519 -N '' -f "$0" && echo "* $(cat "$0.pub")" > "$0.allowed"`
+	if out, err := exec.Command("sh", "-c", script, key).CombinedOutput(); err != nil {
+		t.Fatalf("create a key: %v\n%s", err, out)
+	}
+	for name, c := range map[string]struct {
+		// The step is followed by an unrelated commit, and then by a barrier line that is no trailer.
+		signsStep, signsUnrelated, isUnrelatedMinimum, isTrusted bool
+	}{
+		"the change is signed":                {signsStep: true, isTrusted: true},
+		"the unrelated commit is signed":      {signsUnrelated: true, isTrusted: true},
+		"neither is signed":                   {},
+		"the signed one is the minimum":       {signsUnrelated: true, isUnrelatedMinimum: true, isTrusted: true},
+		"the signed one precedes the minimum": {signsStep: true, isUnrelatedMinimum: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newClusterSite(t)
+			s.git(s.tree, "config", "gpg.format", "ssh")
+			s.git(s.tree, "config", "user.signingkey", key)
+			sign := func(signs bool) { s.git(s.tree, "config", "commit.gpgsign", strconv.FormatBool(signs)) }
+			s.commitImage("app:1", "")
+			s.sync(lifecycle.Confirmed)
+			sign(c.signsStep)
+			step := s.commitImage("app:2", "")
+			sign(c.signsUnrelated)
+			unrelated := s.commitFile("apps/web.yaml", "1", "")
+			sign(true)
+			s.commitImage("app:3", "Barrier: true\n\nMore text.")
+			config := gitsrc.Config{URL: s.bare, Ref: "main", Dir: t.TempDir()}
+			config.Verify = signature.New(signature.Config{Mode: signature.ModeRequired, AllowedSigners: key + ".allowed"})
+			if c.isUnrelatedMinimum {
+				config.MinimumCommit = unrelated
+			}
+			var err error
+			if s.Poller.Source, err = gitsrc.New(config); err != nil {
+				t.Fatal(err)
+			}
+			if isTaken := s.pollRevision().Commit == step; isTaken != c.isTrusted {
+				t.Errorf("the node takes the step: %t, want %t", isTaken, c.isTrusted)
+			}
+		})
 	}
 }

@@ -97,20 +97,22 @@ func (c *Cluster) CheckBarrier(ctx context.Context, barrier rule.Barrier) (holde
 	return holder, ignored, err
 }
 
-// SamplePeers returns the other nodes of a small fleet. Of a large one, it returns a sample, the control plane, and the
-// result of ListNodesAt.
+// SamplePeers returns the other nodes of a small fleet. Of a large one, it returns a sample, the control plane, and some
+// nodes that run or desire one of the given commits.
 func (c *Cluster) SamplePeers(ctx context.Context, commits []string) ([]rule.Node, error) {
-	return c.listPeers(ctx, append([]string{LabelGroup, LabelGroup + "," + labelControlPlane}, selectNodesAt(commits)...))
+	samples := []string{LabelGroup, LabelGroup + "," + labelControlPlane}
+	return c.listPeers(ctx, slices.Concat(samples, selectByCommit(LabelCommit, commits), selectByCommit(LabelStep, commits)))
 }
 
-// ListNodesAt returns some of the other nodes that run or desire one of the given commits.
-func (c *Cluster) ListNodesAt(ctx context.Context, commits []string) ([]rule.Node, error) {
-	return c.listPeers(ctx, selectNodesAt(commits))
+// ListNodesDesiring returns some of the other nodes that desire one of the given commits.
+func (c *Cluster) ListNodesDesiring(ctx context.Context, commits []string) ([]rule.Node, error) {
+	return c.listPeers(ctx, selectByCommit(LabelStep, commits))
 }
 
-func selectNodesAt(commits []string) (selectors []string) {
+// selectByCommit returns the selectors for the nodes that observe barriers, and have one of the commits in a label.
+func selectByCommit(label string, commits []string) (selectors []string) {
 	for batch := range slices.Chunk(commits, maxSelectedCommits) {
-		selectors = append(selectors, LabelGroup+","+LabelStep+","+setSelector(LabelCommit, batch...), LabelGroup+","+setSelector(LabelStep, batch...))
+		selectors = append(selectors, LabelGroup+","+LabelStep+","+setSelector(label, batch...))
 	}
 	return selectors
 }

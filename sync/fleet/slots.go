@@ -91,6 +91,7 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 	block := c.currentBlock(node)
 	want := rule.Request{Node: c.config.Node, Commit: node.Desired.Commit, Place: *node.Place, ChangesEtcd: changesEtcd, IsRetry: isDesiredBlocked(node, block)}
 	want.LaterCommits = node.LaterCommits
+	want.ReleasedStep = node.ReleasedStep
 	want.HasOwnRoute = node.HasOwnRoute
 	want.HasRegression = node.Regression != nil
 	// A node that requests a rolled-back commit again was only backing off from it.

@@ -65,7 +65,7 @@ func (r repository) IsAncestor(commit string) bool { return commit == "older" }
 
 func (r repository) Verify(step route.Step) error {
 	isSigned := func(commit string) bool { return !slices.Contains(r.unsigned, commit) }
-	if isSigned(step.Commit) || slices.ContainsFunc(step.Vouchers, isSigned) {
+	if isSigned(step.Commit) || slices.ContainsFunc(slices.Concat(step.Vouchers, step.Copies), isSigned) {
 		return nil
 	}
 	return errors.New("unsigned")
@@ -145,4 +145,37 @@ func describe(in route.Input) string {
 		words = append(words, noticeNames[notice.Kind]+":"+notice.Step.Barrier)
 	}
 	return strings.Join(words, " ")
+}
+
+// withEqualInputs gives the commits with equal content the same inputs. Otherwise they differ in the files of other nodes.
+func withEqualInputs(in *route.Input) {
+	in.Graph.Inputs = in.Repository.(repository).contents
+}
+
+// inMonorepo is like withEqualInputs, and marks the commits as unrelated that change and cancel nothing.
+func inMonorepo(in *route.Input) {
+	withEqualInputs(in)
+	for name, commit := range in.Graph.Commits {
+		if len(commit.Parents) > 0 && in.Graph.Inputs[name] == in.Graph.Inputs[commit.Parents[0]] && len(commit.Cancels) == 0 {
+			in.Graph.Commits[name] = gitsrc.GraphCommit{Parents: commit.Parents, Tree: commit.Tree, IsUnrelated: true}
+		}
+	}
+}
+
+// withChanges makes each digit of a content the version of one file.
+func withChanges(in *route.Input) {
+	withEqualInputs(in)
+	for name, commit := range in.Graph.Commits {
+		if len(commit.Parents) == 0 {
+			continue
+		}
+		before, after := in.Graph.Inputs[commit.Parents[0]], in.Graph.Inputs[name]
+		commit.Changes = map[string]uint64{}
+		for i := range after {
+			if before[i] != after[i] {
+				commit.Changes[strconv.Itoa(i)] = 1<<(after[i]-'0') - 1<<(before[i]-'0')
+			}
+		}
+		in.Graph.Commits[name] = commit
+	}
 }

@@ -10,7 +10,7 @@ import (
 type Query struct {
 	// NeedsPeers is false if Input.Peers has no effect on the route.
 	NeedsPeers bool
-	// Contested lists the commits between a canceled barrier and its cancellation, and Route.ReleasedSteps. If Input.Peers is
+	// Contested lists the commits between a canceled barrier and its cancellation, and Route.UnusedAliases. If Input.Peers is
 	// only a sample, it must include some of the nodes that run or desire them.
 	Contested []string
 }
@@ -18,7 +18,7 @@ type Query struct {
 // NewQuery returns the query for an input whose peers are not set yet.
 func NewQuery(in Input) Query {
 	p := newPlanner(in)
-	q := Query{NeedsPeers: len(p.unadopted) > 0 || (p.position == "" && in.Graph.IsShallow), Contested: p.route.ReleasedSteps}
+	q := Query{NeedsPeers: len(p.route.UnusedAliases) > 0 || (p.position == "" && in.Graph.IsShallow), Contested: p.route.UnusedAliases}
 	for _, step := range p.steps {
 		if p.hasPassed(step) {
 			continue
@@ -80,7 +80,9 @@ func (p *planner) isFinished(step Step) bool {
 // listUnpassed returns the voters that are not known to have passed a barrier.
 func (p *planner) listUnpassed(barrier rule.Barrier) []rule.Node {
 	return slices.DeleteFunc(slices.Clone(p.voters), func(peer rule.Node) bool {
-		return p.contains(peer.Commit, barrier.Commit) || barrier.IsSkippedBy(peer)
+		// A merge may have moved the step since a node ran the parent. That node only seems to skip it, until it polls again.
+		isSkipping := barrier.IsSkippedBy(peer) && peer.Commit != p.firstParent(barrier.Commit)
+		return p.contains(peer.Commit, barrier.Commit) || isSkipping
 	})
 }
 

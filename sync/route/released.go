@@ -4,47 +4,32 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
-	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// Released agents plan on the complete history, so their step may be an unrelated commit. They wait for other nodes to run
-// that very commit, and know blocks only by its hash. A node therefore takes their step whenever another node asks for it.
+// Released agents plan on the complete history, so they may know a step by an unrelated commit. They wait for other nodes to
+// run that very commit, and recognize blocks only by its hash. A node therefore uses that alias once another node desires it.
 
-// adoptReleasedSteps replaces steps with those of released agents, as far as the other nodes need that.
-func (p *planner) adoptReleasedSteps() {
+// findAliases determines the steps of released agents, and which of them the node uses instead of its own.
+func (p *planner) findAliases() {
 	for _, released := range p.complete.findSteps() {
-		i := slices.IndexFunc(p.steps, func(step Step) bool { return step.Barrier == released.Barrier })
-		if i < 0 || p.steps[i].Commit == released.Commit || p.hasPassed(released) {
-			continue
-		}
-		name := p.name(released.Commit)
-		if !p.isStep(name) && !p.complete.contains(p.steps[i].Commit, released.Commit) {
-			continue // The steps are on different branches, so each node counts the other as skipping its own.
-		}
-		if !p.isWantedBy(p.Peers, released) && (name != p.steps[i].Commit || !p.isEstimate(name)) {
-			p.route.ReleasedSteps = append(p.route.ReleasedSteps, released.Commit)
-			p.unadopted = append(p.unadopted, released)
-			continue
-		}
-		p.steps[i] = p.newStep(name, released.Barrier)
-		if name != released.Commit {
+		p.releasedSteps[released.Barrier] = released.Commit
+		switch name := p.name(released.Commit); {
+		case name == released.Commit, !p.isStep(name), p.hasPassed(released):
+		case p.isEstimate(name), isDesired(p.Peers, released.Commit):
 			p.aliases[name] = released.Commit
+		default:
+			p.route.UnusedAliases = append(p.route.UnusedAliases, released.Commit)
 		}
 	}
-	p.sortSteps(p.steps)
 }
 
-// isWantedBy reports whether another node depends on the step of a released agent. If that step is not merely another name for
-// this node's, to desire it is no proof, because it may have been the head.
-func (p *planner) isWantedBy(peers []rule.Node, released Step) bool {
-	isOtherName := p.isStep(p.name(released.Commit)) && p.name(released.Commit) != released.Commit
-	return slices.ContainsFunc(peers, func(peer rule.Node) bool {
-		if isOtherName {
-			return peer.DesiredCommit == released.Commit
-		}
-		isWaiting := peer.WaitingFor == lifecycle.CheckBarrier && p.contains(p.name(peer.DesiredCommit), released.Barrier)
-		return isWaiting && peer.Commit == released.Commit
-	})
+// IsRenamed reports whether another node has begun to desire one of UnusedAliases since the route was planned.
+func (r Route) IsRenamed(peers []rule.Node) bool {
+	return slices.ContainsFunc(r.UnusedAliases, func(alias string) bool { return isDesired(peers, alias) })
+}
+
+func isDesired(peers []rule.Node, commit string) bool {
+	return slices.ContainsFunc(peers, func(peer rule.Node) bool { return peer.DesiredCommit == commit })
 }
 
 // isEstimate reports whether nodes that have more of the history may find an earlier last change than the given one.
@@ -60,9 +45,4 @@ func (p *planner) isEstimate(change string) bool {
 func (p *planner) mustRepeat(step Step) bool {
 	alias := p.aliases[step.Commit]
 	return step.Commit == p.Running && alias != p.confirmed && p.complete.contains(alias, p.confirmed)
-}
-
-// IsRenamed reports whether other nodes have begun to ask for one of ReleasedSteps since the route was planned.
-func (r Route) IsRenamed(peers []rule.Node) bool {
-	return r.planner != nil && slices.ContainsFunc(r.planner.unadopted, func(step Step) bool { return r.planner.isWantedBy(peers, step) })
 }

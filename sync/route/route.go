@@ -68,8 +68,10 @@ type Route struct {
 	// UnplacedPeer names a node on another version of the history that may have finished the first step. The route is only
 	// provisional until that node has found its place in this one.
 	UnplacedPeer string
-	// ReleasedSteps lists the commits that released agents would run instead of the node's steps; see IsRenamed.
-	ReleasedSteps []string
+	// UnusedAliases lists the unrelated commits by which released agents would know the node's steps; see IsRenamed.
+	UnusedAliases []string
+	// ReleasedStep is the commit that released agents run instead of the first step, if it is more than an alias.
+	ReleasedStep string
 
 	planner *planner
 }
@@ -95,6 +97,9 @@ func Plan(in Input) (Route, error) {
 		if alias := p.aliases[next]; alias != "" { // A node that desires the step by an earlier name has yet to evaluate it.
 			earlier := p.complete.findAncestors(alias)
 			p.route.LaterCommits = slices.DeleteFunc(p.route.LaterCommits, func(commit string) bool { return earlier[commit] && p.name(commit) == next })
+		}
+		if released := p.releasedSteps[steps[0].Barrier]; p.name(released) != next {
+			p.route.ReleasedStep = released
 		}
 		if !p.isFinished(steps[0]) && next != p.position {
 			p.route.UnplacedPeer = p.findUnplacedPeer(steps[0])
@@ -130,8 +135,8 @@ type planner struct {
 	confirmed string
 	// aliases maps steps to the unrelated commits as which the node runs them.
 	aliases map[string]string
-	// unadopted lists the steps of released agents that no other node asks for.
-	unadopted []Step
+	// releasedSteps maps each barrier to the step that released agents take for it.
+	releasedSteps map[string]string
 
 	steps         []Step
 	cancellations map[string]string
@@ -150,7 +155,7 @@ type planner struct {
 }
 
 func newPlanner(in Input) *planner {
-	p := &planner{Input: in, confirmed: in.Running, aliases: map[string]string{}, deadEnds: map[string]error{}}
+	p := &planner{Input: in, confirmed: in.Running, aliases: map[string]string{}, releasedSteps: map[string]string{}, deadEnds: map[string]error{}}
 	p.history, p.reduction = reduce(in.Graph)
 	p.Running = p.name(in.Running)
 	p.Entered = mapCommits(in.Entered, p.name)
@@ -158,7 +163,7 @@ func newPlanner(in Input) *planner {
 		p.cancellations = p.findCancellations()
 	}
 	p.locate()
-	p.adoptReleasedSteps()
+	p.findAliases()
 	p.floor = p.position
 	if p.floor == "" {
 		p.floor = p.Root

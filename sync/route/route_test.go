@@ -90,7 +90,7 @@ func TestPlan_LetsContentDecide(t *testing.T) {
 	runCases(t, map[string]routeCase{
 		"a revert to the running content skips the steps": {history: "a:v1 b:v2! c:v3! d:v1", want: "wait:b d"},
 		"so does one with further commits":                {history: "a:v1 b:v2! c:v3! d:v1 e:7", want: "wait:b e"},
-		"so does a revert to content that is ahead":       {history: "a:1 b:2 c:3 d:4! e:2 f:5 g:6!", want: "f g"},
+		"so does a revert to content that is ahead":       {history: "a:1 b:2 c:3 d:4! e:2 f:5 g:6!", change: withEqualInputs, want: "f g"},
 		"a broken step is skipped too":                    {history: "a:1 b:bad c:3! d:1 e:4", want: "e"},
 		"a reverted revert restores the steps":            {history: "a:1 b:2 c:3! d:1~c e:3~d", want: "b e"},
 		"steps that change nothing are kept":              {history: "a:1 b:1 c:1! d:1! e:2", want: "b c e"},
@@ -120,10 +120,10 @@ func TestPlan_KeepsStepsOfASecondAttempt(t *testing.T) {
 	runCases(t, map[string]routeCase{
 		"a node before both attempts takes only the second": {history: repeated, want: "e f"},
 		"a node that completed the first skips the second":  {history: repeated, running: "c", want: "f"},
-		"the revert may restore content that is ahead":      {history: "a:0 z:1 b:2 c:3! d:1 e:4 f:3!", want: "e f"},
+		"the revert may restore content that is ahead":      {history: "a:0 z:1 b:2 c:3! d:1 e:4 f:3!", change: withEqualInputs, want: "e f"},
 		"the second attempt may be merged":                  {history: "a:1 b:2 c:3! d:1 x:4 y:5!<d m:3<x,y", want: "x m"},
 		"the second attempt may be reverted too":            {history: repeated + " g:1 h:4", want: "h"},
-		"a branch that changes nothing reverts nothing":     {history: "a:1 b:2 c:3 x:1<a m:3<c,x d:4 e:5! f:2", want: "f"},
+		"a branch that changes nothing reverts nothing":     {history: "a:1 b:2 c:3 x:1<a m:3<c,x d:4 e:5! f:2", change: withEqualInputs, want: "f"},
 	})
 }
 
@@ -171,6 +171,8 @@ func TestPlan_NeverGoesBehind(t *testing.T) {
 		"workers do not decide for a control plane": {history: rotation, peers: []rule.Node{newNode("a"), newNode("d", worker), newNode("d", worker)}, want: "b c d"},
 		"workers that are down do not count": {history: rotation, peers: []rule.Node{newNode("d"), newNode("a", worker, down)}, want: "d",
 			change: func(in *route.Input) { in.IsControlPlane = false }},
+		"a node that has not seen the step move has not passed": {
+			history: "a:1 b:2 c:3! x:4<b m:5<x,c", peers: []rule.Node{newNode("c"), newNode("b", desires("c"))}, want: "x m"},
 		"it skips only as far as the guards allow":              {history: "a:v1 b:5 c:v2! d:v2! e:v3! f:v4!", peers: controlPlane("f", "f"), want: "d e f"},
 		"a finished step that is broken is not used":            {history: "a:1 b:bad c:3!", peers: controlPlane("c", "c"), want: "c"},
 		"a reverted step is not used to please a guard":         {history: "a:v1 b:v2 c:v2! d:v1 e:v3", peers: controlPlane("e", "e"), want: "e"},

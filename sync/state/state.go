@@ -40,6 +40,8 @@ type Revision struct {
 	Place nodeselect.Place
 	// LaterCommits lists the known commits that do not precede Commit. It is empty if Commit is the newest.
 	LaterCommits []string
+	// ReleasedStep is the earlier commit that a released agent may run instead of Commit, before the same barrier.
+	ReleasedStep string
 	// HasOwnRoute is true if a released agent would take other steps than this node.
 	HasOwnRoute bool
 }

@@ -50,16 +50,17 @@ func (b Barrier) DescribeWait(commit string, node Node) string {
 }
 
 // AtStep returns the node as it counts for a request on a way with barriers. A node that runs or has evaluated a later
-// commit is past the requested one. So is a released agent that will not stop there, or that is waiting for the requesting
-// node to run a step that is not on its route.
+// commit is past the requested one. So is a released agent that will not stop there, that has taken another step for the
+// same barrier, or that is waiting for the requesting node to run a step that is not on its route.
 func (w Request) AtStep(node Node) Node {
 	isStep := len(w.LaterCommits) > 0
 	hasOtherRoute := w.HasOwnRoute && !node.PlansRoutes
 	isIgnored := (isStep && (!node.KnowsBarriers || hasOtherRoute)) || (hasOtherRoute && node.WaitingFor == lifecycle.CheckBarrier)
+	hasTakenOtherStep := w.ReleasedStep != "" && node.Commit == w.ReleasedStep && slices.Contains(w.LaterCommits, node.DesiredCommit)
 	if isIgnored || slices.Contains(w.LaterCommits, node.DesiredCommit) {
 		node.DesiredCommit = w.Commit
 	}
-	if isIgnored || slices.Contains(w.LaterCommits, node.Commit) {
+	if isIgnored || hasTakenOtherStep || slices.Contains(w.LaterCommits, node.Commit) {
 		node.Commit = w.Commit
 	}
 	return node

@@ -34,6 +34,8 @@ type Request struct {
 
 	// LaterCommits lists the known commits that do not precede Commit. It is empty if Commit is the newest.
 	LaterCommits []string
+	// ReleasedStep is the earlier commit that a released agent may run instead of Commit, before the same barrier.
+	ReleasedStep string
 	// HasOwnRoute is true if an agent that does not plan routes would take other steps than the node.
 	HasOwnRoute bool
 

@@ -168,6 +168,10 @@ func (w *workflow) squashOneStep() {
 func (w *workflow) pullOverSteps() {
 	local := w.commit("Change something else", w.change(w.newest, "proxy"), w.newest)
 	w.pushDirectly()
+	// If the merge discarded all that was pushed, the colleague's commit would be the last change.
+	if w.begin.path != "" && maps.Equal(w.names(w.newest).on("n1"), w.names(local).on("n1")) {
+		w.publish(w.commit("Change something more", w.change(w.newest, "web"), w.newest))
+	}
 	w.sleepMinutes(0, 8)
 	w.publish(w.mergeCommits("Merge branch 'main'", w.newest, local, local, w.newest))
 }
