@@ -165,7 +165,8 @@ func clone(t *testing.T) *gittest.Repo {
 	return work
 }
 
-func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
+func findPerch(t *testing.T) string {
+	t.Helper()
 	perch := os.Getenv("PERCH") // as make has built it
 	if perch == "" {
 		perch = filepath.Join(t.TempDir(), "perch")
@@ -178,7 +179,11 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 	if _, err := os.Stat(perch); err != nil { // by which go test sees that it has changed, too
 		t.Fatal(err)
 	}
-	for host, p := range pipelines(t, perch) {
+	return perch
+}
+
+func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
+	for host, p := range pipelines(t, findPerch(t)) {
 		t.Run(host, func(t *testing.T) {
 			work := clone(t)
 			if err := p.run(t, work.Dir); err != nil {
@@ -208,6 +213,28 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 			if err := p.run(t, work.Dir); err == nil {
 				t.Error("a field that does not exist passes")
 			}
+		})
+	}
+}
+
+func TestPipelines_RefuseStepsThatLackAChangeOfTheTarget(t *testing.T) {
+	for host, p := range pipelines(t, findPerch(t)) {
+		t.Run(host, func(t *testing.T) {
+			work := clone(t)
+			for _, tags := range [][2]string{{"v1.37.2", "v1.37.3"}, {"v1.37.3", "v1.37.4"}} {
+				work.Edit("overlays/control-plane/kustomization.yaml", "newTag: "+tags[0], "newTag: "+tags[1])
+				work.CommitAll("A step\n\nBarrier: true")
+			}
+			origin := &gittest.Repo{T: t, Dir: work.Git("remote", "get-url", "origin")}
+			origin.Edit("base/etcd.yaml", "hostNetwork: true", "hostNetwork: true\n  enableServiceLinks: false")
+			origin.CommitAll("Another change")
+			if host == "GitHub" { // It checks out the result of the merge.
+				work.Git("pull", "-q", "--no-rebase", "--no-edit", "origin", "main")
+			}
+			if err := p.run(t, work.Dir); err == nil {
+				t.Error("steps that the nodes would merge pass")
+			}
+			p.wantComment(t, "rebase the branch")
 		})
 	}
 }

@@ -90,6 +90,8 @@ func newFleetCompletion(listNames func(fleet.Fleet) []string) completionFunc {
 	return func(o *cli.Options, cmd *cobra.Command) []string {
 		var cluster fleetcmd.ClusterFlags
 		cluster.Kubeconfig, _ = cmd.Flags().GetString("kubeconfig")
+		cluster.Context, _ = cmd.Flags().GetString("context")
+		cluster.Path, _ = cmd.Flags().GetString("path")
 		cluster.Namespace, _ = cmd.Flags().GetString("namespace")
 		c, err := cluster.ToReadConfig(o)
 		if err != nil {

@@ -26,8 +26,9 @@ fleet:
   - cd "$CI_PROJECT_DIR"
   script:
   - git fetch -q origin "+refs/heads/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME:refs/remotes/origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME"
-  # HEAD is the unmerged source branch, so both commands compare it with the merge base.
-  - base=$(git merge-base "origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" HEAD)
+  - base=origin/$CI_MERGE_REQUEST_TARGET_BRANCH_NAME
+  # HEAD is the unmerged source branch, but the nodes get the result of the merge.
+  - git -c user.name=perch -c user.email=perch@example.com merge -q --no-edit "$base"
   # Only a usage error, which is exit code 2, ends the job here.
   - perch diff "$base" HEAD . -o markdown > perch.md || [ $? -ne 2 ]
   - cat perch.md

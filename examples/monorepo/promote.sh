@@ -1,13 +1,15 @@
 #!/bin/bash
 # Promotes a commit to production once every node of staging has run it for a while, and then waits for production.
 #
-# Usage: promote.sh COMMIT, in a full clone that may push the branch production. STAGING_KUBECONFIG and
+# Usage: promote.sh COMMIT, at the root of a full clone that may push the branch production. STAGING_KUBECONFIG and
 # PRODUCTION_KUBECONFIG name kubeconfigs that may read Nodes and Leases. SOAK is the time on staging, 10m by default.
 set -euo pipefail
+staging=control-planes/staging
+production=control-planes/production
 commit=$(git rev-parse --verify "$1^{commit}")
 
 # This fails if staging refuses the commit or rolls it back, or if a Pod begins to fail after it.
-result=$(perch fleet wait "$commit" --soak "${SOAK:-10m}" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
+result=$(perch fleet wait "$commit" --path "$staging" --soak "${SOAK:-10m}" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
   code=$?
   echo "$result"
   exit "$code"
@@ -19,6 +21,13 @@ if ! grep -Eq '"ahead": ?0\b' <<< "$result"; then
   exit 0
 fi
 
+# Staging now runs exactly this commit, so production may rise to the versions that it has there. Exit code 6 means a change.
+git fetch -q origin refs/heads/production
+perch diff "$(git rev-parse FETCH_HEAD)" "$commit" "$production" --not-above "$staging" || {
+  code=$?
+  [ "$code" -eq 6 ] || exit "$code"
+}
+
 # Without --force, Git only ever moves the branch forward.
 git push origin "$commit:refs/heads/production"
-perch fleet wait "$commit" --fetch --kubeconfig "$PRODUCTION_KUBECONFIG"
+perch fleet wait "$commit" --path "$production" --fetch --kubeconfig "$PRODUCTION_KUBECONFIG"

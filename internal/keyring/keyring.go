@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/sops"
 )
 
 // Keyring holds the keys of one API server.
@@ -37,6 +38,26 @@ func Read(server controlplane.Settings, readFile func(string) ([]byte, error)) K
 		k.signingKey = keys[0]
 	}
 	return k
+}
+
+// ReadNames is like Read for a configuration in which sops may have encrypted the secrets. The result has only the names of
+// the encryption keys, and is unknown if those are encrypted too.
+func ReadNames(server controlplane.Settings, readFile func(string) ([]byte, error)) Keyring {
+	file := server.Get(controlplane.EncryptionConfigFlag)
+	encryption := readEncryptionKeys(file, readFile)
+	// A file that is encrypted as a whole seems to have no rules.
+	if server.IncompleteReason != "" || (file != "" && len(encryption) == 0) {
+		return Keyring{}
+	}
+	for resource, keys := range encryption {
+		for i := range keys {
+			if sops.HasEncryptedValue([]byte(resource + keys[i].Prefix)) {
+				return Keyring{}
+			}
+			keys[i].Secret = ""
+		}
+	}
+	return Keyring{encryption: encryption}
 }
 
 // FromEncryptionConfig returns a keyring in which only the encryption keys are known.

@@ -170,3 +170,30 @@ func TestSurvey_FindsObjectsAtRisk(t *testing.T) {
 		}
 	})
 }
+
+func TestReadNames_ComparesKeysThatSOPSHasEncrypted(t *testing.T) {
+	const encrypted = `"ENC[AES256_GCM,data:`
+	read := func(config string) keyring.Keyring {
+		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Command: []string{"kube-apiserver", "--encryption-provider-config=/config"}}}}}
+		server, _ := controlplane.Find(pod, controlplane.APIServer)
+		return keyring.ReadNames(server.Settings, func(string) ([]byte, error) { return []byte(config), nil })
+	}
+	withKey := func(name, secret string) string {
+		return "resources: [{resources: [secrets], providers: [{secretbox: {keys: [{name: " + name + ", secret: " + encrypted + secret + `]"}]}}]}]`
+	}
+	for name, c := range map[string]struct {
+		next       string
+		isConflict bool
+	}{
+		"another key":                         {withKey("b", "1"), true},
+		"the same key with a new ciphertext":  {withKey("a", "2"), false},
+		"a name that is encrypted":            {withKey(encrypted+`3]"`, "1"), false},
+		"a file that is encrypted as a whole": {"data: " + encrypted + `4]"`, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := read(withKey("a", "1")).CheckReplacement(read(c.next), "another", nil); (err != nil) != c.isConflict {
+				t.Errorf("error = %v", err)
+			}
+		})
+	}
+}

@@ -65,6 +65,10 @@ func (k Keyring) Equal(other Keyring) bool {
 	return reflect.DeepEqual(k.summarizeWith(k.signingKey), other.summarizeWith(k.signingKey))
 }
 
+// Advice tells users how to avoid the errors of CheckReplacement.
+const Advice = "every API server must have a key before any of them uses it, and keep it until none does, " +
+	"so add, use and remove a key in separate commits, with barriers between them"
+
 // CheckReplacement returns an error if replacing the keys k with next would leave one of two API servers unable to read
 // what the other one encrypts or signs. It ignores conflicts that the replacement does not introduce.
 //

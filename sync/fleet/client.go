@@ -59,7 +59,8 @@ func loadEndpoints(c Config, timeout time.Duration) ([]*endpoint, error) {
 func (c Config) loadRESTConfig() (*rest.Config, error) {
 	switch {
 	case c.IsOperator:
-		return readOperatorKubeconfig(c.Kubeconfig)
+		config, _, err := readOperatorKubeconfig(c.Kubeconfig, c.Context)
+		return config, err
 	case c.Kubelet != nil:
 		return readKubeletIdentity(c)
 	default:

@@ -32,6 +32,10 @@ type Config struct {
 	// IsOperator is true if Kubeconfig belongs to an operator. It is then a path list like $KUBECONFIG, and is loaded
 	// the way kubectl loads it.
 	IsOperator bool
+	// Context replaces the current context of an operator's kubeconfig if it is not empty.
+	Context string
+	// ExpectedPath, if not empty, is the directory that an operator expects the nodes to follow; see Identity.Paths.
+	ExpectedPath string
 	// Kubelet is set if Kubeconfig belongs to the kubelet, and the agent impersonates its own user with that credential.
 	Kubelet *KubeletIdentity
 	// Node is the name of this node's Node object.

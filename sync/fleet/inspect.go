@@ -16,7 +16,8 @@ import (
 // Fleet is the state of a fleet as read from its cluster at one point in time.
 type Fleet struct {
 	// Time is the API server's time, since the local clock may be wrong.
-	Time time.Time
+	Time     time.Time
+	Identity Identity
 	// Members lists the nodes whose agents use rollout slots.
 	Members []Member
 	Slots   []rule.Slot
@@ -30,7 +31,8 @@ type Fleet struct {
 	Uncoordinated []string
 }
 
-// Inspect reads the state of a fleet. It requires only read access to Nodes and Leases.
+// Inspect reads the state of a fleet. It requires only read access to Nodes and Leases. It returns a *WrongClusterError
+// if the cluster is not the expected one.
 func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	f := Fleet{Time: time.Now()}
 	client, err := newAPIClient(c, defaultTimeouts.request)
@@ -39,6 +41,9 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	}
 	defer client.close()
 	if f.Members, err = client.listNodes(ctx, LabelGroup); err != nil {
+		return f, err
+	}
+	if f.Identity, err = c.identify(f.Members); err != nil {
 		return f, err
 	}
 	if f.Slots, err = client.listSlots(ctx); err != nil {

@@ -110,6 +110,8 @@ type Member struct {
 	Steps []string
 	// Path is the directory of the fleet file that the node follows. It is empty for the root.
 	Path string
+	// HasPath is false if the agent has not published Path.
+	HasPath bool
 	// WatchesPods is false if the agent does not check its Pods between changes, as released agents do not.
 	WatchesPods bool
 	FailingPods []FailingPod
@@ -190,7 +192,9 @@ func parseMember(n *corev1.Node) Member {
 		m.Steps, m.PlansRoutes = parseRoute(annotations[AnnotationRoute], m.DesiredCommit)
 	}
 	if m.PlansRoutes { // An older agent leaves the annotation outdated after a downgrade.
-		m.Path, _ = clusterdir.Clean(annotations[AnnotationPath])
+		var err error
+		m.Path, err = clusterdir.Clean(annotations[AnnotationPath])
+		m.HasPath = err == nil && annotations[AnnotationPath] != ""
 	}
 	if !m.runsOlderAgent() {
 		m.AgentVersion = annotations[AnnotationAgentVersion]

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -12,8 +13,8 @@ import (
 
 // readOperatorKubeconfig loads an operator's kubeconfig like kubectl. Exec plugins are allowed, and if list names
 // several files, as in $KUBECONFIG, the first file to set a value wins. File permissions are not checked, since the
-// files are read by their owner.
-func readOperatorKubeconfig(list string) (*rest.Config, error) {
+// files are read by their owner. An empty context selects the current one.
+func readOperatorKubeconfig(list, context string) (_ *rest.Config, selected string, _ error) {
 	paths := filepath.SplitList(list)
 	found := false
 	for _, path := range paths {
@@ -22,22 +23,26 @@ func readOperatorKubeconfig(list string) (*rest.Config, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("kubeconfig: %w", err)
+			return nil, "", fmt.Errorf("kubeconfig: %w", err)
 		}
 		found = true
 		file.Close() //nolint:errcheck // The file was opened only to check that it is readable.
 	}
 	if !found {
-		return nil, fmt.Errorf("kubeconfig: none of the files in %s exist", list)
+		return nil, "", fmt.Errorf("kubeconfig: none of the files in %s exist", list)
 	}
 	file, err := (&clientcmd.ClientConfigLoadingRules{Precedence: paths}).Load()
 	if err != nil {
 		// The parser's error is dropped because it may quote the file's contents.
-		return nil, fmt.Errorf("kubeconfig %s: not a valid kubeconfig", list)
+		return nil, "", fmt.Errorf("kubeconfig %s: not a valid kubeconfig", list)
 	}
+	if context != "" && file.Contexts[context] == nil {
+		return nil, "", fmt.Errorf("kubeconfig %s: context %q does not exist", list, context)
+	}
+	file.CurrentContext = cmp.Or(context, file.CurrentContext)
 	config, err := restConfig(file)
 	if err != nil {
-		return nil, fmt.Errorf("kubeconfig %s: %w", list, err)
+		return nil, "", fmt.Errorf("kubeconfig %s: %w", list, err)
 	}
-	return config, nil
+	return config, file.CurrentContext, nil
 }

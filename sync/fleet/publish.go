@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -36,7 +37,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationBackups] = encodeBackups(node)
 	annotations[AnnotationUpgradeWarnings] = encodeUpgradeWarnings(node)
 	annotations[AnnotationAgentVersion] = c.config.Version
-	annotations[AnnotationPath] = c.config.Path
+	annotations[AnnotationPath] = cmp.Or(c.config.Path, rootPath)
 	addStep(node, labels, annotations)
 	if desired := commitOrEmpty(node.Desired); desired != "" {
 		annotations[AnnotationDesired] = desired

@@ -20,9 +20,12 @@ const (
 	AnnotationVersions = "perch/versions"
 	// AnnotationAgentVersion holds the version of perch.
 	AnnotationAgentVersion = "perch/agent-version"
-	// AnnotationPath holds source.path, if it is set.
+	// AnnotationPath holds source.path, or rootPath. Released agents omit the latter.
 	AnnotationPath = "perch/path"
 )
+
+// rootPath stands for the root of the repository where an empty string means that the path is unknown.
+const rootPath = "."
 
 // versionsCache holds the result of the last ReadVersions.
 type versionsCache struct {

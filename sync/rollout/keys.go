@@ -43,9 +43,11 @@ func (s SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Duratio
 	}
 	for _, other := range others {
 		if err := current.CheckReplacement(next, other.name, other.keys); err != nil {
-			reason := fmt.Sprintf("commit %s is waiting because %v; every API server must have a key before any of them uses it, and keep it "+
-				"until none does, so add, use and remove a key in separate commits; to proceed anyway, run `perch sync --alone`", p.next.ShortCommit(), err)
-			return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckSkew, Reason: reason, RetryAt: time.Now().Add(skewRetryInterval)}}
+			reason := fmt.Sprintf("commit %s is waiting because %v; %s; to proceed anyway, run `perch sync --alone`", p.next.ShortCommit(), err, keyring.Advice)
+			wait := state.Wait{Check: lifecycle.CheckSkew, Reason: reason, RetryAt: time.Now().Add(skewRetryInterval)}
+			// If the change conflicts with this node's own keys, the other nodes cannot go first either.
+			wait.NeedsCommit = current.CheckReplacement(next, other.name, nil) != nil
+			return &PreflightError{Wait: wait}
 		}
 	}
 	return nil
@@ -64,6 +66,8 @@ func (s SkewChecker) listOtherAPIServers(ctx context.Context, p *plan, maxAge ti
 			switch published := node.Published; {
 			case published != nil && published.Keys != nil && node.IsInGroup:
 				others = append(others, otherAPIServer{name: "the API server of " + node.Name, keys: published.Keys})
+			case published != nil && published.Keys != nil && node.IsReady: // It serves requests, whether or not perch still runs there.
+				others = append(others, otherAPIServer{name: "the API server of " + node.Name + ", in no rollout group but ready,", keys: published.Keys})
 			case published != nil && (published.Keys != nil || published.Running.APIServer != ""), published == nil && node.IsControlPlane:
 				others = append(others, unknown)
 			}

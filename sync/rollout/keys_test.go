@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -51,6 +52,11 @@ func (m keyedMachine) writeKeyFile(name, content string) {
 // applyKeys applies a revision with keys such as "new-old", of which the first one encrypts. It returns the error's text.
 func (m keyedMachine) applyKeys(keys string, want lifecycle.Outcome) string {
 	m.t.Helper()
+	return fmt.Sprint(m.tryKeys(keys, want))
+}
+
+func (m keyedMachine) tryKeys(keys string, want lifecycle.Outcome) error {
+	m.t.Helper()
 	config := "resources:\n- resources: [secrets]\n  providers:\n"
 	for name := range strings.SplitSeq(keys, "-") {
 		config += fmt.Sprintf("  - secretbox: {keys: [{name: %s, secret: %[1]s}]}\n", name)
@@ -65,7 +71,7 @@ func (m keyedMachine) applyKeys(keys string, want lifecycle.Outcome) string {
 		m.t.Fatal(err)
 	}
 	set := render.Manifests{manifest}
-	return fmt.Sprint(m.apply(state.Revision{Source: state.SourceGit, Origin: state.Origin{Commit: keys, Digest: set.Digest()}, Manifests: set}, want))
+	return m.apply(state.Revision{Source: state.SourceGit, Origin: state.Origin{Commit: keys, Digest: set.Digest()}, Manifests: set}, want)
 }
 
 func (m keyedMachine) publish() *guard.NodeVersions {
@@ -106,6 +112,31 @@ func TestRollout_KeyReachesEveryAPIServerFirst(t *testing.T) {
 		wantText(t, m.applyKeys("new-old", lifecycle.Held), "judged by this node's current keys")
 		m.applyKeys("old-new", lifecycle.Confirmed)
 		m.applyKeys("new-old", lifecycle.Confirmed)
+	})
+	t.Run("a node outside its group counts with its own keys while it is ready", func(t *testing.T) {
+		m := newKeyedMachine(t, "old")
+		other := guard.ClusterNode{Name: "cp-2", IsControlPlane: true, IsReady: true, Published: newKeyedMachine(t, "old").publish()}
+		m.joinCluster(nil)
+		m.ReadVersions = func(context.Context, time.Duration) ([]guard.ClusterNode, error) {
+			return []guard.ClusterNode{other}, nil
+		}
+		m.applyKeys("old-new", lifecycle.Confirmed)
+		wantText(t, m.applyKeys("new-old", lifecycle.Held), "the API server of cp-2, in no rollout group but ready, does not have")
+		other.IsReady = false
+		m.applyKeys("new-old", lifecycle.Confirmed)
+	})
+	t.Run("only a change that no node can make first needs another commit", func(t *testing.T) {
+		m := newKeyedMachine(t, "old")
+		m.joinCluster(newKeyedMachine(t, "old").publish)
+		needsCommit := func() bool {
+			preflight, ok := errors.AsType[*rollout.PreflightError](m.tryKeys("new-old", lifecycle.Held))
+			return ok && preflight.Wait.NeedsCommit
+		}
+		atOnce := needsCommit()
+		m.applyKeys("old-new", lifecycle.Confirmed)
+		if afterStep := needsCommit(); !atOnce || afterStep {
+			t.Errorf("NeedsCommit is %t without the first step and %t after it", atOnce, afterStep)
+		}
 	})
 	t.Run("a single API server needs no steps", func(t *testing.T) {
 		newKeyedMachine(t, "old").applyKeys("new-old", lifecycle.Confirmed)

@@ -96,6 +96,8 @@ type Wait struct {
 	RetryAt time.Time `json:"again,omitzero"`
 	// Until, if set, is when the wait expires.
 	Until time.Time `json:"until,omitzero"`
+	// NeedsCommit is true if the other nodes wait in the same way, so that only another commit ends the wait.
+	NeedsCommit bool `json:"needsCommit,omitempty"`
 }
 
 // SaveLastSync replaces the record atomically but without fsync. Frequent polls must not slow down etcd's disk, and

@@ -89,8 +89,8 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 	origin.CommitAll("Add the clusters")
 	origin.Git("branch", "production")
 	url, _ := origin.Serve("127.0.0.1")
-	staging := startCluster(t, perch, fmt.Sprintf("url: %q, path: clusters/staging", url))
-	production := startCluster(t, perch, fmt.Sprintf("url: %q, path: clusters/production, ref: production", url))
+	staging := startCluster(t, perch, fmt.Sprintf("url: %q, path: control-planes/staging", url))
+	production := startCluster(t, perch, fmt.Sprintf("url: %q, path: control-planes/production, ref: production", url))
 
 	// run runs a command in a new clone, as a pipeline would.
 	run := func(t *testing.T, wantCode int, wantText, script string, cloneFlags ...string) {
@@ -144,7 +144,7 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 		production.expect(t, scheduler, "--v=2")
 	})
 	t.Run("an upgrade of staging leaves production alone", func(t *testing.T) {
-		if out, err := exec.Command(perch, "upgrade", filepath.Join(origin.Dir, "clusters/staging"), "--to", "v1.36.4").CombinedOutput(); err != nil {
+		if out, err := exec.Command(perch, "upgrade", filepath.Join(origin.Dir, "control-planes/staging"), "--to", "v1.36.4").CombinedOutput(); err != nil {
 			t.Fatalf("upgrade: %v\n%s", err, out)
 		}
 		promoted = origin.CommitAll("Upgrade staging\n\nBarrier: true")
@@ -153,5 +153,26 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 		staging.expect(t, scheduler, "v1.36.4")
 		production.expect(t, scheduler, "v1.36.3")
 		production.expect(t, scheduler, "--v=4")
+	})
+	t.Run("production does not rise above staging", func(t *testing.T) {
+		upgrade := func(version string) string {
+			if out, err := exec.Command(perch, "upgrade", filepath.Join(origin.Dir, "control-planes/production"), "--to", version).CombinedOutput(); err != nil {
+				t.Fatalf("upgrade: %v\n%s", err, out)
+			}
+			return origin.CommitAll("Upgrade production")
+		}
+		upgrade("v1.36.5")
+		run(t, 4, "kube-scheduler would rise to 1.36.5, but control-planes/staging runs 1.36.4", "./promote.sh HEAD")
+		expectPromoted(t, promoted)
+		origin.Revert()
+		promoted = upgrade("v1.36.4")
+		run(t, 0, "cluster: path control-planes/production", "./promote.sh HEAD")
+		expectPromoted(t, promoted)
+	})
+	t.Run("commands refuse the other cluster", func(t *testing.T) {
+		const refusal = "do not follow the path control-planes/production"
+		run(t, 2, refusal, "cd control-planes/production/base && "+waitForStaging)
+		run(t, 2, refusal, `perch fleet pause --reason test --path control-planes/production --kubeconfig "$STAGING_KUBECONFIG"`)
+		run(t, 0, "control-planes/staging", `perch fleet status --kubeconfig "$STAGING_KUBECONFIG" > out && ! grep Paused out && cat out`)
 	})
 }

@@ -64,6 +64,9 @@ Exit codes:
 			if err != nil {
 				return err
 			}
+			if _, err := identifyCluster(cmd.Context(), c); err != nil {
+				return err
+			}
 			if export {
 				return exportGrants(cmd, c, options)
 			}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +22,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -32,12 +35,15 @@ const maxMessageBytes = 4 << 10
 // ClusterFlags holds the flags that select the cluster and namespace of a fleet.
 type ClusterFlags struct {
 	Kubeconfig string
+	Context    string
+	Path       string
 	Namespace  string
 }
 
 // Result is the output of the commands that modify a fleet.
 type Result struct {
-	Message string `json:"message"`
+	Message string         `json:"message"`
+	Cluster fleet.Identity `json:"cluster,omitzero"`
 	// Mark records who made the modification, when and why.
 	Mark *rule.OperatorAction `json:"mark,omitempty"`
 	// Previous is the mark that was replaced or removed.
@@ -58,13 +64,17 @@ maxUnavailable limits how many nodes change at once. These commands enroll nodes
 show and control the progress of a rollout. They run on any machine with a kubeconfig
 and need no agent configuration.
 
+The commands name the cluster that they have reached. They refuse one whose nodes
+follow another directory of the repository than --path or, by default, than the cluster
+that contains the working directory.
+
 See examples/cluster/operators.yaml for the required RBAC permissions. Enrollment
 requires a cluster administrator.
 
 Exit codes:
   0  success
   1  a request to the cluster failed; the error lists any changes already made
-  2  invalid usage
+  2  invalid usage, or the nodes follow another path
   4  refused, because the command would not have the intended effect`,
 		Example: `  perch fleet status --watch
   perch fleet pause --reason "API server maintenance at this site"`,
@@ -88,6 +98,8 @@ Exit codes:
 func (f *ClusterFlags) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.Kubeconfig, "kubeconfig", "", "path to the kubeconfig `file` (default: $KUBECONFIG, the identity of this node's agent\n"+
 		"for read-only commands, /etc/kubernetes/admin.conf, or ~/.kube/config)")
+	flags.StringVar(&f.Context, "context", "", "`name` of the kubeconfig context (default: the current context)")
+	flags.StringVar(&f.Path, "path", "", "`directory` in the repository that the nodes must follow, or . for its root\n(default: the cluster that contains the working directory)")
 	flags.StringVar(&f.Namespace, "namespace", "", "`namespace` of the fleet's Leases (default: from the agent configuration, or perch-system)")
 }
 
@@ -107,20 +119,59 @@ func (f ClusterFlags) resolveNamespace(agentConfig config.AgentConfiguration) st
 	return cmp.Or(f.Namespace, agentConfig.Kubernetes.Namespace, config.DefaultNamespace)
 }
 
+// resolvePath returns the value of fleet.Config.ExpectedPath.
+func (f ClusterFlags) resolvePath() (string, error) {
+	if f.Path != "" {
+		dir, err := clusterdir.Clean(f.Path)
+		if err != nil {
+			return "", fmt.Errorf("--path: %w", err)
+		}
+		return cmp.Or(dir, "."), nil
+	}
+	root, dir := clusterdir.Locate(".")
+	if _, err := os.Lstat(filepath.Join(root, ".git")); err != nil {
+		return "", nil //nolint:nilerr // Outside a working tree, a directory has no path.
+	}
+	for dir = path.Clean(dir); ; dir = path.Dir(dir) {
+		data, err := os.ReadFile(filepath.Join(root, dir, nodeselect.File)) //nolint:gosec // The user's repository.
+		if err == nil && clusterdir.IsFleetFile(data) {
+			return dir, nil
+		}
+		if dir == "." {
+			return "", nil
+		}
+	}
+}
+
+// identifyCluster returns an error only if a cluster is known to be the wrong one. An operator must be able to pause a
+// rollout even if the Nodes cannot be listed.
+func identifyCluster(ctx context.Context, c fleet.Config) (fleet.Identity, error) {
+	identity, err := fleet.Identify(ctx, c)
+	if errors.As(err, new(*fleet.WrongClusterError)) {
+		return identity, wrapClusterError(c, err)
+	}
+	return identity, nil
+}
+
 // toConfig returns the client configuration. It considers the agent's identity only if readOnly is true, because an
 // agent's credentials must not be able to modify the whole fleet.
 func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, error) {
 	agentConfig := loadAgentConfig(o)
-	c := fleet.Config{IsOperator: true, Version: cli.Version, Namespace: f.resolveNamespace(agentConfig)}
+	c := fleet.Config{IsOperator: true, Version: cli.Version, Namespace: f.resolveNamespace(agentConfig), Context: f.Context}
+	var err error
+	if c.ExpectedPath, err = f.resolvePath(); err != nil {
+		return c, cli.WithExitCode(cli.ExitUsage, err)
+	}
 	c.Kubeconfig = cmp.Or(f.Kubeconfig, os.Getenv("KUBECONFIG"))
 	if c.Kubeconfig != "" {
 		return c, nil
 	}
 	var candidates []string
-	if readOnly && agentConfig.Kubernetes.IsEnabled() {
+	if readOnly && f.Context == "" && agentConfig.Kubernetes.IsEnabled() {
 		agent := assembly.ClusterConfig(agentConfig, cli.Version)
 		if agent.Kubelet != nil && isReadable(agent.Kubeconfig) {
 			agent.Namespace = c.Namespace
+			agent.ExpectedPath = c.ExpectedPath
 			return agent, nil
 		}
 		candidates = append(candidates, agent.Kubeconfig)
@@ -129,17 +180,17 @@ func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, err
 	if home, err := os.UserHomeDir(); err == nil {
 		candidates = append(candidates, filepath.Join(home, ".kube", "config"))
 	}
-	for _, path := range candidates {
-		if isReadable(path) {
-			c.Kubeconfig = path
+	for _, file := range candidates {
+		if isReadable(file) {
+			c.Kubeconfig = file
 			return c, nil
 		}
 	}
 	return c, cli.WithExitCode(cli.ExitUsage, fmt.Errorf("no readable kubeconfig found (tried %s); set --kubeconfig or $KUBECONFIG", strings.Join(candidates, ", ")))
 }
 
-func isReadable(path string) bool {
-	file, err := os.Open(path)
+func isReadable(name string) bool {
+	file, err := os.Open(name)
 	if err != nil {
 		return false
 	}
@@ -153,22 +204,30 @@ func modifyFleet(cmd *cobra.Command, o *cli.Options, cluster *ClusterFlags, modi
 	if err != nil {
 		return err
 	}
+	identity, err := identifyCluster(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
 	result, err := modify(cmd.Context(), c)
 	if err != nil {
 		return err
 	}
+	result.Cluster = identity
 	return cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText))
 }
 
 func (r Result) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	for _, line := range append([]string{r.Message}, r.Notes...) {
+	for _, line := range slices.Concat([]string{r.Message}, r.Notes, []string{"cluster: " + r.Cluster.String()}) {
 		w.Printf("%s\n", sanitize.Text(line, maxMessageBytes))
 	}
 	return w.Err
 }
 
 func wrapClusterError(c fleet.Config, err error) error {
+	if errors.As(err, new(*fleet.WrongClusterError)) {
+		return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("%w; select the cluster with --context or --kubeconfig, or name its path with --path", err))
+	}
 	return cli.WrapFailure(fmt.Errorf("access cluster with kubeconfig %s: %w", c.Kubeconfig, err))
 }
 

@@ -47,7 +47,7 @@ func (r *RetryOptions) Validate(cmd *cobra.Command, args []string) error {
 		}
 		return requireReason("retry --fleet", r.reason)
 	}
-	for _, name := range []string{"commit", "reason", "kubeconfig", "namespace"} {
+	for _, name := range []string{"commit", "reason", "kubeconfig", "context", "path", "namespace"} {
 		if flags.Changed(name) {
 			return cli.WithExitCode(cli.ExitUsage, fmt.Errorf("retry: --%s requires --fleet", name))
 		}

@@ -132,6 +132,7 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	if s.Done && len(s.Problems) == 0 {
 		summaryColor = colors.Green
 	}
+	printField("Cluster", s.Cluster.String(), terminal.NoColor)
 	printField("Fleet", s.Summary, summaryColor)
 	if s.Kubernetes != nil {
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)

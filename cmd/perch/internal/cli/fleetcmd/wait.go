@@ -56,7 +56,7 @@ Exit codes:
   0  every node runs the commit or a descendant
   1  the fleet has no nodes or cannot be read, the status of a successful commit was
      not posted, or the command was interrupted
-  2  invalid usage
+  2  invalid usage, or the nodes follow another path
   3  the commit was rolled back
   4  the commit was refused, or is still waiting at the timeout
   5  the commit has left a node degraded, or a Pod has been failing since`,
@@ -166,6 +166,8 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 		switch {
 		case err != nil && ctx.Err() != nil:
 			continue
+		case errors.As(err, new(*fleet.WrongClusterError)):
+			return nil, wrapClusterError(w.config, err)
 		// An API server that is starting rejects all clients for a few seconds, so only the first response is conclusive.
 		case err != nil && result == nil && readErr == nil && !fleet.IsTemporary(err):
 			return nil, wrapClusterError(w.config, err)

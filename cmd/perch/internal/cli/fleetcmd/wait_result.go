@@ -26,6 +26,7 @@ const (
 // WaitResult is the output of `perch fleet wait`.
 type WaitResult struct {
 	fleet.Verdict
+	Cluster fleet.Identity `json:"cluster,omitzero"`
 	// LastChange is the earlier commit that the nodes report instead, because Commit does not change their cluster.
 	LastChange string `json:"lastChange,omitempty"`
 	TimedOut   bool   `json:"timedOut"`
@@ -65,7 +66,7 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 			}
 		}
 	}
-	return &WaitResult{Verdict: verdict, Waiting: append([]WaitingNode{}, slices.Concat(changing, others)...)}
+	return &WaitResult{Verdict: verdict, Cluster: f.Identity, Waiting: append([]WaitingNode{}, slices.Concat(changing, others)...)}
 }
 
 // explainRemainingNode returns the reason why a node does not count as running a commit.
@@ -119,7 +120,7 @@ func (r *WaitResult) describeProgress() string {
 
 func (r *WaitResult) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	for _, line := range r.formatLines() {
+	for _, line := range append(r.formatLines(), "cluster: "+r.Cluster.String()) {
 		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
 		w.Printf("%s%s\n", indent, sanitize.Text(line, maxMessageBytes))
 	}

@@ -183,6 +183,8 @@ func (v statusView) suggestNextStep() string {
 		return "follow the advice in the last error, or push a fix; the node stays unchanged until then"
 	case v.isWaitingFor(lifecycle.CheckSlot):
 		return "the change starts when a rollout slot is free; `perch fleet status` shows the current holders. If the API server is unreachable without this change, run `perch sync --alone`"
+	case v.isWaitingFor(lifecycle.CheckSkew) && v.Wait.NeedsCommit:
+		return "no node can go first: push the missing step, and then this change again with the trailer \"Barrier: true\""
 	case v.isWaitingFor(lifecycle.CheckBarrier), v.isWaitingFor(lifecycle.CheckSkew):
 		return "the change starts when the other nodes have caught up; `perch fleet status` shows their progress"
 	case v.isWaitingFor(lifecycle.CheckPeers):

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 // Somebody else may rely on the other hold.
@@ -26,5 +28,14 @@ func TestANodeWithoutAGoodRevisionIsNotSaidToHaveOne(t *testing.T) {
 	s.Confirmed = nil
 	if got := (statusView{Node: s}).describePhase(); strings.Contains(got, "last good revision") {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestStatusView_PromisesNoProgressIfEveryNodeWaits(t *testing.T) {
+	for needsCommit, want := range map[bool]string{false: "when the other nodes have caught up", true: "push the missing step"} {
+		view := statusView{Node: status.Node{Wait: &state.Wait{Check: lifecycle.CheckSkew, NeedsCommit: needsCommit}}}
+		if got := view.suggestNextStep(); !strings.Contains(got, want) {
+			t.Errorf("next step = %q, want %q", got, want)
+		}
 	}
 }

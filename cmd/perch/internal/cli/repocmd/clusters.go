@@ -1,6 +1,7 @@
 package repocmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,12 +30,12 @@ func findRepositoryDir() (dir string, isFound bool) {
 }
 
 // openCluster opens the working tree for a command that handles a single cluster.
-func openCluster(dir string) (review.Revision, error) {
+func openCluster(ctx context.Context, dir string) (review.Revision, error) {
 	tree, err := review.OpenRevision(dir, review.WorkTree)
 	if err != nil {
 		return tree, err
 	}
-	clusters, _, err := review.FindClusters(nil, tree)
+	clusters, _, err := review.FindClusters(ctx, nil, tree)
 	if err != nil || len(clusters) == 0 {
 		return tree, err
 	}
@@ -58,8 +59,8 @@ func openForEditing(dir string) (fs.FS, error) {
 var errInventoryOfSeveralClusters = errors.New("--nodes lists the nodes of one cluster, but the repository has several; pass the directory of that cluster as DIR")
 
 // findClusters is like review.FindClusters, but describes the removed fleet files.
-func findClusters(before *review.Revision, after review.Revision, inventory inventoryFlags) ([]review.Cluster, []review.Finding, error) {
-	clusters, removed, err := review.FindClusters(before, after)
+func findClusters(ctx context.Context, before *review.Revision, after review.Revision, inventory inventoryFlags) ([]review.Cluster, []review.Finding, error) {
+	clusters, removed, err := review.FindClusters(ctx, before, after)
 	if len(clusters) > 1 && inventory.path != "" {
 		return nil, nil, errInventoryOfSeveralClusters
 	}

@@ -3,17 +3,20 @@ package repocmd
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
 type diffFlags struct {
 	inventory inventoryFlags
 	mergeBase bool
+	notAbove  string
 }
 
 // NewDiff returns the diff command.
@@ -37,7 +40,8 @@ them. It points out the changes that cannot be undone, the refusals that an over
 downtime of API servers and etcd. If barriers divide the change into steps, it lists them and checks each of them.
 
 The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes or if a node cannot be compared because REV1 is
-invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.`,
+invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1. With --not-above, it
+exits with code 4 if the change raises a binary, emulated or etcd version above the lowest one on another cluster's nodes at REV2.`,
 		Example: `  perch diff main..HEAD
 
   # Show only the changes of this branch, ignoring later commits on main
@@ -68,12 +72,41 @@ invalid for it. If REV2 is invalid, it reports the errors as perch validate does
 			if o.Output == "markdown" {
 				show = c.printMarkdown
 			}
-			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), c, show)), c.exitError())
+			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), c, show)), checkTestedVersions(cmd, c, flags), c.exitError())
 		},
 	}, "markdown")
 	flags.inventory.addFlags(cmd)
 	cmd.Flags().BoolVar(&flags.mergeBase, "merge-base", false, "compare REV2 with the merge base of REV1 and REV2 instead of with REV1")
+	cmd.Flags().StringVar(&flags.notAbove, "not-above", "", "refuse versions above those of the cluster at this `path` in the repository")
 	return cmd
+}
+
+// checkTestedVersions implements --not-above.
+func checkTestedVersions(cmd *cobra.Command, result diffResult, flags diffFlags) error {
+	if !cmd.Flags().Changed("not-above") {
+		return nil
+	}
+	c, isOneCluster := result.(Comparison)
+	if !isOneCluster || flags.notAbove == "" {
+		return errors.New("--not-above requires a path, and the directory of one cluster as DIR")
+	}
+	other, err := clusterdir.Clean(flags.notAbove)
+	if err != nil {
+		return fmt.Errorf("--not-above: %w", err)
+	}
+	engine, err := review.NewEngine(flags.inventory.toOptions())
+	if err != nil {
+		return cli.WrapFailure(err)
+	}
+	findings, err := engine.FindUntestedVersions(cmd.Context(), c.From, c.To, other)
+	if err != nil || len(findings) == 0 {
+		return cli.WrapFailure(err)
+	}
+	var lines []string
+	for _, finding := range findings {
+		lines = append(lines, sanitizeLine(finding.Message))
+	}
+	return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("%s\nupgrade %s first, or revert these versions", strings.Join(lines, "\n"), other))
 }
 
 // parseRevisionArgs parses the arguments of diff, and sets *mergeBase for a three-dot range. Ranges are unambiguous
@@ -117,7 +150,7 @@ func runDiff(cmd *cobra.Command, rev1, rev2, dir string, flags diffFlags) (diffR
 	if err != nil {
 		return nil, err
 	}
-	clusters, warnings, err := findClusters(&before, after, flags.inventory)
+	clusters, warnings, err := findClusters(cmd.Context(), &before, after, flags.inventory)
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,8 @@ directories of several nodes. The repository consists of a base with one manifes
 with the variables of each node, such as its address. The result is rendered and compared with the current manifests, and
 is written only if the first perch run would restart no Pod. The command writes nothing outside DIR and does not run Git.
 A new repository also gets a Renovate configuration, and components with the settings for graceful upgrades, which are not
-enabled. If DIR is inside a Git working tree, it becomes the directory of one cluster, which nodes follow with --path.
+enabled. If DIR is inside a Git working tree, it becomes the directory of one cluster, which nodes follow with --path,
+and a .sourceignore file keeps Flux out of it.
 
 With --into, the nodes are added to an existing repository without affecting the others. A node that is already there is
 updated to match its current manifests; use this to import the manifests written by kubeadm upgrade. Your own files,
@@ -225,6 +226,11 @@ func (i *initOptions) run(ctx context.Context, dir string) (_ []InitResult, err 
 		return nil, fmt.Errorf("write repository: %w", err)
 	}
 	_, path := clusterdir.Locate(dir)
+	if path != clusterdir.Root && !i.into {
+		if err := scaffold.HideFromFlux(dir); err != nil {
+			return nil, fmt.Errorf("write repository: %w", err)
+		}
+	}
 	for n := range results {
 		results[n].Path = path
 	}

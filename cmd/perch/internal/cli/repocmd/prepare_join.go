@@ -143,7 +143,7 @@ func (o *prepareJoinOptions) renderControlPlane(ctx context.Context, repository 
 	if _, err := os.Stat(installed); err == nil {
 		return nil, fmt.Errorf("%s exists, so this is already a control-plane node; run `perch setup` to manage it, or `kubeadm reset` to repeat a failed join", installed)
 	}
-	tree, err := openCluster(repository)
+	tree, err := openCluster(ctx, repository)
 	if err != nil {
 		return nil, err
 	}

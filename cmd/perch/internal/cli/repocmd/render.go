@@ -60,7 +60,7 @@ a ClusterConfiguration cannot express, such as those that use ConfigMaps or Secr
 			if err := node.Validate(); err != nil {
 				return cli.WithExitCode(cli.ExitUsage, err)
 			}
-			tree, err := openCluster(args[0])
+			tree, err := openCluster(cmd.Context(), args[0])
 			if err != nil {
 				return cli.WrapFailure(err)
 			}

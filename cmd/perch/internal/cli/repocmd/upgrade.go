@@ -138,7 +138,7 @@ func parseReleaseFlag(name, text string, major uint) (upgrade.Release, error) {
 }
 
 func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags upgradeFlags) (UpgradeResult, error) {
-	workTree, err := openCluster(dir)
+	workTree, err := openCluster(ctx, dir)
 	if err != nil {
 		return UpgradeResult{}, err
 	}

@@ -149,7 +149,7 @@ func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validatio
 		}
 		before = &since
 	}
-	clusters, warnings, err := findClusters(before, after, flags.inventory)
+	clusters, warnings, err := findClusters(cmd.Context(), before, after, flags.inventory)
 	if err != nil {
 		return nil, err
 	}

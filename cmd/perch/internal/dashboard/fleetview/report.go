@@ -13,12 +13,13 @@ import (
 func NewReport(f fleet.Fleet) Report {
 	v := newView(f)
 	r := Report{
-		Time:   f.Time,
-		Commit: v.commit,
-		Nodes:  len(f.Members),
-		Paused: f.Control.Paused,
-		Retry:  f.Control.Retry,
-		Groups: []Group{},
+		Time:    f.Time,
+		Cluster: f.Identity,
+		Commit:  v.commit,
+		Nodes:   len(f.Members),
+		Paused:  f.Control.Paused,
+		Retry:   f.Control.Retry,
+		Groups:  []Group{},
 	}
 	for _, spec := range v.groups {
 		g := v.buildGroup(spec)

@@ -16,6 +16,8 @@ import (
 // Report is a snapshot of a fleet.
 type Report struct {
 	Time time.Time `json:"time"`
+	// Cluster identifies the cluster that was read.
+	Cluster fleet.Identity `json:"cluster,omitzero"`
 	// Summary describes the rollout in one line.
 	Summary string `json:"summary"`
 	// Commit is the newest target commit of any node. If two commits cannot be ordered, the one that more nodes target

@@ -32,6 +32,7 @@ var checks = []check{
 	{run: checkLegacyBase},
 	{run: checkPods},
 	{run: checkGuards},
+	{run: checkKeys},
 	{run: checkClusterSkew},
 	{run: checkAddedOverrides},
 	{run: checkIrreversibleSteps},

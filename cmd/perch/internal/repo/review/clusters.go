@@ -1,6 +1,7 @@
 package review
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,7 +21,7 @@ type Cluster struct {
 
 // FindClusters returns the clusters below the directory of after, and the directories whose fleet files only before has.
 // It returns nothing if that directory has a fleet file itself. before may be nil.
-func FindClusters(before *Revision, after Revision) (clusters []Cluster, removed []string, err error) {
+func FindClusters(ctx context.Context, before *Revision, after Revision) (clusters []Cluster, removed []string, err error) {
 	if after.HasFleetFile() {
 		return nil, nil, nil
 	}
@@ -46,11 +47,16 @@ func FindClusters(before *Revision, after Revision) (clusters []Cluster, removed
 	}
 	slices.Sort(dirs)
 	added := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return slices.Contains(earlier, dir) })
-	isMove := len(added) == 1 && len(removed) == 1
+	var origins map[string]string
+	if before != nil {
+		if origins, err = findMoves(ctx, *before, after, removed, added); err != nil {
+			return nil, nil, err
+		}
+	}
 	for _, dir := range dirs {
 		cluster := Cluster{After: after.InCluster(dir)}
-		if isMove && dir == added[0] {
-			cluster.Before = new(before.InCluster(removed[0]))
+		if origin, isMoved := origins[dir]; isMoved {
+			cluster.Before = new(before.InCluster(origin))
 		} else if before != nil {
 			cluster.Before = new(before.InCluster(dir))
 		}

@@ -42,6 +42,8 @@ type Report struct {
 	NotCompared []Target
 
 	transitions []transition
+	// hopWarnings counts the last Warnings, which do not apply if barriers divide the change.
+	hopWarnings int
 }
 
 // IsValid reports whether the nodes would accept the revision.
@@ -72,6 +74,8 @@ type comparison struct {
 	hop *hop
 
 	errors, warnings, refusals, overridden, irreversible findingSet
+	// hopWarnings holds the warnings that assume that the nodes make the change at once.
+	hopWarnings findingSet
 
 	repositoryErr error
 	errByTarget   map[targetID]error
@@ -132,7 +136,8 @@ func (c *comparison) toReport() (Report, error) {
 		Skipped:       c.after.selection.skipped,
 		RepositoryErr: c.repositoryErr,
 		Errors:        c.errors.list(),
-		Warnings:      c.warnings.list(),
+		Warnings:      append(c.warnings.list(), c.hopWarnings.list()...),
+		hopWarnings:   len(c.hopWarnings.list()),
 		Refusals:      c.refusals.list(),
 		Overridden:    c.overridden.list(),
 		Irreversible:  c.irreversible.list(),

@@ -29,6 +29,8 @@ type Fleet struct {
 	batch         *render.Batch
 	fileData      []byte
 	isFileMissing bool
+	// hasStalledKeys is true if the nodes wait for the encryption keys of this revision, and the next one reverts them.
+	hasStalledKeys bool
 }
 
 // Result holds the manifests of a target, or the reason why it has none.

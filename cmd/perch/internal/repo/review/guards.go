@@ -31,6 +31,8 @@ func checkGuards(c *comparison) {
 			case o.Guard == nodeselect.LastControlPlanePod && !t.IsNode():
 				// The Pod may have moved to another overlay of the same nodes.
 			case c.suppress(t.Target, o):
+			case c.before.hasStalledKeys && isEncryptionObjection(o):
+				c.warnAboutStalledKeys(t.Target, o.String())
 			case dependsOnKubeletLabels(o, t.after):
 				c.warnings.addFor(t.Target, Finding{Message: "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String()})
 			case c.hop != nil:

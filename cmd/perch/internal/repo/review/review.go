@@ -67,6 +67,11 @@ func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (
 	if err != nil {
 		return Report{}, err
 	}
+	if old != nil {
+		if old.hasStalledKeys, err = e.revertsStalledKeys(ctx, old, next); err != nil {
+			return Report{}, err
+		}
+	}
 	report, err := Compare(old, next)
 	if err == nil && old != nil {
 		err = e.reviewSteps(ctx, old, next, &report)
@@ -81,6 +86,21 @@ func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (
 func (e *Engine) Render(ctx context.Context, revision Revision) (*Fleet, error) {
 	_, fleet, err := e.renderRevisions(ctx, nil, revision)
 	return fleet, err
+}
+
+// renderLike renders a revision for the targets of a later one.
+func (e *Engine) renderLike(ctx context.Context, revision Revision, later *Fleet) (*Fleet, error) {
+	fleet, err := e.openFleet(revision)
+	if err != nil {
+		return nil, err
+	}
+	fleet.selection = later.selection
+	for _, target := range later.selection.targets {
+		if err := fleet.addResult(ctx, target, fleet.predates(target, later)); err != nil {
+			return nil, revision.wrapError(err)
+		}
+	}
+	return fleet, nil
 }
 
 // renderRevisions renders both revisions for the targets of the later one. If before is nil, so is old.

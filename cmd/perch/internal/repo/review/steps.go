@@ -132,15 +132,9 @@ func (r *commitRenderer) renderAncestor(hash string) (*Fleet, error) {
 		return nil, err
 	}
 	last := r.fleets[mergeResult]
-	fleet, err := r.engine.openFleet(NewRevision(sanitize.ShortHash(hash), commit).InCluster(last.revision.dir))
+	fleet, err := r.engine.renderLike(r.ctx, NewRevision(sanitize.ShortHash(hash), commit).InCluster(last.revision.dir), last)
 	if err != nil {
 		return nil, err
-	}
-	fleet.selection = last.selection
-	for _, target := range last.selection.targets {
-		if err := fleet.addResult(r.ctx, target, fleet.predates(target, last)); err != nil {
-			return nil, fleet.revision.wrapError(err)
-		}
 	}
 	// A node applies the overrides of the newest commit to every step.
 	fleet.File.Overrides = slices.Concat(fleet.File.Overrides, last.File.Overrides)
@@ -164,14 +158,18 @@ func (r *commitRenderer) checkHops(old *Fleet, steps []route.Step, report *Repor
 		if step.Commit != mergeResult {
 			invalid = append(invalid, findStepErrors(to, step)...)
 		}
+		all.before = from
 		all.after = to
 		all.transitions = newComparison(from, to).transitions
 		all.hop = &hop{from: from.revision.Name, to: to.revision.Name, barriers: barriers}
 		checkGuards(all)
+		checkKeys(all)
 		checkIrreversibleSteps(all)
 		from = to
 	}
+	all.before = old
 	checkAddedOverrides(all)
+	report.Warnings = append(report.Warnings[:len(report.Warnings)-report.hopWarnings], all.hopWarnings.list()...)
 	report.Refusals = append(all.refusals.list(), invalid...)
 	report.Overridden = all.overridden.list()
 	report.Irreversible = all.irreversible.list()

@@ -173,7 +173,7 @@ func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error 
 const filesComponentEntry = "components: [../" + filesDir + "]"
 
 const filesHeader = `# ConfigMaps for the files that Pods mount from their node. This component is not enabled yet, because enabling it
-# restarts those Pods. To roll out the files with their Pods, add this line to ../../base/` + kustomizationFile + `:
+# restarts those Pods. To roll out the files with their Pods, add it to the components of ../../base/` + kustomizationFile + `:
 #   ` + filesComponentEntry + `
 `
 

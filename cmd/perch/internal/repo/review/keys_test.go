@@ -1,0 +1,87 @@
+package review
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+)
+
+// keyRepo is a repository whose API servers may mount an encryption configuration.
+type keyRepo struct{ *gittest.Repo }
+
+// newKeyRepo returns a repository on a branch of main, after one commit for each list of keys.
+func newKeyRepo(t *testing.T, nodes string, history ...string) keyRepo {
+	r := keyRepo{gittest.New(t)}
+	r.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: a, nodeSelector: {}}]\n"+nodes)
+	for _, keys := range history {
+		r.commit(keys, barrier)
+	}
+	r.Git("checkout", "-q", "-b", "change")
+	return r
+}
+
+// commit sets the providers, which are KMS plugins with the given names, or identity.
+func (r keyRepo) commit(keys, trailer string) {
+	pod := newPod("kube-apiserver", "v1.36.3")
+	r.Write("a/kustomization.yaml", "resources: [pod.yaml]\n")
+	if keys != "" {
+		config := "resources:\n- resources: [secrets]\n  providers:\n"
+		for name := range strings.FieldsSeq(keys) {
+			provider := "kms: {apiVersion: v2, name: " + name + ", endpoint: 'unix:///kms.sock'}"
+			if name == "identity" {
+				provider = "identity: {}"
+			}
+			config += "  - " + provider + "\n"
+		}
+		r.Write("a/config.yaml", config)
+		r.Write("a/kustomization.yaml", "resources: [pod.yaml]\nconfigMapGenerator: [{name: keys, namespace: kube-system, files: [config.yaml]}]\n")
+		pod = strings.Replace(newPod("kube-apiserver", "v1.36.3", "--encryption-provider-config=/keys/config.yaml"), "]}]}",
+			"], volumeMounts: [{name: keys, mountPath: /keys}]}], volumes: [{name: keys, configMap: {name: keys}}]}", 1)
+	}
+	r.Write("a/pod.yaml", pod)
+	r.CommitAll("Use the keys " + keys + trailer)
+}
+
+func TestEngine_ChecksEncryptionKeys(t *testing.T) {
+	const (
+		several = "nodes: [{name: cp-1}, {name: cp-2}]\n"
+		stall   = "every node would wait for the others"
+		revert  = "a node that has applied it anyway would refuse the revert"
+	)
+	for name, c := range map[string]struct {
+		nodes            string
+		history, change  []string
+		refusal, warning string
+	}{
+		"a key is added and used at once":         {several, []string{""}, []string{"a identity"}, stall, ""},
+		"a key is dropped while it is in use":     {several, []string{"a b"}, []string{"b"}, stall, ""},
+		"a barrier separates the two":             {several, []string{""}, []string{"identity a", "a identity"}, "", ""},
+		"one of the steps does both":              {several, []string{"a"}, []string{"a b", "c a b"}, stall, ""},
+		"a single API server waits for none":      {"nodes: [{name: cp-1}]\n", []string{""}, []string{"a identity"}, "", ""},
+		"no nodes are listed":                     {"", []string{""}, []string{"a identity"}, "", "if the cluster has several API servers"},
+		"no nodes are listed, with a barrier":     {"", []string{""}, []string{"identity a", "a identity"}, "", ""},
+		"stalled encryption is reverted":          {several, []string{"", "a identity"}, []string{""}, "", revert},
+		"a stalled rotation is reverted":          {several, []string{"a", "b a"}, []string{"a"}, "", revert},
+		"encryption that is in use is removed":    {several, []string{"", "identity a", "a identity"}, []string{""}, "could no longer read", ""},
+		"a single API server has not stalled":     {"nodes: [{name: cp-1}]\n", []string{"", "a identity"}, []string{""}, "could no longer read", ""},
+		"the missing step is added after a stall": {several, []string{"", "a identity"}, []string{"identity a"}, "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newKeyRepo(t, c.nodes, c.history...)
+			for _, keys := range c.change {
+				r.commit(keys, barrier)
+			}
+			report, err := reviewSince(t, r.Dir, "main", Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			expectFinding(t, report.Errors, "")
+			expectFinding(t, report.Refusals, c.refusal)
+			warnings := describeFindings(report.Warnings)
+			if !strings.Contains(warnings, c.warning) || (c.warning == "" && (strings.Contains(warnings, stall) || strings.Contains(warnings, revert))) {
+				t.Errorf("want the warning %q, got:\n%s", c.warning, warnings)
+			}
+		})
+	}
+}
