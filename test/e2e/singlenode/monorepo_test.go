@@ -29,8 +29,8 @@ func TestMonorepo_AdoptsAndUpgradesOneCluster(t *testing.T) {
 	}
 	r.git.Commit("apps/web.yaml", "1")
 	clone := r.cloneRepository()
-	r.runInClone(clone, "tar -C "+r.n.ManifestDir+" -cf cp-1.tar . && perch init clusters/production --from cp-1.tar && git add clusters")
-	renderProduction := func() string { return r.runInClone(clone, "perch render clusters/production --node cp-1 | sha256sum") }
+	r.runInClone(clone, "tar -C "+r.n.ManifestDir+" -cf cp-1.tar . && perch init control-planes/production --from cp-1.tar && git add control-planes")
+	renderProduction := func() string { return r.runInClone(clone, "perch render control-planes/production --node cp-1 | sha256sum") }
 	production := renderProduction()
 
 	r.sub("Adoption", func(r *rig) {
@@ -67,7 +67,7 @@ func TestMonorepo_AdoptsAndUpgradesOneCluster(t *testing.T) {
 		before := r.manifests()
 		r.loseAPIServer()
 		r.until(time.Minute, "the API server is down", func() bool { return r.n.APIServerReady(r.Context()) != nil })
-		clone.Edit("clusters/staging/base/kube-apiserver.yaml", "/apiserver.key", "/apiserver.key.away")
+		clone.Edit("control-planes/staging/base/kube-apiserver.yaml", "/apiserver.key", "/apiserver.key.away")
 		r.runInClone(clone, "git commit -qam 'Use the moved key' && git push -q")
 		fix := clone.Head()
 		r.until(12*time.Minute, "the fix is confirmed", func() bool { return r.confirmed(fix) })
