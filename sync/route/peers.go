@@ -124,6 +124,10 @@ func (p *planner) isCancellationVoid(step Step) bool {
 		return barrier.IsSeenBy(peer) && peer.CountsAtBarriers() && !slices.Contains(barrier.Reached, peer.Commit)
 	})
 	return slices.ContainsFunc(peers, func(peer rule.Node) bool {
+		// A released agent does not recognize a revert without a hash, and may be waiting for this node to run the step.
+		if isWaitingAt(peer, step.Commit) && p.contains(peer.DesiredCommit, p.cancellations[step.Barrier]) {
+			return true
+		}
 		runsLaterStep := p.isStep(peer.Commit)
 		return barrier.IsSeenBy(peer) && slices.Contains(contested, peer.Commit) && !(runsLaterStep && isHeld)
 	})

@@ -115,6 +115,22 @@ func TestPlan_KeepsReleasedAgentsMoving(t *testing.T) {
 			t.Errorf("route = %q", got)
 		}
 	})
+	t.Run("a node takes a reverted step at which another one keeps waiting", func(t *testing.T) {
+		in := newInput(t, "a:111 b:211 c:221! d:222 e:212", "a")
+		withChanges(&in)
+		for desired, want := range map[string]string{"e": "b e", "d": "e canceled:c"} {
+			in.Peers = []rule.Node{newNode("b", desires(desired), atBarrier), newNode("a", desires("b"))}
+			if got := describe(in); got != want {
+				t.Errorf("route = %q if that node desires %s, want %q", got, desired, want)
+			}
+		}
+	})
+	t.Run("a later group does not wait for an agent that skips a step which the canary has run", func(t *testing.T) {
+		skipping := newNode("a", desires("c"))
+		if plan(history, skipping, newNode("b", desires("c"), atBarrier)).ReleasedStep != "a" || plan(history, skipping, newNode("a")).ReleasedStep != "" {
+			t.Error("the node that skips the step must count as past it only once another waits at the barrier")
+		}
+	})
 	t.Run("a later group does not wait for an agent that has taken another step", func(t *testing.T) {
 		planned := plan("a:1 b:2 u:1<a x:3! m:4<b,x")
 		request := rule.Request{Commit: planned.Steps[0].Commit, LaterCommits: planned.LaterCommits, ReleasedStep: planned.ReleasedStep}

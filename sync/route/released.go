@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Released agents plan on the complete history, so they may know a step by an unrelated commit. They wait for other nodes to
@@ -21,6 +22,24 @@ func (p *planner) findAliases() {
 			p.route.UnusedAliases = append(p.route.UnusedAliases, released.Commit)
 		}
 	}
+}
+
+// findReleasedStep returns the value of Route.ReleasedStep. Once a node waits at the barrier, that may also be the commit of a
+// node that skips the step: it cannot go on before this one has run the step, if their groups come in that order.
+func (p *planner) findReleasedStep(step Step) string {
+	barrier := p.exportBarrier(step)
+	isAwaited := slices.ContainsFunc(p.listPeers(), func(peer rule.Node) bool { return isWaitingAt(peer, step.Commit) })
+	if i := slices.IndexFunc(p.Peers, barrier.IsSkippedBy); isAwaited && i >= 0 {
+		return p.Peers[i].Commit
+	}
+	if released := p.releasedSteps[step.Barrier]; p.name(released) != step.Commit {
+		return released
+	}
+	return ""
+}
+
+func isWaitingAt(peer rule.Node, step string) bool {
+	return peer.Commit == step && peer.WaitingFor == lifecycle.CheckBarrier
 }
 
 // IsRenamed reports whether another node has begun to desire one of UnusedAliases since the route was planned.

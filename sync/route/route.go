@@ -70,7 +70,7 @@ type Route struct {
 	UnplacedPeer string
 	// UnusedAliases lists the unrelated commits by which released agents would know the node's steps; see IsRenamed.
 	UnusedAliases []string
-	// ReleasedStep is the commit that released agents run instead of the first step, if it is more than an alias.
+	// ReleasedStep is the commit from which released agents go on without the first step, if there is one.
 	ReleasedStep string
 
 	planner *planner
@@ -98,9 +98,7 @@ func Plan(in Input) (Route, error) {
 			earlier := p.complete.findAncestors(alias)
 			p.route.LaterCommits = slices.DeleteFunc(p.route.LaterCommits, func(commit string) bool { return earlier[commit] && p.name(commit) == next })
 		}
-		if released := p.releasedSteps[steps[0].Barrier]; p.name(released) != next {
-			p.route.ReleasedStep = released
-		}
+		p.route.ReleasedStep = p.findReleasedStep(steps[0])
 		if !p.isFinished(steps[0]) && next != p.position {
 			p.route.UnplacedPeer = p.findUnplacedPeer(steps[0])
 		}
