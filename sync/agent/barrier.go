@@ -130,16 +130,16 @@ func (a *Agent) isStepRenamed(ctx context.Context, req *request, commit PollResu
 	return err == nil && commit.step.IsRenamed(peers)
 }
 
-// checkNotOvertaken returns errSuperseded if the other nodes have finished or renamed the step of a poll while it was waiting.
-func (a *Agent) checkNotOvertaken(ctx context.Context, req *request, commit PollResult) error {
+// checkRouteIsCurrent returns errSuperseded if the other nodes have changed the route of a poll while it was waiting.
+func (a *Agent) checkRouteIsCurrent(ctx context.Context, req *request, commit PollResult) error {
 	if len(commit.step.Steps) > 0 && a.isStepRenamed(ctx, req, commit, 0) { // They may have blocked it under that name.
 		return errSuperseded
 	}
-	if len(commit.step.Steps) == 0 || req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil {
+	if !commit.step.DependsOnPeers() || req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil {
 		return nil
 	}
-	peers, err := a.Fleet.SamplePeers(ctx, nil)
-	if err == nil && commit.step.IsOvertaken(peers) {
+	peers, err := a.Fleet.SamplePeers(ctx, commit.step.contested)
+	if err == nil && commit.step.IsOutdated(peers) {
 		return errSuperseded
 	}
 	return nil // A change that depends on the cluster has just been granted a rollout slot.

@@ -45,7 +45,7 @@ func (a *Agent) verifyCommitIsCurrent(ctx context.Context, req *request, commit 
 	if err := a.checkStep(ctx, req, commit, minBarrierInterval); err != nil { // Another node may have been rolled back.
 		return err
 	}
-	if err := a.checkNotOvertaken(ctx, req, commit); err != nil {
+	if err := a.checkRouteIsCurrent(ctx, req, commit); err != nil {
 		return err
 	}
 	if last := a.record.fetch; last.commit != nil && time.Since(last.fetchedAt) < maxPollAge {

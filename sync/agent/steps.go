@@ -67,6 +67,8 @@ type step struct {
 	route.Route
 	// undecided explains why the route cannot be determined, in which case the revision must not be applied.
 	undecided error
+	// contested lists the commits by which the other nodes were sampled.
+	contested []string
 }
 
 // mayWait reports whether other nodes may delay the revision.
@@ -189,7 +191,7 @@ func (p *Poller) planRoute(ctx context.Context, history *ancestors) (result step
 		}
 	}
 	if in.Graph, err = p.readGraph(ctx, history.head, at.running); err == nil && at.cluster != nil {
-		err = p.addPeers(ctx, history, &in)
+		result.contested, err = p.addPeers(ctx, history, &in)
 	}
 	isUnreachable := errors.As(err, new(*unreachableError))
 	switch {
@@ -210,15 +212,15 @@ func (p *Poller) planRoute(ctx context.Context, history *ancestors) (result step
 	return result, err
 }
 
-// addPeers adds the other nodes to an input whose route depends on them.
-func (p *Poller) addPeers(ctx context.Context, history *ancestors, in *route.Input) (err error) {
+// addPeers adds the other nodes to an input whose route depends on them. It returns the commits by which it has sampled them.
+func (p *Poller) addPeers(ctx context.Context, history *ancestors, in *route.Input) (contested []string, err error) {
 	p.ancestors.prune(in.Graph)
 	query := route.NewQuery(*in)
 	if !query.NeedsPeers {
-		return nil
+		return nil, nil
 	}
 	if in.Peers, err = history.at.cluster.SamplePeers(ctx, query.Contested); err != nil {
-		return &unreachableError{err}
+		return nil, &unreachableError{err}
 	}
 	// The graph of a new node holds only the most recent commits, and its cluster may run an older one.
 	var commits []string
@@ -231,7 +233,7 @@ func (p *Poller) addPeers(ctx context.Context, history *ancestors, in *route.Inp
 	if in.Running == "" && len(commits) > 0 && !isLocated {
 		in.Graph, err = p.readGraph(ctx, history.head, commits[0])
 	}
-	return err
+	return query.Contested, err
 }
 
 func hasAPIServer(set render.Manifests) bool {

@@ -32,16 +32,26 @@ func NewQuery(in Input) Query {
 	return q
 }
 
-// IsOvertaken reports whether the other nodes have finished the first step since the route was planned.
-func (r Route) IsOvertaken(peers []rule.Node) bool {
+// DependsOnPeers reports whether IsOutdated can be true.
+func (r Route) DependsOnPeers() bool { return len(r.Steps)+len(r.omitted) > 0 }
+
+// IsOutdated reports whether, since the route was planned, the other nodes have finished its first step, or a step that it
+// leaves out is no longer finished because a node has returned. The peers must be sampled as they were for the plan.
+func (r Route) IsOutdated(peers []rule.Node) bool {
+	if !r.DependsOnPeers() {
+		return false
+	}
+	current := *r.planner
+	current.Peers = peers
+	current.voters = current.selectVoters()
+	if slices.ContainsFunc(r.omitted, func(step Step) bool { return !current.isFinished(step) }) {
+		return true
+	}
 	if len(r.Steps) == 0 {
 		return false
 	}
 	step := r.Steps[0]
 	step.Commit = r.planner.name(step.Commit)
-	current := *r.planner
-	current.Peers = peers
-	current.voters = current.selectVoters()
 	return current.isFinished(step) && !r.planner.isFinished(step)
 }
 

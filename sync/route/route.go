@@ -73,6 +73,8 @@ type Route struct {
 	// ReleasedStep is the commit from which released agents go on without the first step, if there is one.
 	ReleasedStep string
 
+	// omitted lists the steps that the route leaves out because the other nodes have finished them.
+	omitted []Step
 	planner *planner
 }
 
@@ -85,6 +87,11 @@ func Plan(in Input) (Route, error) {
 	mustStop := slices.ContainsFunc(stops, func(s stop) bool { return !s.isFinished })
 	if err != nil && mustStop { // Otherwise no barrier is at fault, and the node reports why it refuses the head.
 		return Route{Notices: p.route.Notices}, err
+	}
+	for _, s := range stops {
+		if s.isFinished && !slices.ContainsFunc(steps, func(step Step) bool { return step.Barrier == s.Barrier }) {
+			p.route.omitted = append(p.route.omitted, s.Step)
+		}
 	}
 	for _, step := range steps {
 		step.Commit = cmp.Or(p.aliases[step.Commit], step.Commit)

@@ -288,17 +288,24 @@ func TestRoute_WaitsForEarlierGroups(t *testing.T) {
 	}
 }
 
-func TestRoute_IsOvertaken(t *testing.T) {
+func TestRoute_IsOutdated(t *testing.T) {
 	t.Run("a step that the others finish meanwhile is outdated", func(t *testing.T) {
 		planned, _ := route.Plan(newInput(t, "a:1 b:2 c:3!", "a"))
-		if planned.IsOvertaken(controlPlane("b", "c")) || !planned.IsOvertaken(controlPlane("c", "c")) {
+		if planned.IsOutdated(controlPlane("b", "c")) || !planned.IsOutdated(controlPlane("c", "c")) {
 			t.Error("the route must be overtaken only once most nodes have passed")
+		}
+	})
+	t.Run("a route without a finished step is outdated once a node returns that needs it", func(t *testing.T) {
+		in := newInput(t, "a:1 b:2 c:3!", "a")
+		in.Peers = controlPlane("c")
+		if planned, _ := route.Plan(in); len(planned.Steps) > 0 || planned.IsOutdated(in.Peers) || !planned.IsOutdated(controlPlane("c", "a")) {
+			t.Errorf("the route has the steps %v, and must be outdated only with the second node", planned.Steps)
 		}
 	})
 	t.Run("a finished step that the guards require is not", func(t *testing.T) {
 		in := newInput(t, "a:v1 b:v2 c:v3!", "a")
 		in.Peers = controlPlane("c", "c")
-		if planned, _ := route.Plan(in); len(planned.Steps) != 1 || planned.IsOvertaken(in.Peers) {
+		if planned, _ := route.Plan(in); len(planned.Steps) != 1 || planned.IsOutdated(in.Peers) {
 			t.Errorf("the route has the steps %v, and must not be overtaken", planned.Steps)
 		}
 	})
