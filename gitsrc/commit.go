@@ -27,6 +27,7 @@ type Commit struct {
 	Time time.Time
 
 	// Urgent is true if the commit message has the trailer "Priority: now". Tag messages are ignored.
+	// A tag marks a release rather than an emergency, and the author of a merged commit does not decide for the branch.
 	Urgent bool
 	// Signer is the sanitized identity of the signer. It is empty if signature verification is disabled.
 	Signer string

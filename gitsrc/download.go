@@ -90,6 +90,7 @@ func (s *Source) updateCache(ctx context.Context, from *endpoint, tip plumbing.H
 		}
 	case s.isCacheFull():
 		// Rejected commits stay in the cache until it is cloned again.
+		// They are downloaded because only their history distinguishes a force-push from a merge.
 		if err := s.clone(ctx, from, tip); err != nil {
 			return fmt.Errorf("cache exceeds %d times source.limits.fetchBytes and must be cloned again: %w", maxCacheSizeFactor, err)
 		}

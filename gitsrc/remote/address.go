@@ -43,6 +43,7 @@ func Parse(raw string) (Address, error) {
 	return parseSCPLike(raw)
 }
 
+// passwordInURLMessage refuses a password in a URL, because configuration files are world-readable.
 const passwordInURLMessage = "must not contain a password; use source.auth.passwordFile instead"
 
 func parseURL(raw string) (Address, error) {

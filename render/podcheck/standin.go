@@ -22,6 +22,7 @@ const (
 
 // A stand-in must set both StandInPriorityClass and StandInPriority. The priority is the value of that class, which the
 // kubelet does not resolve for static Pods.
+// perch does not add them itself, so that the kubelet runs what was reviewed.
 const (
 	StandInPriorityClass = "system-node-critical"
 	StandInPriority      = 2000001000

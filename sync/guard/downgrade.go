@@ -51,6 +51,8 @@ func CheckDowngrade(c ClusterChange) []Objection {
 
 // revertsEmulatedUpgrade reports whether the change takes an emulating API server to a binary that is older than the
 // effective version of another API server.
+// It uses the current version rather than the highest one that has run. Otherwise, one deliberate downgrade would make
+// every later attempt at that upgrade irreversible.
 func (c ClusterChange) revertsEmulatedUpgrade(other string) bool {
 	isEmulating := isOlderMinor(c.Before.APIServer, c.Before.Binary)
 	lowersBinary := isOlderMinor(c.After.Binary, c.Before.Binary)

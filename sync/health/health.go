@@ -193,7 +193,8 @@ func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) e
 	}
 	pods, isLegacy, podsErr := n.client.DiscoverPods(ctx)
 	if isLegacy {
-		// The /pods endpoint may not respond while the API server is down.
+		// The /pods endpoint may not respond while the API server is down. The kubelet then returns 200 from its cache for
+		// five minutes, and 500 afterward. During startup it returns 403, and caches that for 30 seconds.
 		podsErr = nil
 	}
 	if podsErr != nil && !kubelet.IsInitializing(podsErr) {

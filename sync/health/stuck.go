@@ -99,6 +99,7 @@ func (s oldSandbox) describe(age time.Duration, willStop bool) string {
 
 // handleStuckSandboxes reports stuck sandboxes, and stops them if Config.StopStuck is set. It retries on every
 // observation, because the obstacle may be temporary, such as a kubelet restart.
+// Stopping a sandbox is the only remedy, but is opt-in because its containers may be protecting data.
 func (n *Node) handleStuckSandboxes(ctx context.Context, o *observer, desired DesiredState, sandboxes []*criv1.PodSandbox) {
 	for _, old := range o.stuck.update(n.findOldSandboxes(desired, sandboxes), desired.TerminationTimeout+stuckSandboxDelay, time.Now()) {
 		id := old.sandbox.Id

@@ -15,6 +15,7 @@ import (
 
 // This file compares who trusts whom before and after a change. It judges the files of this node against the flags of this
 // node, because those of other nodes are unknown and may be ahead or behind.
+// Trying the connections instead would need the real etcd, an aggregated API and a signature of the real CA.
 
 // trustRule states that a receiver must accept what a sender presents or signs.
 type trustRule struct {

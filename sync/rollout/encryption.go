@@ -20,6 +20,7 @@ import (
 
 // This file keeps a rollback from dropping an encryption configuration with which an API server has served. The objects
 // that it has written cannot be read without that configuration, and one such Secret keeps an API server from starting.
+// The server's own /readyz decides whether it has served, because one with a broken probe still writes.
 
 // readinessTimeout limits the last look at a new API server before a write of a rollback.
 const readinessTimeout = 2 * time.Second

@@ -46,6 +46,8 @@ func (e etcdManager) checkEtcdData(ctx context.Context, p *plan) error {
 }
 
 // checkEtcdMove returns an error unless a member that has used one place for its data can start at another one.
+// Even a drift repair leaves etcd in a place where it has run, because a restored snapshot and an accidental empty cluster
+// look alike.
 func checkEtcdMove(kind state.ChangeKind, from, to etcd.Data, isStopped bool) error {
 	// A failed change or a manual edit may have named a place where etcd has never started.
 	undoesMistake := kind == state.KindDriftRepair || kind == state.KindFix || kind == state.KindRevert

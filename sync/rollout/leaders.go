@@ -78,6 +78,8 @@ func (r *Rollout) waitForSteadyLeader(ctx context.Context, manifest render.Manif
 }
 
 // leaderChecker follows the Leases of a change during one health check.
+// It waits for any leader, because forcing an election would interrupt a working leader on every node's turn. The last
+// node to replace an old instance learns the same, and its rollback restores one that works.
 type leaderChecker struct {
 	readLease func(context.Context, render.Manifest) (health.Lease, error)
 	log       logrus.FieldLogger

@@ -20,6 +20,7 @@ const (
 
 // BackupLedger holds the facts on which retention depends. Unlike Backups, it is not advisory, and no earlier release
 // rewrites it.
+// It records which copies are this machine's, because file names cannot, and write-only credentials cannot read a marker.
 type BackupLedger struct {
 	// Machine is a hash of the ID of the machine that has written the files in Places.
 	Machine string `json:"machine,omitempty"`

@@ -173,6 +173,7 @@ type fileEntry struct {
 
 // listEntries returns the entries below filesDir. The content of each directory follows it directly, because tar sets a
 // directory's mode as soon as it has left it.
+// filesDir is not private itself, so that copying the tree to / cannot change the mode of /.
 func listEntries(directories map[string]Directory, files []File) (entries []fileEntry) {
 	for path, dir := range directories {
 		header := tar.Header{Typeflag: tar.TypeDir, Name: filesDir + path + "/", Mode: int64(dir.Mode), Uid: dir.UID, Gid: dir.GID}

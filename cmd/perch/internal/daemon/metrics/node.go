@@ -83,6 +83,7 @@ func (s snapshot) waitReason() string {
 func (s *snapshotCollector) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByCollect(s, ch) }
 
 // Collect implements prometheus.Collector.
+// It reads no files, because metrics must keep working when the disk hangs.
 func (s *snapshotCollector) Collect(ch chan<- prometheus.Metric) {
 	snap := s.get()
 	n := snap.node

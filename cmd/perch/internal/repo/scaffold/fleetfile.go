@@ -90,6 +90,8 @@ func (f fleetEditor) addEntry(overlay, node string, selector *kyaml.Node) error 
 	if err != nil {
 		return err
 	}
+	// Nodes are listed by name, so that an unlisted agent gets no control plane. A node can also move to an overlay of its
+	// own, which a selector could not exclude.
 	names := &kyaml.Node{Kind: kyaml.SequenceNode, Style: kyaml.FlowStyle, Content: []*kyaml.Node{newStringNode(node)}}
 	entry := newMappingNode(newStringNode("path"), newStringNode(overlay), newStringNode("nodeNames"), names)
 	if selector != nil {
