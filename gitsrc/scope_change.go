@@ -19,6 +19,7 @@ type Change struct {
 
 // LastChange returns the newest commit in the first-parent history of head that changes a file in the scope, or cancels a
 // barrier that does. Everybody who has that history gets the same commit, regardless of which heads they have seen.
+// Only first parents are followed, because a merge may carry the trailer or the signature.
 //
 // The result has the files, Signer and Accepted record of head, because it is head that was verified. It is Urgent only if
 // the trust policy accepts the commit that says so. Its Accepted.Change lets a later call stop at head, if the caller passes

@@ -224,6 +224,7 @@ func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error)
 	}
 	head, err := p.Source.Fetch(ctx, previous)
 	if err != nil {
+		// A poll that a shutdown has interrupted is incomplete, because it is no evidence about the server.
 		result := fetchResult{isComplete: ctx.Err() == nil, isRefused: isRefusedBySource(err)}
 		result.isUnreachable = result.isComplete && !result.isRefused && !isRefUnusable(err)
 		return nil, result, err

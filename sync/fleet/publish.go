@@ -135,6 +135,8 @@ func toJSON(value any) string {
 
 // patchNode patches this node's Node unless it is up to date. It uses a merge patch, because server-side apply would
 // create a missing Node without the kubelet's taints and labels.
+// A re-registered Node lacks the annotations until the status changes or the agent starts, because detecting that would
+// require requests from idle nodes.
 func (c *Cluster) patchNode(ctx context.Context, client *apiClient, next nodeMetadata) error {
 	if c.isPublished(next) {
 		return nil

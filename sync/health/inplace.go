@@ -119,6 +119,7 @@ func (n *Node) runningDigest(ctx context.Context, manifest render.Manifest, sand
 //
 // The kubelet ignores updates to a Pod that it has not admitted. And while an earlier update is in progress, a
 // terminating container may already have the desired image and be mistaken for the new container.
+// The UID is read instead of computed, because reusing that of a terminating Pod has to wait for the kubelet's housekeeping.
 func (n *Node) UpdatableUID(ctx context.Context, installed render.Manifest) (string, error) {
 	uid, err := n.runningUID(ctx, installed)
 	if err != nil {

@@ -140,6 +140,7 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 
 // markStuck leaves an unhealthy revision in place because there is no revision to roll back to. The revision may only be
 // slow to start, so each sync checks it again.
+// Emptying the manifest directory instead would also remove the Pods that work.
 func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome, error) {
 	t.StuckReason = healthErr.Error()
 	t.Downtime = t.measureDowntime()

@@ -37,6 +37,7 @@ const (
 
 // policies holds the policy of each kind of change. Only an update or a restart waits for a rollout slot or a maintenance
 // window, and only an update is rehearsed.
+// A fix is not rehearsed, because its node is already unhealthy.
 var policies = map[state.ChangeKind]policy{
 	state.KindUpdate: {
 		needsSlot:        true,

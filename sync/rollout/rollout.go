@@ -36,6 +36,7 @@ const maxAgentCrashes = 5
 const (
 	// maxReplans is how often a change is planned again because the manifest directory was edited during its checks. It
 	// then waits for editsRetryInterval, so that the agent gets to its other work.
+	// The target is still valid, so only the plan is repeated. Restarting the sync would need another request to Git.
 	maxReplans         = 3
 	editsRetryInterval = 30 * time.Second
 )

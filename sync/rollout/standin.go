@@ -17,6 +17,9 @@ import (
 
 // A stand-in is a static Pod that replaces a regular Pod while the API server is unavailable. It is part of a revision
 // like any other Pod, but its manifest is in the manifest directory only while it is needed.
+//
+// The confirmed revision lists the stand-ins, and the manifest directory shows which of them run. Starting or stopping one
+// is therefore a single rename or unlink, which is safe in a crash and needs neither Git nor the API server.
 
 // standInState holds the state of the stand-ins between checks.
 type standInState struct {
@@ -192,6 +195,7 @@ func (s StandInManager) startStandIn(scan manifestdir.Scan, m render.Manifest) e
 
 // isHeld reports whether the node or this Pod is held for manual work. A node that is held at a revision, or by a
 // restore, keeps managing its stand-ins.
+// An operator who holds a node may have stopped its API server on purpose, for example to repair etcd.
 func (s StandInManager) isHeld(m render.Manifest) bool {
 	holds := s.store.Holds()
 	isNodeHeld := holds.Node != nil && holds.Node.Revision == "" && !holds.Node.KeepsStandIns

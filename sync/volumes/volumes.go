@@ -3,6 +3,7 @@
 // A volume's directory is named after the digest of its content and is renamed into place once it is complete, so
 // different content always has a different directory. Running containers have the directory itself mounted, so drift is
 // repaired inside it.
+// Writing new content into the same directory would restart no Pod, and the old manifest would not restore the old files.
 //
 // All access below the volumes directory goes through an [os.Root], so no stored path, digest or symbolic link can
 // escape it.

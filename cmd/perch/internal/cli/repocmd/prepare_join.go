@@ -59,6 +59,7 @@ type prepareJoinOptions struct {
 }
 
 // NewPrepareJoin returns the prepare-join command.
+// The command reads a clone, because the agent configuration cannot be completed before the kubelet is set up.
 func NewPrepareJoin(o *cli.Options) *cobra.Command {
 	options := prepareJoinOptions{manifestDir: joinManifestDir, volumeDir: configmap.Root}
 	cmd := cli.WithOutputFlag(o, &cobra.Command{

@@ -55,6 +55,7 @@ type Metrics struct {
 	// registry holds the perch_* metrics.
 	registry *prometheus.Registry
 	// processRegistry holds the standard Go runtime and process metrics.
+	// The metrics file omits them, because they would collide with node_exporter's.
 	processRegistry  *prometheus.Registry
 	syncs            boundedCounter
 	refusals         boundedCounter

@@ -49,6 +49,7 @@ func (r *Runner) chooseID(_ context.Context, p *plan, _ string) error {
 }
 
 // deriveID returns the ID of a restore, which starts with its revision.
+// It also depends on the snapshot and the members, so that nodes that restore different files cannot form one cluster.
 func deriveID(revision int64, snapshotHash string, members []etcd.Member) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s %s", revision, snapshotHash, formatMembers(members)))
 	return fmt.Sprintf("%d-%x", revision, sum[:6])

@@ -37,6 +37,7 @@ type Report struct {
 	Downtimes []Downtime
 
 	// EarlierErrors lists the reasons why the earlier revision does not render.
+	// They are only warnings, so that an overlay that was already broken does not fail the pull request that fixes it.
 	EarlierErrors []Finding
 	// NotCompared lists the targets whose change is unknown because of those errors.
 	NotCompared []Target
