@@ -30,7 +30,9 @@ func TestMonorepo_AdoptsAndUpgradesOneCluster(t *testing.T) {
 	r.git.Commit("apps/web.yaml", "1")
 	clone := r.cloneRepository()
 	r.runInClone(clone, "tar -C "+r.n.ManifestDir+" -cf cp-1.tar . && perch init control-planes/production --from cp-1.tar && git add control-planes")
-	renderProduction := func() string { return r.runInClone(clone, "perch render control-planes/production --node cp-1 | sha256sum") }
+	renderProduction := func() string {
+		return r.runInClone(clone, "perch render control-planes/production --node cp-1 | sha256sum")
+	}
 	production := renderProduction()
 
 	r.sub("Adoption", func(r *rig) {
