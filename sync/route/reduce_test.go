@@ -85,6 +85,7 @@ func TestPlan_KeepsReleasedAgentsMoving(t *testing.T) {
 		"a node takes the step by the name that another desires": {history: history, peers: released, want: "u c"},
 		"it repeats a step that it runs by its own name":         {history: history, running: "b", peers: released, want: "u c"},
 		"it then waits at the barrier":                           {history: history, running: "u", peers: released, want: "wait:c c"},
+		"it repeats a step whose earlier name was rewritten":     {history: "a:1 b:2 old:2 u:2<b c:3!", running: "old", peers: released, want: "u c"},
 	})
 	plan := func(history string, peers ...rule.Node) route.Route {
 		in := newInput(t, history, "a")

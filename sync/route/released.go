@@ -63,5 +63,9 @@ func (p *planner) isEstimate(change string) bool {
 // mustRepeat reports whether the node runs a step, but not yet under the name that released agents wait for.
 func (p *planner) mustRepeat(step Step) bool {
 	alias := p.aliases[step.Commit]
-	return step.Commit == p.Running && alias != p.confirmed && p.complete.contains(alias, p.confirmed)
+	if step.Commit != p.Running || alias == "" || alias == p.confirmed {
+		return false
+	}
+	// A rewrite may have discarded the node's commit, which released agents then cannot place.
+	return p.complete.contains(alias, p.confirmed) || !p.complete.contains(p.Head, p.confirmed)
 }
