@@ -185,7 +185,12 @@ func (s *backupStage) testGoodBackup(r *rig) {
 			if c.Resources.Limits.Memory().IsZero() || !c.Resources.Requests.Memory().IsZero() {
 				r.Errorf("container %s has the resources %v, want a memory limit and no request", c.Name, c.Resources)
 			}
-			if command := strings.Join(c.Command, " "); c.Command[0] != "kube-apiserver" && strings.Contains(command, "http") {
+			command := strings.Join(c.Command, " ")
+			// As in a rehearsal, the etcd that receives the samples has one loopback port, for a certificate that only perch has.
+			if c.Name == "empty-etcd" && slices.Contains(c.Command, "--client-cert-auth") {
+				command = strings.Replace(command, ",https://127.0.0.1:", "", 1)
+			}
+			if c.Command[0] != "kube-apiserver" && strings.Contains(command, "http") {
 				r.Errorf("container %s may open a port: %s", c.Name, command)
 			}
 		}
