@@ -30,7 +30,7 @@ type kubeadmState struct {
 	warnings  []state.Warning
 }
 
-// checkKubeadm compares the versions if that is due, and reports whether a warning has begun or ended.
+// checkKubeadm compares the versions if that is due, and reports whether a warning was added or removed.
 func (a *Agent) checkKubeadm(ctx context.Context) bool {
 	k := &a.kubeadm
 	interval := kubeadmCheckInterval

@@ -42,7 +42,7 @@ func isWaitingAt(peer rule.Node, step string) bool {
 	return peer.Commit == step && peer.WaitingFor == lifecycle.CheckBarrier
 }
 
-// IsRenamed reports whether another node has begun to desire one of UnusedAliases since the route was planned.
+// IsRenamed reports whether another node desires one of UnusedAliases, which none did when the route was planned.
 func (r Route) IsRenamed(peers []rule.Node) bool {
 	return slices.ContainsFunc(r.UnusedAliases, func(alias string) bool { return isDesired(peers, alias) })
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// This file decides from the probes of the other members whether a restore that has begun may go on.
+// This file decides from the probes of the other members whether an unfinished restore can continue.
 
 // probeMembers returns a result for each of the journal's members, followed by those that are left out.
 func (r *Runner) probeMembers(ctx context.Context, member render.Manifest) ([]etcd.ProbeResult, error) {
