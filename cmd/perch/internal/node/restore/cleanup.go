@@ -91,10 +91,8 @@ func (r *Runner) resetFleet(ctx context.Context) (remaining []string) {
 
 // pauseFleet keeps the other agents from a commit that was paused or blocked only after the snapshot.
 func (r *Runner) pauseFleet(ctx context.Context, access fleet.Config, current fleet.Fleet) error {
-	isOtherAgent := func(m fleet.Member) bool {
-		return m.Name != r.machine.Config.Node.Name && indexOf(etcd.ToMembers(r.journal.Members), m.Name) < 0
-	}
-	if r.isFleetPaused = current.Control.Paused != nil; r.isFleetPaused || !slices.ContainsFunc(current.Members, isOtherAgent) {
+	r.isFleetPaused = current.Control.Paused != nil
+	if r.isFleetPaused || !r.hasOtherAgents(current.Members) {
 		return nil
 	}
 	if _, err := fleet.Pause(ctx, access, "", newOperatorAction()); err != nil {
@@ -103,6 +101,13 @@ func (r *Runner) pauseFleet(ctx context.Context, access fleet.Config, current fl
 	r.isFleetPaused = true
 	r.Operator.Reportf("Paused the fleet, because the restore has rewound its pauses and blocks.")
 	return nil
+}
+
+// hasOtherAgents reports whether an agent could start a commit now. The restore holds the nodes of its members, and those that
+// it has left out are off.
+func (r *Runner) hasOtherAgents(agents []fleet.Member) bool {
+	known := etcd.ToMembers(slices.Concat(r.journal.Members, r.journal.LeftOut))
+	return slices.ContainsFunc(agents, func(m fleet.Member) bool { return m.Name != r.machine.Config.Node.Name && indexOf(known, m.Name) < 0 })
 }
 
 // releaseSlots releases the rollout slots that nodes held when the snapshot was taken. An agent may release only its own.
