@@ -23,6 +23,9 @@ const (
 	// AnnotationRoute lists the abbreviated commits that the node is going to run, from the desired to the newest one,
 	// separated by commas. A released agent leaves it outdated after a downgrade.
 	AnnotationRoute = "perch/route"
+	// AnnotationPlanned holds the abbreviated desired commit on the nodes whose agents leave unrelated commits out of their
+	// plans. A released agent leaves it outdated after a downgrade.
+	AnnotationPlanned = "perch/planned"
 )
 
 const (
@@ -41,6 +44,7 @@ func addStep(node status.Node, labels, annotations map[string]string) {
 	}
 	labels[LabelStep] = node.Desired.Commit
 	annotations[AnnotationNewest] = ""
+	annotations[AnnotationPlanned] = sanitize.ShortHash(node.Desired.Commit)
 	route := []string{sanitize.ShortHash(node.Desired.Commit)}
 	if node.IsBehindBarrier() {
 		annotations[AnnotationNewest] = node.Newest.Commit

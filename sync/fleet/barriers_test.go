@@ -30,6 +30,15 @@ func TestMember_Route(t *testing.T) {
 			t.Errorf("PlansRoutes = %t and steps = %v, want true and %v", m.PlansRoutes, verdict.Steps, want)
 		}
 	})
+	t.Run("an agent that plans on all commits is detected, also after a downgrade", func(t *testing.T) {
+		for planned, want := range map[string]bool{node.Annotations[AnnotationPlanned]: false, "": true, second[:12]: true} {
+			other := node.DeepCopy()
+			other.Annotations[AnnotationPlanned] = planned
+			if got := parseMember(other).PlansOnAllCommits; got != want {
+				t.Errorf("PlansOnAllCommits = %t with the annotation %q, want %t", got, planned, want)
+			}
+		}
+	})
 	t.Run("other text in the annotation is not displayed", func(t *testing.T) {
 		node.Annotations[AnnotationRoute] = first[:12] + ",some text," + head[:12]
 		if steps := parseMember(node).Steps; steps != nil {

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -192,6 +193,7 @@ func parseMember(n *corev1.Node) Member {
 		m.Steps, m.PlansRoutes = parseRoute(annotations[AnnotationRoute], m.DesiredCommit)
 	}
 	if m.PlansRoutes { // An older agent leaves the annotation outdated after a downgrade.
+		m.PlansOnAllCommits = annotations[AnnotationPlanned] != sanitize.ShortHash(m.DesiredCommit)
 		var err error
 		m.Path, err = clusterdir.Clean(annotations[AnnotationPath])
 		m.HasPath = err == nil && annotations[AnnotationPath] != ""

@@ -25,7 +25,8 @@ func NewQuery(in Input) Query {
 		}
 		contested := p.listContested(step)
 		q.Contested = append(q.Contested, contested...)
-		q.NeedsPeers = q.NeedsPeers || len(contested) > 0 || !p.contains(p.Running, step.Commit)
+		isAhead := !p.contains(p.Running, step.Commit)
+		q.NeedsPeers = q.NeedsPeers || isAhead || len(contested) > 0 || p.isKeptInPlace(step)
 	}
 	slices.Sort(q.Contested)
 	q.Contested = slices.Compact(q.Contested)

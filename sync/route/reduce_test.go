@@ -87,6 +87,18 @@ func TestPlan_KeepsReleasedAgentsMoving(t *testing.T) {
 		"it then waits at the barrier":                           {history: history, running: "u", peers: released, want: "wait:c c"},
 		"it repeats a step whose earlier name was rewritten":     {history: "a:1 b:2 old:2 u:2<b c:3!", running: "old", peers: released, want: "u c"},
 	})
+	// The barrier's parent is an unrelated commit, which the merge's first parent lacks.
+	const pulled = "a:1 b:2 l:3 u:2<b c:4! m:5<l,c"
+	fourthRelease := func(n *rule.Node) { n.PlansOnAllCommits = true }
+	runWith(t, inMonorepo, map[string]routeCase{
+		"a merge moves a step in an upgraded fleet": {history: pulled, peers: controlPlane("a", "a"), want: "l m"},
+		"the step stays where a released agent has it": {
+			history: pulled, peers: []rule.Node{newNode("a", fourthRelease, down), newNode("a")}, want: "b m"},
+		"it then has the name that the agent desires": {
+			history: pulled, peers: []rule.Node{newNode("a", fourthRelease, desires("u")), newNode("a")}, want: "u m"},
+		"a node that is past the step only waits": {
+			history: pulled, running: "l", peers: []rule.Node{newNode("a", fourthRelease, desires("u")), newNode("l")}, want: "wait:c m"},
+	})
 	plan := func(history string, peers ...rule.Node) route.Route {
 		in := newInput(t, history, "a")
 		inMonorepo(&in)

@@ -10,10 +10,37 @@ import (
 // Released agents plan on the complete history, so they may know a step by an unrelated commit. They wait for other nodes to
 // run that very commit, and recognize blocks only by its hash. A node therefore uses that alias once another node desires it.
 
-// findAliases determines the steps of released agents, and which of them the node uses instead of its own.
+// adoptReleasedSteps determines the steps of released agents. A merge moves a step to its first parent only if that contains
+// the step, so an unrelated commit on the merged branch keeps theirs in place. While the cluster has such an agent, the node
+// leaves the step there too, because that agent would take any other step as a decision to skip the barrier.
+func (p *planner) adoptReleasedSteps() {
+	p.releasedSteps = p.complete.findSteps()
+	hasReleasedPeer := slices.ContainsFunc(p.Peers, func(peer rule.Node) bool { return peer.PlansOnAllCommits })
+	for i, step := range p.steps {
+		if hasReleasedPeer && p.isKeptInPlace(step) {
+			p.steps[i] = p.newStep(p.name(p.findReleasedCommit(step)), step.Barrier)
+		}
+	}
+	p.sortSteps(p.steps)
+}
+
+// findReleasedCommit returns the step that released agents take for the same barrier, or an empty string.
+func (p *planner) findReleasedCommit(step Step) string {
+	if i := slices.IndexFunc(p.releasedSteps, func(released Step) bool { return released.Barrier == step.Barrier }); i >= 0 {
+		return p.releasedSteps[i].Commit
+	}
+	return ""
+}
+
+// isKeptInPlace reports whether an unrelated commit gives released agents a step with other content.
+func (p *planner) isKeptInPlace(step Step) bool {
+	released := p.findReleasedCommit(step)
+	return p.name(released) != released && p.name(released) != step.Commit
+}
+
+// findAliases determines which steps of released agents the node uses instead of its own.
 func (p *planner) findAliases() {
-	for _, released := range p.complete.findSteps() {
-		p.releasedSteps[released.Barrier] = released.Commit
+	for _, released := range p.releasedSteps {
 		switch name := p.name(released.Commit); {
 		case name == released.Commit, !p.isStep(name), p.hasPassed(released):
 		case p.isEstimate(name), isDesired(p.Peers, released.Commit):
@@ -32,7 +59,7 @@ func (p *planner) findReleasedStep(step Step) string {
 	if i := slices.IndexFunc(p.Peers, barrier.IsSkippedBy); isAwaited && i >= 0 {
 		return p.Peers[i].Commit
 	}
-	if released := p.releasedSteps[step.Barrier]; p.name(released) != step.Commit {
+	if released := p.findReleasedCommit(step); p.name(released) != step.Commit {
 		return released
 	}
 	return ""

@@ -140,8 +140,8 @@ type planner struct {
 	confirmed string
 	// aliases maps steps to the unrelated commits as which the node runs them.
 	aliases map[string]string
-	// releasedSteps maps each barrier to the step that released agents take for it.
-	releasedSteps map[string]string
+	// releasedSteps lists the steps that released agents take, which are commits of the complete history.
+	releasedSteps []Step
 
 	steps         []Step
 	cancellations map[string]string
@@ -160,13 +160,14 @@ type planner struct {
 }
 
 func newPlanner(in Input) *planner {
-	p := &planner{Input: in, confirmed: in.Running, aliases: map[string]string{}, releasedSteps: map[string]string{}, deadEnds: map[string]error{}}
+	p := &planner{Input: in, confirmed: in.Running, aliases: map[string]string{}, deadEnds: map[string]error{}}
 	p.history, p.reduction = reduce(in.Graph)
 	p.Running = p.name(in.Running)
 	p.Entered = mapCommits(in.Entered, p.name)
 	if p.steps = p.findSteps(); len(p.steps) > 0 {
 		p.cancellations = p.findCancellations()
 	}
+	p.adoptReleasedSteps()
 	p.locate()
 	p.findAliases()
 	p.floor = p.position

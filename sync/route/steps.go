@@ -25,16 +25,24 @@ func (h *history) findSteps() []Step {
 	barriers := h.findBarriers()
 	var steps []Step
 	for _, barrier := range barriers {
-		step := Step{Commit: h.findStepCommit(barrier, barriers), Barrier: barrier}
-		for _, commit := range append([]string{barrier}, h.listMerges(barrier)...) {
-			if h.Commits[commit].HasBarrierTrailer && h.firstParent(commit) == step.Commit {
-				step.Vouchers = append(step.Vouchers, commit)
-			}
-		}
-		steps = append(steps, step)
+		steps = append(steps, h.newStep(h.findStepCommit(barrier, barriers), barrier))
 	}
-	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(h.indexes[a.Commit], h.indexes[b.Commit]) })
+	h.sortSteps(steps)
 	return steps
+}
+
+func (h *history) newStep(commit, barrier string) Step {
+	step := Step{Commit: commit, Barrier: barrier}
+	for _, child := range append([]string{barrier}, h.listMerges(barrier)...) {
+		if h.Commits[child].HasBarrierTrailer && h.firstParent(child) == commit {
+			step.Vouchers = append(step.Vouchers, child)
+		}
+	}
+	return step
+}
+
+func (h *history) sortSteps(steps []Step) {
+	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(h.indexes[a.Commit], h.indexes[b.Commit]) })
 }
 
 // findBarriers returns the commits with a barrier line, except for the merges that repeat a line of their branch.

@@ -60,6 +60,8 @@ type Node struct {
 	// PlansRoutes is false for the agents of the first three releases. The third sees only the barriers that are trailers in
 	// the first-parent history, and skips no step.
 	PlansRoutes bool
+	// PlansOnAllCommits is true for the agents of the fourth release, whose steps may be commits that do not concern the cluster.
+	PlansOnAllCommits bool
 	// Addresses holds the addresses from status.addresses.
 	Addresses []string
 	Group     string

@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/clusterdir"
+	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -208,9 +209,33 @@ func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.HasSuffix(r.URL.Path, "/events") {
 		return t.events.RoundTrip(r)
 	}
+	if t.node.world.begin.plansOnAllCommits[t.node.index] {
+		return t.roundTripAsReleased(r)
+	}
 	response, err := t.loop.RoundTrip(r)
 	if err == nil && t.node.world.begin.ignoresFailures[t.node.index] {
 		err = hideRegressions(response)
+	}
+	return response, err
+}
+
+// roundTripAsReleased keeps the other agents from seeing an annotation that a released agent does not publish. It is stored
+// under a key of the same length.
+func (t clusterTransport) roundTripAsReleased(r *http.Request) (*http.Response, error) {
+	const hidden = "perch/unknown"
+	replace := func(body io.ReadCloser, old, next string) (io.ReadCloser, error) {
+		data, err := io.ReadAll(body)
+		return io.NopCloser(strings.NewReader(strings.ReplaceAll(string(data), old, next))), errors.Join(err, body.Close())
+	}
+	var err error
+	if r = r.Clone(r.Context()); r.Body != nil {
+		if r.Body, err = replace(r.Body, fleet.AnnotationPlanned, hidden); err != nil {
+			return nil, err
+		}
+	}
+	response, err := t.loop.RoundTrip(r)
+	if err == nil {
+		response.Body, err = replace(response.Body, hidden, fleet.AnnotationPlanned)
 	}
 	return response, err
 }
