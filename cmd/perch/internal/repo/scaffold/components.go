@@ -69,12 +69,15 @@ func (r *Repository) updateComponents(ctx context.Context, existing fs.FS) error
 		return err
 	}
 	for _, dir := range disabled {
-		previous := componentGenerators[dir](before.listPods())
+		generated := []string{componentGenerators[dir](before.listPods())}
+		if dir == GracefulDir {
+			generated = append(generated, generateReleasedGracefulComponent(before.listPods()))
+		}
 		current := componentGenerators[dir](after.listPods())
 		data, err := fs.ReadFile(r.tree, path.Join(dir, kustomizationFile))
 		// Earlier releases referred to another page of the manual.
 		text := strings.Replace(normalizeText(data), "see graceful-upgrades.md", "see upgrade.md", 1)
-		if isUnedited := err == nil && text == previous; isUnedited && current != previous {
+		if isUnedited := err == nil && slices.Contains(generated, text); isUnedited && current != generated[0] {
 			r.putComponent(ctx, dir, current, after)
 		}
 	}

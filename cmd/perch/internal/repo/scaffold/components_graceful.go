@@ -15,7 +15,7 @@ import (
 const gracefulHeader = `# Settings that keep clients from noticing the restart of a control-plane node. They need several nodes, and a load balancer
 # that removes an API server within 3 seconds of a failing /readyz; see upgrade.md in perch's manual.
 #
-# This component takes effect once ../../base/kustomization.yaml lists it, which restarts each API server:
+# This component takes effect once ../../base/kustomization.yaml lists it, which restarts each Pod that it patches:
 #   components: [../` + GracefulDir + `]
 `
 
@@ -74,16 +74,27 @@ func (s sharedComponent) hasFlag(flag, text string) bool {
 	})
 }
 
+// formatPatch returns an item for the list of patches.
 func (t patchTarget) formatPatch(operations string) string {
-	return fmt.Sprintf("patches:\n- target: %s\n  patch: |\n%s", formatTarget(t.namespace, t.pod), operations)
+	return fmt.Sprintf("- target: %s\n  patch: |\n%s", formatTarget(t.namespace, t.pod), operations)
 }
 
 func (t patchTarget) formatAppend(comment, flag string) string {
 	return fmt.Sprintf("    # %s\n    - {op: add, path: /spec/containers/%d/%s/-, value: %q}\n", comment, t.container, t.field, flag)
 }
 
-// generateGracefulComponent leaves out the flags that a node already has, because an appended flag would override them.
 func generateGracefulComponent(nodes [][]*corev1.Pod) string {
+	return formatGracefulComponent(nodes, gracefulHeader, formatStartupProbePatches(nodes))
+}
+
+// generateReleasedGracefulComponent returns the component as perch 0.4.0 wrote it.
+func generateReleasedGracefulComponent(nodes [][]*corev1.Pod) string {
+	header := strings.Replace(gracefulHeader, "each Pod that it patches", "each API server", 1)
+	return formatGracefulComponent(nodes, header, "")
+}
+
+// formatGracefulComponent leaves out the flags that a node already has, because an appended flag would override them.
+func formatGracefulComponent(nodes [][]*corev1.Pod, header, probePatches string) string {
 	servers, found := findSharedComponent(nodes, controlplane.APIServer)
 	if !found {
 		return ""
@@ -97,14 +108,18 @@ func generateGracefulComponent(nodes [][]*corev1.Pod) string {
 		}
 	}
 	operations += formatGracePeriod(servers, added)
-	body := formatEtcdServers(servers, controlplane.InferTopology(nodes))
+	patches := probePatches
 	if operations != "" {
-		body = servers.formatPatch(operations) + body
+		patches = servers.formatPatch(operations) + patches
+	}
+	body := formatEtcdServers(servers, controlplane.InferTopology(nodes))
+	if patches != "" {
+		body = "patches:\n" + patches + body
 	}
 	if body == "" {
 		return ""
 	}
-	return gracefulHeader + componentType + body
+	return header + componentType + body
 }
 
 // formatGracePeriod returns an operation that extends the grace period if it is too short for the added flags, or "".
@@ -173,5 +188,5 @@ func generateReleaseLeaseComponent(nodes [][]*corev1.Pod) string {
 		gate = "kube:" + gate
 	}
 	operation := managers.formatAppend("A repeated --feature-gates flag adds to the earlier ones.", "--feature-gates="+gate)
-	return releaseLeaseHeader + componentType + managers.formatPatch(operation)
+	return releaseLeaseHeader + componentType + "patches:\n" + managers.formatPatch(operation)
 }

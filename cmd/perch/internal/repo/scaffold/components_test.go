@@ -123,6 +123,46 @@ func TestGracefulComponent_KeepsExistingFlags(t *testing.T) {
 	}
 }
 
+// startupProbe returns the timing of a component's startup probe, which is zero if it has none.
+func (f testFleet) startupProbe(node, name string) probeTiming {
+	f.Helper()
+	probe := f.component(node, name).Container.StartupProbe
+	if probe == nil {
+		return probeTiming{}
+	}
+	return probeTiming{probe.InitialDelaySeconds, probe.PeriodSeconds, probe.FailureThreshold}
+}
+
+func TestGracefulComponent_ProbesEverySecond(t *testing.T) {
+	kubeadm := probeTiming{delaySeconds: 10, periodSeconds: 10, maxFailures: 24}
+	fast := probeTiming{periodSeconds: 1, maxFailures: 250}
+	want := func(f testFleet, node, component string, timing probeTiming) {
+		f.Helper()
+		if got := f.startupProbe(node, component); got != timing {
+			f.Errorf("the startup probe of %s on %s is %+v, want %+v", component, node, got, timing)
+		}
+	}
+	t.Run("all components except etcd keep their patience", func(t *testing.T) {
+		f := newEditedFleet(t, "kube-scheduler.yaml", "failureThreshold: 24", "failureThreshold: 60")
+		f.extend(baseFile, enableGraceful)
+		want(f, "cp-2", controlplane.APIServer, fast)
+		want(f, "cp-2", controlplane.ControllerManager, fast)
+		want(f, "cp-2", controlplane.Scheduler, probeTiming{periodSeconds: 1, maxFailures: 610})
+		want(f, "cp-2", controlplane.Etcd, kubeadm)
+	})
+	t.Run("a probe that differs on one node is kept, and the other settings still apply", func(t *testing.T) {
+		f := newTestFleet(t, "1.37", "cp-1", "cp-2")
+		files := kubeadmFiles(t, "1.37", "cp-3")
+		files["kube-apiserver.yaml"] = replaceOnce(t, files["kube-apiserver.yaml"], "failureThreshold: 24", "failureThreshold: 60")
+		f.adopt("cp-3", files)
+		f.extend(baseFile, enableGraceful)
+		want(f, "cp-1", controlplane.APIServer, kubeadm)
+		want(f, "cp-3", controlplane.APIServer, probeTiming{delaySeconds: 10, periodSeconds: 10, maxFailures: 60})
+		want(f, "cp-3", controlplane.Scheduler, fast)
+		f.wantValues("cp-3", controlplane.APIServer, "etcd-servers", allMembers)
+	})
+}
+
 func TestGracefulComponent_OmittedForScripts(t *testing.T) {
 	f := newEditedFleet(t, "kube-apiserver.yaml", "    - kube-apiserver\n", "    - /start.sh\n")
 	if text := f.read(gracefulFile); text != "" {
@@ -141,6 +181,9 @@ func TestGracefulComponent_Into(t *testing.T) {
 	})
 	t.Run("the component of an earlier release gets the new member", func(t *testing.T) {
 		f := newTestFleet(t, "1.37", "cp-1", "cp-2")
+		text := f.read(gracefulFile)
+		f.write(gracefulFile, text[:strings.Index(text, startupProbeComment)]+text[strings.Index(text, "replacements:"):])
+		f.replace(gracefulFile, "each Pod that it patches", "each API server")
 		f.replace(gracefulFile, "see upgrade.md", "see graceful-upgrades.md")
 		f.adopt("cp-3", kubeadmFiles(t, "1.37", "cp-3"))
 		if !strings.Contains(f.read(gracefulFile), allMembers) {
