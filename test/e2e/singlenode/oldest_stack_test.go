@@ -18,17 +18,8 @@ import (
 // TestOldestStack adopts and changes a kubeadm control plane on Kubernetes 1.31, containerd 1.7 and etcd 3.5. Each subtest
 // builds on the previous ones. The test measures downtime, so it does not run in parallel with other tests.
 func TestOldestStack(t *testing.T) {
-	r := newRig(t, node.Options{Name: "oldest", OldestStack: true, NetworkReady: true})
-	r.runsWhatKubeadmWrote(func(manifest []byte) []byte { return manifest })
-	if err := r.n.GrantKubeletClient(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := createConfigMap(t.Context(), r.n); err != nil {
-		t.Fatal(err)
-	}
-	r.wantOldestVersions()
-	s := oldestStack{apiServer: node.WatchAbsence(t.Context(), r.n.APIServerReady)}
-	t.Cleanup(s.apiServer.Close)
+	r, s := startKubeadmStack(t, node.Options{Name: "oldest", OldestStack: true, NetworkReady: true})
+	r.wantVersions(node.OldestKubelet, "1.7")
 
 	r.sub("Adoption", s.testAdoption)
 	// This subtest needs the controller manager, which exits and backs off whenever the API server is down.
@@ -39,13 +30,29 @@ func TestOldestStack(t *testing.T) {
 	r.sub("BadFlag", s.testBadFlag)
 }
 
-// oldestStack holds the state that the subtests of TestOldestStack share.
-type oldestStack struct {
+// kubeadmStack holds the state that the subtests on one kubeadm control plane share.
+type kubeadmStack struct {
 	apiServer *node.Absence
 }
 
+// startKubeadmStack starts a node that runs kubeadm's manifests, and stores a ConfigMap. It does not start perch.
+func startKubeadmStack(t *testing.T, options node.Options) (*rig, kubeadmStack) {
+	t.Helper()
+	r := newRig(t, options)
+	r.runsWhatKubeadmWrote(func(manifest []byte) []byte { return manifest })
+	if err := r.n.GrantKubeletClient(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := createConfigMap(t.Context(), r.n); err != nil {
+		t.Fatal(err)
+	}
+	s := kubeadmStack{apiServer: node.WatchAbsence(t.Context(), r.n.APIServerReady)}
+	t.Cleanup(s.apiServer.Close)
+	return r, s
+}
+
 // testAdoption checks that perch init and the first sync neither write a manifest nor restart a container.
-func (s oldestStack) testAdoption(r *rig) {
+func (s kubeadmStack) testAdoption(r *rig) {
 	before := r.running()
 	manifests := r.manifests()
 	began := time.Now()
@@ -72,7 +79,7 @@ func (s oldestStack) testAdoption(r *rig) {
 }
 
 // testPowerCut cuts the power right after perch writes a manifest, and checks that the change completes without Git.
-func (s oldestStack) testPowerCut(r *rig) {
+func (s kubeadmStack) testPowerCut(r *rig) {
 	// The flag also shortens the API server restarts of the following subtests.
 	const flag = "--shutdown-watch-termination-grace-period=2s"
 	manifests := r.manifests()
@@ -105,15 +112,15 @@ func (s oldestStack) testPowerCut(r *rig) {
 	}
 }
 
-func (s oldestStack) testUpdateInPlace(r *rig) {
+func (s kubeadmStack) testUpdateInPlace(r *rig) {
 	const repository = "registry.k8s.io/kube-apiserver:"
 	r.start()
 	began := time.Now()
-	r.updateInPlace("kube-apiserver", apiserverFile, repository+node.OldestKubernetes, repository+node.FormerOldestKubernetes)
+	r.updateInPlace("kube-apiserver", apiserverFile, repository+r.n.KubeadmVersion(), repository+r.n.FormerVersion())
 	s.reportDowntime(r, "API server image, in place", began)
 }
 
-func (s oldestStack) testEtcdUpgrade(r *rig) {
+func (s kubeadmStack) testEtcdUpgrade(r *rig) {
 	r.wantEtcdVersion("3.5")
 	r.start()
 	began := time.Now()
@@ -124,7 +131,7 @@ func (s oldestStack) testEtcdUpgrade(r *rig) {
 
 // testBadFlag checks that perch rolls back an API server that crash-loops, and replaces no other Pod. If the API
 // server has not been ready for a full minute since the power cut, the rollback may also restart the kubelet.
-func (s oldestStack) testBadFlag(r *rig) {
+func (s kubeadmStack) testBadFlag(r *rig) {
 	const flag = node.CrashingAPIServerFlag
 	before := r.pods()
 	confirmed := *r.status().Confirmed
@@ -154,7 +161,7 @@ func (s oldestStack) testBadFlag(r *rig) {
 }
 
 // reportDowntime waits for the API server, checks that it still has its data, and prints its downtime since began.
-func (s oldestStack) reportDowntime(r *rig, change string, began time.Time) {
+func (s kubeadmStack) reportDowntime(r *rig, change string, began time.Time) {
 	r.Helper()
 	r.until(time.Minute, "the API server is ready", func() bool { return s.apiServer.Steady(2 * time.Second) })
 	if err := exampleStory().recall(r); err != nil {
@@ -164,8 +171,8 @@ func (s oldestStack) reportDowntime(r *rig, change string, began time.Time) {
 	r.tl.Add("RESULT %s: API server down for %.1f s", change, to.Sub(from).Seconds())
 }
 
-// wantOldestVersions checks the versions that the running components report.
-func (r *rig) wantOldestVersions() {
+// wantVersions checks the versions that the running components report. The arguments are minor versions.
+func (r *rig) wantVersions(kubelet, containerd string) {
 	r.Helper()
 	var object corev1.Node
 	if err := r.n.APIGet(r.Context(), "/api/v1/nodes/"+r.n.Name, &object); err != nil {
@@ -178,12 +185,12 @@ func (r *rig) wantOldestVersions() {
 	info := object.Status.NodeInfo
 	r.tl.Add("test   kubelet %s, API server %s, %s", info.KubeletVersion, server.GitVersion, info.ContainerRuntimeVersion)
 	for version, prefix := range map[string]string{
-		"kubelet " + info.KubeletVersion:  "kubelet v1.31.",
-		"API server " + server.GitVersion: "API server v1.31.",
-		info.ContainerRuntimeVersion:      "containerd://1.7.",
+		"kubelet " + info.KubeletVersion:  "kubelet v" + kubelet + ".",
+		"API server " + server.GitVersion: "API server " + r.n.KubeadmVersion(),
+		info.ContainerRuntimeVersion:      "containerd://" + containerd + ".",
 	} {
 		if !strings.HasPrefix(version, prefix) {
-			r.Fatalf("the node runs %s, want %sx", version, prefix)
+			r.Fatalf("the node runs %s, want the prefix %q", version, prefix)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of the test node from their own Go modules, each once on a machine: the cache lies outside the checkout, keyed by the module's version.
-# Usage: build.sh [kubernetes-1.36|stack-1.31|runc|sops|haproxy|gitea|minio]   each of them only where it is named: few proofs need it. Prints the cache folder.
+# Usage: build.sh [kubernetes-1.36|stack-1.31|kubelet-1.NN|runc|sops|haproxy|gitea|minio]   each of them only where it is named: few proofs need it. Prints the cache folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
@@ -95,22 +95,26 @@ if [ "${1:-}" = haproxy ]; then
   exit
 fi
 
-# The oldest supported stack: Kubernetes 1.31, containerd 1.7 and etcd 3.5. Kubernetes comes prebuilt from conda-forge,
-# whose control plane binaries are static and run in single-file images. conda-forge and Debian 12 lack the other two.
-if [ "${1:-}" = stack-1.31 ]; then
-  version=v1.31.4 # Keep in sync with OldestKubernetes in ../node/stack.go.
-  out=$cache/kubernetes-$version
+# prebuilt_kubernetes VERSION: downloads a release from conda-forge, whose control plane binaries are static and run in
+# single-file images. Keep the versions in sync with prebuiltVersions in ../node/stack.go.
+prebuilt_kubernetes() {
+  local version=$1 out=$cache/kubernetes-v$1
   mkdir -p "$out"
   exec 9>"$out/.lock" && flock 9
   if [ ! -x "$out/kubelet" ]; then
     command -v micromamba >/dev/null || { echo "micromamba is required to download Kubernetes $version from conda-forge" >&2; exit 1; }
     rm -rf "$out/.conda"
-    micromamba create -y -q -r "$out/.conda" -p "$out/.conda/env" -c conda-forge --override-channels "kubernetes-server=${version#v}" >&2
+    micromamba create -y -q -r "$out/.conda" -p "$out/.conda/env" -c conda-forge --override-channels "kubernetes-server=$version" >&2
     # The kubelet is moved last because its presence marks the download as complete.
     mv "$out"/.conda/env/bin/{kubeadm,kube-apiserver,kube-controller-manager,kube-scheduler,kubelet} "$out"
     rm -rf "$out/.conda"
   fi
-  ln -sfn "kubernetes-$version" "$cache/kubernetes-1.31"
+  ln -sfn "kubernetes-v$version" "$cache/kubernetes-${version%.*}"
+}
+
+# The oldest supported stack: Kubernetes 1.31, containerd 1.7 and etcd 3.5. conda-forge and Debian 12 lack the last two.
+if [ "${1:-}" = stack-1.31 ]; then
+  prebuilt_kubernetes 1.31.4
   build containerd-1.7 containerd github.com/containerd/containerd '' \
     containerd=github.com/containerd/containerd/cmd/containerd ctr=github.com/containerd/containerd/cmd/ctr \
     containerd-shim-runc-v2=github.com/containerd/containerd/cmd/containerd-shim-runc-v2
@@ -119,6 +123,17 @@ if [ "${1:-}" = stack-1.31 ]; then
 fi
 
 kube='-X k8s.io/component-base/version.gitVersion=VERSION -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor='
+
+if [[ ${1:-} == kubelet-* ]]; then
+  case ${1#kubelet-} in
+    1.32) prebuilt_kubernetes 1.32.3 ;;
+    1.33) prebuilt_kubernetes 1.33.4 ;;
+    1.35 | 1.36) build "kubernetes-${1#kubelet-}" kubernetes k8s.io/kubernetes "$kube${1#*.}" kubelet=k8s.io/kubernetes/cmd/kubelet ;;
+    *) echo "unknown component $1: the optional kubelets are 1.32, 1.33, 1.35 and 1.36" >&2; exit 1 ;;
+  esac
+  exit
+fi
+
 build kubernetes kubernetes k8s.io/kubernetes "${kube}37" \
   kubelet=k8s.io/kubernetes/cmd/kubelet kubeadm=k8s.io/kubernetes/cmd/kubeadm \
   kube-apiserver=k8s.io/kubernetes/cmd/kube-apiserver \

@@ -58,8 +58,8 @@ func (n *Node) wantedImages() []Image {
 	if n.Standalone {
 		return images
 	}
-	if n.options.OldestStack {
-		return append(images, n.oldestStackImages()...)
+	if _, isPrebuilt := prebuiltVersions[n.options.Kubelet]; isPrebuilt {
+		return append(images, n.prebuiltImages()...)
 	}
 	for _, name := range controlPlaneComponents {
 		for _, version := range []string{KubernetesVersion, FormerKubernetes} {

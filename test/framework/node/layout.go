@@ -35,9 +35,6 @@ func layOut(o Options, p programs) (*Node, error) {
 	if o.Kubelet == "" {
 		o.Kubelet = NewestKubelet
 	}
-	if o.Kubelet != NewestKubelet && o.Kubelet != OldKubelet {
-		return nil, fmt.Errorf("no kubelet %s: there is %s and %s", o.Kubelet, NewestKubelet, OldKubelet)
-	}
 	if o.OldestStack {
 		o.Kubelet = OldestKubelet
 	}

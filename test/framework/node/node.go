@@ -23,7 +23,8 @@ type Options struct {
 	// Standalone makes a kubelet that knows no API server. Otherwise there are certificates and kubeconfigs for one that is
 	// to come up as a static Pod.
 	Standalone bool
-	// Kubelet is the kubelet's minor version: NewestKubelet, which is the default, or OldKubelet. All else is of the newest.
+	// Kubelet is the kubelet's minor version, from 1.32 to the default, NewestKubelet. Before OldKubelet, the control plane has
+	// the same version, and etcd is 3.6. All other components are the newest.
 	Kubelet string
 	// OldestStack selects the oldest supported versions: Kubernetes 1.31, containerd 1.7 and etcd 3.5. It overrides Kubelet.
 	// The components are downloaded and built on first use.
@@ -120,10 +121,8 @@ func New(ctx context.Context, o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.OldestStack {
-		if err := buildOldestStack(ctx); err != nil {
-			return nil, err
-		}
+	if err := buildOptionalComponents(ctx, o); err != nil {
+		return nil, err
 	}
 	n, err := layOut(o, programs)
 	if err != nil {

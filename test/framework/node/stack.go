@@ -6,17 +6,24 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// These are the versions on a node with Options.OldestStack. As on other nodes, the images of both Kubernetes versions
-// contain the same binaries.
+// These are the versions on a node with Options.OldestStack.
 const (
-	OldestKubelet          = "1.31"
-	OldestKubernetes       = "v1.31.4"
-	FormerOldestKubernetes = "v1.31.3"
-	Etcd35                 = "registry.k8s.io/etcd:3.5.37-0"
+	OldestKubelet = "1.31"
+	Etcd35        = "registry.k8s.io/etcd:3.5.37-0"
 )
+
+// prebuiltVersions holds the release of each kubelet that is too old for the newest API server, and the patch release before
+// it. Such a kubelet runs a control plane of its own release. As on other nodes, the images of both releases contain the
+// same binaries.
+var prebuiltVersions = map[string]struct{ current, former string }{
+	OldestKubelet: {"v1.31.4", "v1.31.3"},
+	"1.32":        {"v1.32.3", "v1.32.2"},
+	"1.33":        {"v1.33.4", "v1.33.3"},
+}
 
 // stack is a set of component versions that run together on a node.
 type stack struct {
@@ -28,25 +35,31 @@ type stack struct {
 	// kubernetesVersion and etcdImage are used in the manifests that kubeadm generates.
 	kubernetesVersion string
 	etcdImage         string
+	// formerVersion is a second tag of the control plane's images.
+	formerVersion string
 }
 
 func (n *Node) stack() stack {
-	if n.options.OldestStack {
-		return stack{
-			kubernetesDir:     "kubernetes-" + OldestKubelet,
-			containerdDir:     "containerd-1.7",
-			containerdConfig:  containerd17Config,
-			kubernetesVersion: OldestKubernetes,
-			etcdImage:         Etcd35,
-		}
-	}
-	return stack{
+	s := stack{
 		kubernetesDir:     "kubernetes",
 		containerdDir:     "containerd",
 		containerdConfig:  containerdConfig,
 		kubernetesVersion: KubernetesVersion,
+		formerVersion:     FormerKubernetes,
 		etcdImage:         Etcd37,
 	}
+	if versions, isPrebuilt := prebuiltVersions[n.options.Kubelet]; isPrebuilt {
+		s.kubernetesDir = "kubernetes-" + n.options.Kubelet
+		s.kubernetesVersion = versions.current
+		s.formerVersion = versions.former
+		s.etcdImage = Etcd36
+	}
+	if n.options.OldestStack {
+		s.containerdDir = "containerd-1.7"
+		s.containerdConfig = containerd17Config
+		s.etcdImage = Etcd35
+	}
+	return s
 }
 
 // kubernetesBinary returns the path of kubeadm or a control plane component in the node's stack.
@@ -62,18 +75,24 @@ func (n *Node) containerdBinary(name string) string {
 // KubeadmVersion returns the Kubernetes version in the node's kubeadm configuration.
 func (n *Node) KubeadmVersion() string { return n.stack().kubernetesVersion }
 
+// FormerVersion returns the patch release before KubeadmVersion, for which the node has images too.
+func (n *Node) FormerVersion() string { return n.stack().formerVersion }
+
 // KubeadmEtcdTag returns the etcd image tag in the node's kubeadm configuration.
 func (n *Node) KubeadmEtcdTag() string {
 	_, tag, _ := strings.Cut(n.stack().etcdImage, ":")
 	return tag
 }
 
-// oldestStackImages returns the control plane images of the oldest stack. The environment variable gives each version
-// its own image ID, as released images have.
-func (n *Node) oldestStackImages() []Image {
-	images := []Image{{Name: Etcd35, Program: n.programs.etcd("3.5"), As: "etcd", Tool: n.programs.etcdTool("3.5", "etcdctl")}}
+// prebuiltImages returns the control plane images of a release in prebuiltVersions. The environment variable gives each
+// version its own image ID, as released images have.
+func (n *Node) prebuiltImages() []Image {
+	var images []Image
+	if n.options.OldestStack {
+		images = append(images, Image{Name: Etcd35, Program: n.programs.etcd("3.5"), As: "etcd", Tool: n.programs.etcdTool("3.5", "etcdctl")})
+	}
 	for _, name := range controlPlaneComponents {
-		for _, version := range []string{OldestKubernetes, FormerOldestKubernetes} {
+		for _, version := range []string{n.KubeadmVersion(), n.FormerVersion()} {
 			images = append(images, Image{
 				Name:    "registry.k8s.io/" + name + ":" + version,
 				Program: n.kubernetesBinary(name),
@@ -85,16 +104,25 @@ func (n *Node) oldestStackImages() []Image {
 	return images
 }
 
-// buildOldestStack downloads and builds the components of the oldest stack, unless they are cached.
-func buildOldestStack(ctx context.Context) error {
+// buildOptionalComponents downloads or builds the components that only some nodes need, unless they are cached.
+func buildOptionalComponents(ctx context.Context, o Options) error {
+	var target string
+	switch {
+	case o.OldestStack:
+		target = "stack-" + OldestKubelet
+	case slices.Contains([]string{"", NewestKubelet, OldKubelet}, o.Kubelet):
+		return nil
+	default:
+		target = "kubelet-" + o.Kubelet
+	}
 	module, err := ModuleRoot(ctx)
 	if err != nil {
 		return err
 	}
-	script := exec.CommandContext(ctx, filepath.Join(module, "framework", "components", "build.sh"), "stack-"+OldestKubelet)
+	script := exec.CommandContext(ctx, filepath.Join(module, "framework", "components", "build.sh"), target)
 	script.Stderr = os.Stderr
 	if err := script.Run(); err != nil {
-		return fmt.Errorf("build the oldest stack: %w", err)
+		return fmt.Errorf("build %s: %w", target, err)
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 package suites
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // nodeShards run on single real nodes.
 func nodeShards() []Shard {
@@ -138,6 +141,21 @@ func nodeShards() []Shard {
 		full:  variant{nodes: 1, exclusive: true},
 		smoke: variant{nodes: 1, tests: subtests("TestMonorepo_AdoptsAndUpgradesOneCluster", "Adoption")},
 	})
+}
+
+// kubeletShards have one shard for each optional kubelet, because two of them take minutes to compile.
+func kubeletShards() []Shard {
+	const test = "TestKubelets_RollOutAndBack"
+	var shards []Shard
+	for _, kubelet := range []string{"1.32", "1.33", "1.35", "1.36"} {
+		shards = append(shards, Shard{
+			Name: "kubelet-" + strings.ReplaceAll(kubelet, ".", "-"), tests: subtests(test, kubelet), setup: []string{buildComponents + " kubelet-" + kubelet},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 1, tests: subtests(test+"/"+kubelet, "Adoption")},
+		})
+	}
+	shards[0].tests = []string{test} // This shard also runs any subtest that has no shard of its own.
+	return withDefaults(Shard{module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e", setup: []string{buildComponents}}, shards...)
 }
 
 // serverShards test the framework, the packages, and perch's use of a real API server, etcd and browser.
