@@ -217,6 +217,12 @@ func serverShards() []Shard {
 			quick: &variant{nodes: 3, tests: []string{"TestADebianPackage"}},
 		},
 		Shard{
+			Name: "package-upgrade", tag: "package", packages: []string{"e2e/packages"},
+			tests: []string{"TestPackage_UpgradesTheLastRelease"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2},
+		},
+		Shard{
 			Name: "package-setup", tag: "package", packages: []string{"e2e/packages"},
 			tests: []string{"TestSetup_ManagesTheSystemdUnit"},
 			full:  variant{nodes: 2},

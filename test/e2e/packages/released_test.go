@@ -1,0 +1,54 @@
+//go:build package
+
+package packages
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/perch-gitops/perch/test/framework/node"
+)
+
+// lastRelease is the commit of the newest release.
+const lastRelease = "dc98d2ca"
+
+func TestPackage_UpgradesTheLastRelease(t *testing.T) {
+	released := buildReleasedDeb(t)
+	r := newRig(t)
+	r.scene("the released package applies a commit", func(r *rig) {
+		r.followAgent()
+		r.install(released)
+		followed(r)
+	})
+	r.scene("it updates etcd, and rolls back a bad commit", changed)
+	r.scene("the upgrade restarts no Pod", upgraded)
+}
+
+// buildReleasedDeb builds the package of lastRelease with the scripts of that commit.
+func buildReleasedDeb(t *testing.T) string {
+	t.Helper()
+	module, err := node.ModuleRoot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, dist := t.TempDir(), t.TempDir()
+	for _, argv := range [][]string{
+		{"git", "clone", "--quiet", "--shared", "--no-checkout", filepath.Dir(module), source},
+		{"git", "-C", source, "checkout", "--quiet", lastRelease},
+		{filepath.Join(source, "packaging", "build.sh"), dist},
+	} {
+		command := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+		command.Env = append(os.Environ(), "VERSION=", "COMMIT=", "ARCHES="+runtime.GOARCH)
+		if out, err := command.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", command, err, out)
+		}
+	}
+	debs, err := filepath.Glob(filepath.Join(dist, "*.deb"))
+	if err != nil || len(debs) != 1 {
+		t.Fatalf("found the packages %q, want one (%v)", debs, err)
+	}
+	return debs[0]
+}
