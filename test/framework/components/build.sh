@@ -95,8 +95,8 @@ if [ "${1:-}" = haproxy ]; then
   exit
 fi
 
-# prebuilt_kubernetes VERSION: downloads a release from conda-forge, whose control plane binaries are static and run in
-# single-file images. Keep the versions in sync with prebuiltVersions in ../node/stack.go.
+# prebuilt_kubernetes VERSION: downloads a release from conda-forge. Up to 1.32, its control plane binaries are static, and
+# run in single-file images. Keep the versions in sync with olderControlPlanes in ../node/stack.go.
 prebuilt_kubernetes() {
   local version=$1 out=$cache/kubernetes-v$1
   mkdir -p "$out"
@@ -127,7 +127,10 @@ kube='-X k8s.io/component-base/version.gitVersion=VERSION -X k8s.io/component-ba
 if [[ ${1:-} == kubelet-* ]]; then
   case ${1#kubelet-} in
     1.32) prebuilt_kubernetes 1.32.3 ;;
-    1.33) prebuilt_kubernetes 1.33.4 ;;
+    1.33)
+      prebuilt_kubernetes 1.33.4
+      "$here/build.sh" kubernetes-1.36
+      ;;
     1.35 | 1.36) build "kubernetes-${1#kubelet-}" kubernetes k8s.io/kubernetes "$kube${1#*.}" kubelet=k8s.io/kubernetes/cmd/kubelet ;;
     *) echo "unknown component $1: the optional kubelets are 1.32, 1.33, 1.35 and 1.36" >&2; exit 1 ;;
   esac

@@ -58,8 +58,8 @@ func (n *Node) wantedImages() []Image {
 	if n.Standalone {
 		return images
 	}
-	if _, isPrebuilt := prebuiltVersions[n.options.Kubelet]; isPrebuilt {
-		return append(images, n.prebuiltImages()...)
+	if _, isOlder := olderControlPlanes[n.options.Kubelet]; isOlder {
+		return append(images, n.olderImages()...)
 	}
 	for _, name := range controlPlaneComponents {
 		for _, version := range []string{KubernetesVersion, FormerKubernetes} {

@@ -16,13 +16,13 @@ const (
 	Etcd35        = "registry.k8s.io/etcd:3.5.37-0"
 )
 
-// prebuiltVersions holds the release of each kubelet that is too old for the newest API server, and the patch release before
-// it. Such a kubelet runs a control plane of its own release. As on other nodes, the images of both releases contain the
-// same binaries.
-var prebuiltVersions = map[string]struct{ current, former string }{
-	OldestKubelet: {"v1.31.4", "v1.31.3"},
-	"1.32":        {"v1.32.3", "v1.32.2"},
-	"1.33":        {"v1.33.4", "v1.33.3"},
+// olderControlPlanes holds the control plane for each kubelet that is too old for the newest API server. As on other nodes,
+// the images of both patch releases contain the same binaries.
+var olderControlPlanes = map[string]struct{ minor, current, former string }{
+	OldestKubelet: {OldestKubelet, "v1.31.4", "v1.31.3"},
+	"1.32":        {"1.32", "v1.32.3", "v1.32.2"},
+	// conda-forge's control plane of 1.33 needs a dynamic loader, which the single-file images lack.
+	"1.33": {"1.36", Kubernetes36, "v1.36.2"},
 }
 
 // stack is a set of component versions that run together on a node.
@@ -48,8 +48,8 @@ func (n *Node) stack() stack {
 		formerVersion:     FormerKubernetes,
 		etcdImage:         Etcd37,
 	}
-	if versions, isPrebuilt := prebuiltVersions[n.options.Kubelet]; isPrebuilt {
-		s.kubernetesDir = "kubernetes-" + n.options.Kubelet
+	if versions, isOlder := olderControlPlanes[n.options.Kubelet]; isOlder {
+		s.kubernetesDir = "kubernetes-" + versions.minor
 		s.kubernetesVersion = versions.current
 		s.formerVersion = versions.former
 		s.etcdImage = Etcd36
@@ -84,9 +84,9 @@ func (n *Node) KubeadmEtcdTag() string {
 	return tag
 }
 
-// prebuiltImages returns the control plane images of a release in prebuiltVersions. The environment variable gives each
+// olderImages returns the images of a control plane in olderControlPlanes. The environment variable gives each
 // version its own image ID, as released images have.
-func (n *Node) prebuiltImages() []Image {
+func (n *Node) olderImages() []Image {
 	var images []Image
 	if n.options.OldestStack {
 		images = append(images, Image{Name: Etcd35, Program: n.programs.etcd("3.5"), As: "etcd", Tool: n.programs.etcdTool("3.5", "etcdctl")})
