@@ -18,7 +18,9 @@ func (p *planner) locate() {
 	case len(p.visited) > 0:
 		p.position = slices.MaxFunc(p.visited, func(a, b string) int { return p.indexes[a] - p.indexes[b] })
 	}
-	if p.countStepsBeside(p.position) == 0 || p.isFirstParent(p.position) {
+	// A commit that the node has entered may be older than the copy of the one that a rewrite has discarded.
+	mayHaveLaterCopy := len(p.steps) > 0 && p.position != "" && !p.has(p.Running)
+	if !mayHaveLaterCopy && (p.countStepsBeside(p.position) == 0 || p.isFirstParent(p.position)) {
 		return
 	}
 	if copies := p.findCopies(); len(copies) > 0 {

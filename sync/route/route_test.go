@@ -151,6 +151,8 @@ func TestPlan_KeepsStepsInARewrittenHistory(t *testing.T) {
 			history: "a:1 b:2! x:1 y:3<b z:4! m:5<x,z", running: "gone", content: "1", want: "m diverged:z"},
 		"a node still waits at a barrier that does not change it": {
 			history: "a:1 b:2 c:2! d:3", running: "gone", content: "2", want: "b d"},
+		"an earlier commit with its content does not hide the copy": {
+			history: "a:1 b:2 c:2! d:2 e:3!", running: "gone", content: "2", change: func(in *route.Input) { in.Entered = []string{"b"} }, want: "d e"},
 		"its tree tells it from the head": {
 			history: "a:1 b:2 c:2!", running: "gone", content: "2", change: withTreeOf("b"), want: "b c"},
 		"its tree tells it from a later step": {
