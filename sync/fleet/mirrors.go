@@ -2,6 +2,8 @@ package fleet
 
 import (
 	"context"
+	"fmt"
+	"io/fs"
 	"net/http"
 	"strings"
 	"time"
@@ -33,7 +35,7 @@ func (m Mirrors) CheckRenewable() error {
 }
 
 // Find returns the UID and the perch/digest annotation of a Pod's mirror Pod. Both are empty if the mirror Pod does not
-// exist.
+// exist. If the request is forbidden, the error wraps fs.ErrPermission.
 func (m Mirrors) Find(ctx context.Context, manifest render.Manifest) (uid, digest string, err error) {
 	client, err := m.newClient()
 	if err != nil {
@@ -42,8 +44,11 @@ func (m Mirrors) Find(ctx context.Context, manifest render.Manifest) (uid, diges
 	defer client.close()
 	var found metav1.PartialObjectMetadata
 	if err := client.get(ctx, m.podPath(manifest), &found); err != nil {
-		if hasStatusCode(err, http.StatusNotFound) {
+		switch {
+		case hasStatusCode(err, http.StatusNotFound):
 			err = nil
+		case hasStatusCode(err, http.StatusForbidden):
+			err = fmt.Errorf("%w: %w", fs.ErrPermission, err)
 		}
 		return "", "", err
 	}

@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"slices"
 	"strings"
@@ -44,6 +46,9 @@ func TestWhatAnAPIServerSaysOfAMirrorPod(t *testing.T) {
 		uid, digest, err := mirrors.Find(t.Context(), render.Manifest{})
 		if uid != "" || digest != "" || (err == nil) != c.found {
 			t.Errorf("%d: found %q, %q, %v", code, uid, digest, err)
+		}
+		if errors.Is(err, fs.ErrPermission) != (code == http.StatusForbidden) {
+			t.Errorf("%d: got the error %v, want fs.ErrPermission only for a forbidden request", code, err)
 		}
 		if err := mirrors.Delete(t.Context(), render.Manifest{}, "m1"); (err == nil) != c.deleted {
 			t.Errorf("%d: deleted, %v", code, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -152,7 +153,7 @@ func (s *mirrors) Find(_ context.Context, manifest render.Manifest) (uid, digest
 	for uid, digest := range s.shown {
 		return uid, digest, nil
 	}
-	return "", "", errors.New("403 Forbidden")
+	return "", "", fs.ErrPermission
 }
 
 func (s *mirrors) Delete(_ context.Context, _ render.Manifest, uid string) error {

@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -17,8 +19,8 @@ import (
 type Mirrors interface {
 	// CheckRenewable returns an error if mirror Pods cannot be renewed after an in-place update.
 	CheckRenewable() error
-	// Find returns the UID and the perch/digest of a Pod's mirror. For a missing mirror it returns empty strings or an
-	// error, because a kubelet may not read a Pod that does not exist (plugin/pkg/auth/authorizer/node).
+	// Find returns the UID and the perch/digest of a Pod's mirror. For a missing mirror it returns empty strings or
+	// fs.ErrPermission, because a kubelet may not read a Pod that does not exist (plugin/pkg/auth/authorizer/node).
 	Find(ctx context.Context, manifest render.Manifest) (uid, digest string, err error)
 	// Delete deletes the mirror Pod with the given UID. The kubelet creates a new one when it next syncs the Pod.
 	Delete(ctx context.Context, manifest render.Manifest, uid string) error
@@ -40,9 +42,26 @@ const (
 	mirrorRenewalTimeout = 30 * time.Second
 )
 
+// After a restart of its API server, the kubelet's watch backs off for up to a minute (NewReflectorWithOptions in
+// k8s.io/client-go/tools/cache). Later calls of RenewMirrors therefore keep touching the manifest of a missing mirror.
+const (
+	missingMirrorTimeout  = 3 * time.Minute
+	missingMirrorInterval = 10 * time.Second
+)
+
+var errMirrorMissing = errors.New("the kubelet has not recreated the mirror Pod yet")
+
+// deletedMirror records the attempts to have a mirror Pod recreated.
+type deletedMirror struct {
+	deletedAt time.Time
+	touchedAt time.Time
+}
+
 // mirrorState holds the state of the mirror Pods between renewals.
 type mirrorState struct {
 	isCurrent bool // isCurrent is true if no mirror Pod needs to be renewed.
+	// deleted holds the last deletion of each manifest file's mirror.
+	deleted map[string]*deletedMirror
 }
 
 // MirrorRenewer replaces the outdated mirrors of Pods that were updated in place.
@@ -95,6 +114,10 @@ func (m MirrorRenewer) isHeld() bool {
 // renewMirror returns nil once a Pod's mirror is current, or the kubelet will make it current by itself.
 func (m MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest) error {
 	uid, digest, err := m.client.Find(ctx, manifest)
+	isMissing := (err == nil && uid == "") || errors.Is(err, fs.ErrPermission)
+	if deleted := m.deleted[manifest.File]; isMissing && deleted != nil && time.Since(deleted.deletedAt) < missingMirrorTimeout {
+		return m.touchAgain(manifest, deleted)
+	}
 	if err != nil {
 		return err
 	}
@@ -104,6 +127,10 @@ func (m MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest
 	if err := m.client.Delete(ctx, manifest, uid); err != nil {
 		return err
 	}
+	if m.deleted == nil {
+		m.deleted = map[string]*deletedMirror{}
+	}
+	m.deleted[manifest.File] = &deletedMirror{deletedAt: time.Now()}
 	for i := 0; i < maxMirrorTouches && !m.isHeld(); i++ {
 		if err := m.touchManifest(manifest); err != nil {
 			return err
@@ -118,6 +145,15 @@ func (m MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest
 		}
 	}
 	return nil
+}
+
+// touchAgain touches the manifest of a missing mirror, unless it has just done so: each write wakes the agent.
+func (m MirrorRenewer) touchAgain(manifest render.Manifest, deleted *deletedMirror) error {
+	if time.Since(deleted.touchedAt) < missingMirrorInterval {
+		return errMirrorMissing
+	}
+	deleted.touchedAt = time.Now()
+	return errors.Join(errMirrorMissing, m.touchManifest(manifest))
 }
 
 // touchManifest rewrites a manifest with a new perch/attempt. The kubelet then syncs the Pod without restarting it.

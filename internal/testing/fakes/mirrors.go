@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/perch-gitops/perch/render"
@@ -82,7 +83,7 @@ func (m Mirrors) Find(_ context.Context, manifest render.Manifest) (uid, digest 
 	defer m.Kubelet.mutex.Unlock()
 	found := m.Kubelet.getMirror(manifest.File)
 	if found.uid == "" {
-		return "", "", errors.New("403 Forbidden")
+		return "", "", fs.ErrPermission
 	}
 	return found.uid, found.manifest.Stamp.Digest, nil
 }
