@@ -24,7 +24,8 @@ write_linux_archive() {
   local prefix=$stage/prefix
   cp -r "$1/usr" "$prefix"
   sed -i 's|=/usr/bin/perch |=/usr/local/bin/perch |' "$prefix"/lib/systemd/system/*.service
-  cp "$1/etc/perch/perch.yaml" "$(dirname "$0")/../LICENSE" "$prefix/share/doc/perch"
+  mv "$prefix/share/perch/perch.yaml" "$prefix/share/doc/perch"
+  cp "$(dirname "$0")/../LICENSE" "$prefix/share/doc/perch"
   mv "$prefix/share/zsh/vendor-completions" "$prefix/share/zsh/site-functions"
   rm -r "$prefix/share/lintian"
   chmod -R u=rwX,go=rX "$prefix"

@@ -42,7 +42,10 @@ contents:
 
 # The configuration is world-readable because it contains only the paths of secret files, which must have mode 0600.
 - {dst: /etc/perch, type: dir, file_info: {mode: 0755}}
-- {src: perch.yaml, dst: /etc/perch/perch.yaml, type: config|noreplace, file_info: {mode: 0644}}
+- {src: perch.yaml, dst: /etc/perch/perch.yaml, type: config|noreplace, packager: rpm, file_info: {mode: 0644}}
+# Every node edits the configuration, so as a conffile, any change to its comments would stop an upgrade at dpkg's prompt.
+# postinst copies it instead (Debian Policy, 10.7.3).
+- {src: perch.yaml, dst: /usr/share/perch/perch.yaml, packager: deb, file_info: {mode: 0644}}
 
 - {dst: /usr/share/perch, type: dir, file_info: {mode: 0755}}
 - {dst: /usr/share/perch/schemas, type: dir, file_info: {mode: 0755}}

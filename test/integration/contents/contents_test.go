@@ -19,8 +19,7 @@ var (
 		"/usr/lib/systemd/system/perch.service":                    0o644,
 		"/usr/lib/systemd/system/perch-renew-certificates.service": 0o644,
 		"/usr/lib/systemd/system/perch-renew-certificates.timer":   0o644,
-		"/etc/perch":            0o755 | fs.ModeDir,
-		"/etc/perch/perch.yaml": 0o644,
+		"/etc/perch": 0o755 | fs.ModeDir,
 		"/usr/share/bash-completion/completions/perch":    0o644,
 		"/usr/share/fish/vendor_completions.d/perch.fish": 0o644,
 		"/usr/share/perch":                    0o755 | fs.ModeDir,
@@ -33,6 +32,7 @@ var (
 	}
 	kinds = map[string]map[string]fs.FileMode{
 		"deb": {
+			"/usr/share/perch/perch.yaml":              0o644,
 			"/usr/share/doc/perch/copyright":           0o644,
 			"/usr/share/doc/perch/changelog.gz":        0o644,
 			"/usr/share/doc/perch/changelog.Debian.gz": 0o644,
@@ -40,6 +40,7 @@ var (
 			"/usr/share/zsh/vendor-completions/_perch": 0o644,
 		},
 		"rpm": {
+			"/etc/perch/perch.yaml":                0o644,
 			"/usr/share/doc/perch":                 0o755 | fs.ModeDir,
 			"/usr/share/doc/perch/CHANGELOG.md":    0o644,
 			"/usr/share/licenses/perch":            0o755 | fs.ModeDir,
@@ -116,7 +117,8 @@ func TestAPackageHasExactlyTheseFiles(t *testing.T) {
 
 func TestWhatIsCopiedIsTheProjectsOwn(t *testing.T) {
 	each(t, func(t *testing.T, b built) {
-		sources := map[string]string{"/etc/perch/perch.yaml": "packaging/perch.yaml", documentation + "README.md": "README.md",
+		defaults := map[string]string{"deb": "/usr/share/perch/perch.yaml", "rpm": "/etc/perch/perch.yaml"}[b.kind]
+		sources := map[string]string{defaults: "packaging/perch.yaml", documentation + "README.md": "README.md",
 			"/usr/lib/systemd/system/perch.service": "packaging/perch.service"}
 		for name, mode := range pages(t) {
 			if !mode.IsDir() {
@@ -133,7 +135,8 @@ func TestWhatIsCopiedIsTheProjectsOwn(t *testing.T) {
 
 func TestTheOperatorsConfigurationIsKept(t *testing.T) {
 	each(t, func(t *testing.T, b built) {
-		if !slices.Equal(b.config, []string{"/etc/perch/perch.yaml"}) {
+		// The deb has no conffile, because dpkg would ask about it during an upgrade.
+		if want := map[string][]string{"rpm": {"/etc/perch/perch.yaml"}}[b.kind]; !slices.Equal(b.config, want) {
 			t.Errorf("configuration files are %q", b.config)
 		}
 	})

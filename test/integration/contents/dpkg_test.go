@@ -34,13 +34,17 @@ exec chroot "$1/root" sh /package/dpkg.sh /package/old.deb /package/new.deb`
 	}
 }
 
-// older is the same package with a version before it, and with another default configuration.
+// older is the same package with a version before it, and with another default configuration. As up to 0.4.0, that is a conffile.
 func older(t *testing.T, path string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "old")
 	run(t, "dpkg-deb", "-R", path, dir)
 	edit(t, filepath.Join(dir, "DEBIAN/control"), "\nVersion: ", "\nVersion: 0.0.0~a~")
-	edit(t, filepath.Join(dir, "etc/perch/perch.yaml"), "\nkind: ", "\n# an older default\nkind: ")
+	edit(t, filepath.Join(dir, "usr/share/perch/perch.yaml"), "\nkind: ", "\n# an older default\nkind: ")
+	run(t, "mv", filepath.Join(dir, "usr/share/perch/perch.yaml"), filepath.Join(dir, "etc/perch"))
+	if err := os.WriteFile(filepath.Join(dir, "DEBIAN/conffiles"), []byte("/etc/perch/perch.yaml\n"), 0o644); err != nil { //nolint:gosec // dpkg-deb requires this mode.
+		t.Fatal(err)
+	}
 	run(t, "dpkg-deb", "-Zgzip", "-z1", "-b", dir, dir+".deb")
 	return dir + ".deb"
 }

@@ -7,7 +7,7 @@ export DEBIAN_FRONTEND=noninteractive
 
 say() { printf '== %s\n' "$*"; }
 die() { printf 'FAIL: %s\n' "$*"; exit 1; }
-install() { dpkg --no-triggers --force-unsafe-io --force-confdef --force-confold -i "$1"; }
+install() { dpkg --no-triggers --force-unsafe-io -i "$@" </dev/null; } # A prompt makes it fail.
 manifests() { cat /etc/kubernetes/manifests/etcd.yaml; }
 kept() {
   [ "$(manifests)" = 'kind: Pod' ] || die "$1: the manifests have changed"
@@ -48,7 +48,7 @@ install "$new"
 ln -s /usr/lib/systemd/system/perch.service "$wanted"
 
 say 'a downgrade works, too'
-install "$old"
+install --force-confold "$old"
 kept 'downgrade'
 install "$new"
 kept 'upgrade after a downgrade'
@@ -75,6 +75,15 @@ dpkg --no-triggers -P perch
 [ ! -e /var/lib/perch ] || die "there is $(ls -d /var/lib/perch/*)"
 [ ! -L "$wanted" ] || die 'it is enabled'
 [ "$(manifests)" = 'kind: Pod' ] || die 'the manifests have changed'
+
+say 'a fresh installation creates the configuration, unless there is one'
+install "$new"
+cmp /usr/share/perch/perch.yaml /etc/perch/perch.yaml || die 'the configuration is not the default'
+dpkg --no-triggers -P perch
+mkdir /etc/perch
+echo '# provisioned' >/etc/perch/perch.yaml
+install "$new"
+[ "$(cat /etc/perch/perch.yaml)" = '# provisioned' ] || die 'the configuration was replaced'
 
 # Wherever the kubelet says its manifests are: in the file, in a flag, or by a link from the usual place.
 for way in file flag link; do
