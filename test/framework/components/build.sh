@@ -127,13 +127,11 @@ kube='-X k8s.io/component-base/version.gitVersion=VERSION -X k8s.io/component-ba
 if [[ ${1:-} == kubelet-* ]]; then
   case ${1#kubelet-} in
     1.32) prebuilt_kubernetes 1.32.3 ;;
-    1.33)
-      prebuilt_kubernetes 1.33.4
-      "$here/build.sh" kubernetes-1.36
-      ;;
+    1.33) prebuilt_kubernetes 1.33.4 ;;
     1.35 | 1.36) build "kubernetes-${1#kubelet-}" kubernetes k8s.io/kubernetes "$kube${1#*.}" kubelet=k8s.io/kubernetes/cmd/kubelet ;;
     *) echo "unknown component $1: the optional kubelets are 1.32, 1.33, 1.35 and 1.36" >&2; exit 1 ;;
   esac
+  [ "$1" = kubelet-1.32 ] || "$here/build.sh" kubernetes-1.36 # The others run this control plane.
   exit
 fi
 

@@ -23,8 +23,8 @@ type Options struct {
 	// Standalone makes a kubelet that knows no API server. Otherwise there are certificates and kubeconfigs for one that is
 	// to come up as a static Pod.
 	Standalone bool
-	// Kubelet is the kubelet's minor version, from 1.32 to the default, NewestKubelet. Before OldKubelet, the control plane is
-	// older too, and etcd is 3.6. All other components are the newest.
+	// Kubelet is the kubelet's minor version, from 1.32 to the default, NewestKubelet. Except for that and OldKubelet,
+	// the control plane is older too, and etcd is 3.6. All other components are the newest.
 	Kubelet string
 	// OldestStack selects the oldest supported versions: Kubernetes 1.31, containerd 1.7 and etcd 3.5. It overrides Kubelet.
 	// The components are downloaded and built on first use.

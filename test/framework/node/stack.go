@@ -16,13 +16,15 @@ const (
 	Etcd35        = "registry.k8s.io/etcd:3.5.37-0"
 )
 
-// olderControlPlanes holds the control plane for each kubelet that is too old for the newest API server. As on other nodes,
+// olderControlPlanes holds the control plane for each kubelet other than NewestKubelet and OldKubelet. As on other nodes,
 // the images of both patch releases contain the same binaries.
 var olderControlPlanes = map[string]struct{ minor, current, former string }{
 	OldestKubelet: {OldestKubelet, "v1.31.4", "v1.31.3"},
 	"1.32":        {"1.32", "v1.32.3", "v1.32.2"},
 	// conda-forge's control plane of 1.33 needs a dynamic loader, which the single-file images lack.
-	"1.33": {"1.36", Kubernetes36, "v1.36.2"},
+	"1.33": {"1.36", Kubernetes36, FormerKubernetes36},
+	"1.35": {"1.36", Kubernetes36, FormerKubernetes36},
+	"1.36": {"1.36", Kubernetes36, FormerKubernetes36},
 }
 
 // stack is a set of component versions that run together on a node.
