@@ -64,7 +64,7 @@ func (n *simNode) begins(p *process, file string) {
 		w.fault("blocked: node %s begins revision %s again, which it has blocked itself", n.name, inProgress.To.Short())
 	}
 	n.again(stored)
-	if begun != "" && !w.git.IsDescendant(inProgress.To.Commit, begun) && !w.isPromotionOf(begun, inProgress.To.Commit) {
+	if begun != "" && !n.mayFollow(inProgress.To.Commit, begun) {
 		w.fault("accepted: node %s begins commit %s, which does not descend from %s", n.name, inProgress.To.Commit, begun)
 	}
 	if accepted, err := p.store().LoadAccepted(fakes.MainRef); err == nil && !w.git.IsDescendant(accepted.Commit, inProgress.To.Commit) {
@@ -74,6 +74,16 @@ func (n *simNode) begins(p *process, file string) {
 		w.fault("paused: node %s begins revision %s although its group is paused", n.name, inProgress.To.Short())
 	}
 	n.isNext(*inProgress)
+}
+
+// mayFollow reports whether a node may begin a commit after an earlier one.
+func (n *simNode) mayFollow(commit, earlier string) bool {
+	w := n.world
+	if w.git.IsDescendant(commit, earlier) || w.isPromotionOf(earlier, commit) {
+		return true
+	}
+	// After a rewrite, a released agent may have only its manifests to go by. They do not show a change to another node.
+	return w.begin.plansOnAllCommits[n.index] && n.containsContentOf(commit, earlier)
 }
 
 // recordWaitingRevision remembers the desired revision if a change that replaces no other change leaves it waiting.
