@@ -24,6 +24,7 @@ func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 		followed(r)
 	})
 	r.scene("it updates etcd, and rolls back a bad commit", changed)
+	r.scene("it continues a change after a reboot", rebooted)
 	r.scene("the upgrade restarts no Pod", upgraded)
 }
 
