@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -24,7 +25,11 @@ func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 		followed(r)
 	})
 	r.scene("it updates etcd, and rolls back a bad commit", changed)
-	r.scene("it continues a change after a reboot", rebooted)
+	r.scene("it changes another Pod", func(r *rig) {
+		r.git.Edit("node/web.yaml", "--note=1", "--note=2")
+		r.commit = r.git.CommitAll("Change the note")
+		r.until(time.Minute, "the commit is confirmed", func() bool { return r.confirmed(r.commit) })
+	})
 	r.scene("the upgrade restarts no Pod", upgraded)
 }
 
