@@ -104,12 +104,17 @@ func (s *subject) runUntilKilled(t *testing.T) {
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	moment := s.random.IntN(20_000)
+	const moments = 20_000
+	moment := s.random.IntN(moments)
 	lines := bufio.NewScanner(out)
+	started, applied := time.Now(), 0
 	for left := s.random.IntN(200); left > 0 && lines.Scan(); left-- {
 		s.count(lines.Text())
+		applied++
 	}
-	kill := time.AfterFunc(time.Duration(moment)*time.Microsecond, func() { command.Process.Kill() }) //nolint:errcheck // Wait tells
+	// On a busy machine, a fixed window would end before the next apply has written anything.
+	window := max(20*time.Millisecond, time.Since(started)/time.Duration(max(applied, 1)))
+	kill := time.AfterFunc(window*time.Duration(moment)/moments, func() { command.Process.Kill() }) //nolint:errcheck // Wait tells
 	for lines.Scan() {
 		s.count(lines.Text())
 	}
