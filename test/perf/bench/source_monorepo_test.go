@@ -32,7 +32,7 @@ func BenchmarkMonorepo(b *testing.B) {
 	o.overHTTP(b)
 	startAgent := func(b *testing.B) *agent {
 		i := install(b, o.url, "cp-1")
-		write(b, i.config, strings.Replace(text(i.config), "ref: main", "ref: main, path: clusters/c7", 1))
+		write(b, i.config, strings.Replace(text(i.config), "ref: main", "ref: main, path: control-planes/c7", 1))
 		return i.launch("Confirmed")
 	}
 	fetchInto := func(b *testing.B, dir string) turn {
@@ -81,7 +81,7 @@ func readClusters(b *testing.B) map[string]string {
 		}
 		data, err := fs.ReadFile(example, name)
 		for i := range monorepoClusters {
-			files[strings.Replace(name, "clusters/production", fmt.Sprint("clusters/c", i), 1)] = string(data)
+			files[strings.Replace(name, "control-planes/production", fmt.Sprint("control-planes/c", i), 1)] = string(data)
 		}
 		return err
 	})
