@@ -19,7 +19,8 @@ func (p *planner) locate() {
 		p.position = slices.MaxFunc(p.visited, func(a, b string) int { return p.indexes[a] - p.indexes[b] })
 	}
 	// A commit that the node has entered may be older than the copy of the one that a rewrite has discarded.
-	mayHaveLaterCopy := len(p.steps) > 0 && p.position != "" && !p.has(p.Running)
+	isDiscarded := p.Running != "" && !p.has(p.Running)
+	mayHaveLaterCopy := isDiscarded && p.position != "" && len(p.steps) > 0
 	if !mayHaveLaterCopy && (p.countStepsBeside(p.position) == 0 || p.isFirstParent(p.position)) {
 		return
 	}
