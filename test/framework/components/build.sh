@@ -131,6 +131,7 @@ if [[ ${1:-} == kubelet-* ]]; then
     1.35 | 1.36) build "kubernetes-${1#kubelet-}" kubernetes k8s.io/kubernetes "$kube${1#*.}" kubelet=k8s.io/kubernetes/cmd/kubelet ;;
     *) echo "unknown component $1: the optional kubelets are 1.32, 1.33, 1.35 and 1.36" >&2; exit 1 ;;
   esac
+  exec 9>&- # Release the lock, which the next build of the same version needs.
   [ "$1" = kubelet-1.32 ] || "$here/build.sh" kubernetes-1.36 # The others run this control plane.
   exit
 fi
