@@ -15,7 +15,7 @@ const (
 	defaultProbeFailureThreshold = 3
 )
 
-const startupProbeComment = "# Notice within a second that a component has started, and give it as long to start as before.\n"
+const startupProbeComment = "# Notice within a second that a component has started, and give it at least as long to start as before.\n"
 
 // probeTiming determines when the kubelet runs a startup probe, and when it gives up.
 type probeTiming struct {

@@ -12,7 +12,7 @@ patches:
     - {op: add, path: /spec/containers/0/command/-, value: "--shutdown-delay-duration=3s"}
     # Close watches gradually, instead of holding them until the kubelet kills the server.
     - {op: add, path: /spec/containers/0/command/-, value: "--shutdown-watch-termination-grace-period=2s"}
-# Notice within a second that a component has started, and give it as long to start as before.
+# Notice within a second that a component has started, and give it at least as long to start as before.
 - target: {kind: Pod, namespace: kube-system, name: kube-apiserver}
   patch: |
     - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 0}
