@@ -14,7 +14,7 @@ import (
 )
 
 // lastRelease is the commit of the newest release.
-const lastRelease = "dc98d2ca"
+const lastRelease = "eb4a26a3"
 
 func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	released := buildReleasedDeb(t)

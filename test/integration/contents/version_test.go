@@ -21,6 +21,7 @@ var versions = []struct{ described, version string }{
 	{"v0.5.0-dev.10.gabcdef1", "0.5.0~dev.10.gabcdef1"},
 	{"v0.5.0-dev.10.gabcdef1-dirty", "0.5.0~dev.10.gabcdef1+0.dirty"},
 	{"v0.5.0-dev.230.g0123456", "0.5.0~dev.230.g0123456"},
+	{"v0.5.0-dev.1906.geb4a26a3", "0.5.0~dev.1906.geb4a26a3"},
 	{"v0.5.0-rc.1", "0.5.0~rc.1"},
 	{"v0.5.0-rc.1-9-gabcdef1", "0.5.0~rc.1+9.gabcdef1"},
 	{"v0.5.0-rc.2", "0.5.0~rc.2"},

@@ -14,10 +14,10 @@ import (
 	"testing"
 )
 
-// releasedBackupDir holds an encrypted backup that commit dc98d2ca took of a real etcd, the description inside it, and
-// its key. It stands for the backups that users have stored, so it must never be written again. All keys in it were made
-// for the fixture and protect nothing.
-const releasedBackupDir = "testdata/backup-dc98d2ca"
+// Each of releasedBackupDirs holds an encrypted backup that a released commit took of a real etcd, the description inside
+// it, and its key. They stand for the backups that users have stored, so they must never be written again. All keys in them
+// were made for the fixtures and protect nothing.
+var releasedBackupDirs = []string{"testdata/backup-dc98d2ca", "testdata/backup-eb4a26a3"}
 
 // backupNodeConfig keeps perch away from a real kubelet on the machine. The test replaces WORK and KUBELET.
 const backupNodeConfig = `apiVersion: perch/v1alpha1
@@ -47,12 +47,18 @@ evictionHard: {nodefs.available: 0%}
 // and then skips the drill. A backup that it cannot read fails instead.
 func TestEtcdVerify_ReadsReleasedBackup(t *testing.T) {
 	t.Parallel()
+	for _, dir := range releasedBackupDirs {
+		t.Run(filepath.Base(dir), func(t *testing.T) { verifyReleasedBackup(t, dir) })
+	}
+}
+
+func verifyReleasedBackup(t *testing.T, fixture string) {
 	work := t.TempDir()
 	kubelet := httptest.NewServer(http.NotFoundHandler())
 	defer kubelet.Close()
 	config := strings.NewReplacer("WORK", work, "KUBELET", kubelet.URL).Replace(backupNodeConfig)
 	err := errors.Join(
-		os.CopyFS(work, os.DirFS(releasedBackupDir)),
+		os.CopyFS(work, os.DirFS(fixture)),
 		os.Chmod(filepath.Join(work, "identity.txt"), 0o600),
 		os.Mkdir(filepath.Join(work, "manifests"), 0o700),
 		os.WriteFile(filepath.Join(work, "kubelet.yaml"), []byte(backupKubeletConfig), 0o600),
@@ -71,7 +77,7 @@ func TestEtcdVerify_ReadsReleasedBackup(t *testing.T) {
 		t.Fatalf("got %v, want exit code 4:\n%s%s", err, stdout, &stderr)
 	}
 
-	description, err := os.ReadFile(filepath.Join(releasedBackupDir, "description.json"))
+	description, err := os.ReadFile(filepath.Join(fixture, "description.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
