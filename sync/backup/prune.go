@@ -52,8 +52,8 @@ func (o *operation) prune(ctx context.Context, s store.Store, retention Retentio
 // selectExpired returns the entries to remove, given all entries with the newest first. It never selects a backup of another
 // machine or cluster, the current or the newest one, the newest one that has passed a drill, or one that is kept.
 func selectExpired(entries []Entry, retention Retention, current archive.Name) (expired []Entry) {
-	// newer counts the usable backups before the present entry.
-	var newer int
+	// These count the backups before the present entry.
+	var newerTotal, newerUsable int
 	var hasProven bool
 	for _, entry := range entries {
 		if entry.isForeign || !entry.id.HasSameOrigin(current) {
@@ -63,6 +63,11 @@ func selectExpired(entries []Entry, retention Retention, current archive.Name) (
 		if entry.Time.After(current.Time) {
 			continue
 		}
+		// A backup that has failed displaces only others that have failed.
+		newer := newerUsable
+		if entry.HasFailed {
+			newer = newerTotal
+		}
 		isNewestProven := !hasProven && entry.IsProven
 		hasProven = hasProven || isNewestProven
 		isTooMany := retention.maxCount() > 0 && newer >= retention.maxCount()
@@ -71,8 +76,9 @@ func selectExpired(entries []Entry, retention Retention, current archive.Name) (
 		if (isTooMany || isTooOld) && !isSpared {
 			expired = append(expired, entry)
 		}
+		newerTotal++
 		if !entry.HasFailed {
-			newer++
+			newerUsable++
 		}
 	}
 	return expired

@@ -18,8 +18,8 @@ func TestSelectExpired(t *testing.T) {
 	age := func(d time.Duration) Duration { return Duration{d} }
 	// The numbers are the ages of backups in hours.
 	for name, test := range map[string]struct {
-		retention            Retention
-		stored, proven, want []int
+		retention                    Retention
+		stored, proven, failed, want []int
 	}{
 		"the default keeps eight":               {stored: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, want: []int{8, 9}},
 		"an age alone has no count":             {retention: Retention{Age: age(8 * time.Hour)}, stored: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, want: []int{9}},
@@ -30,6 +30,9 @@ func TestSelectExpired(t *testing.T) {
 		"the newest one stays":                  {retention: Retention{Count: new(1), Age: age(time.Nanosecond)}, stored: []int{0, 1}, want: []int{1}},
 		"the newest proven one stays":           {retention: Retention{Count: new(1), Age: age(time.Hour)}, stored: []int{0, 1, 2, 3}, proven: []int{3, 2}, want: []int{1, 3}},
 		"a proven one that is absent is no use": {retention: Retention{Count: new(1)}, stored: []int{0, 2, 3}, proven: []int{3, 1}, want: []int{2}},
+		"failed ones have the same count":       {retention: Retention{Count: new(2)}, stored: []int{0, 1, 2, 3, 4}, failed: []int{1, 2, 3}, proven: []int{4}, want: []int{2, 3}},
+		"failed ones have the same age":         {retention: Retention{Age: age(time.Hour)}, stored: []int{0, 2, 3, 4, 5}, failed: []int{2, 3, 4, 5}, want: []int{4, 5}},
+		"failed ones displace no usable one":    {retention: Retention{Count: new(2)}, stored: []int{0, 1, 2, 3, 4}, failed: []int{1, 2}, want: []int{2, 4}},
 		"a wrong clock displaces nothing":       {retention: Retention{Count: new(2)}, stored: []int{-900, -800, 0, 1, 2}, want: []int{2}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -40,7 +43,7 @@ func TestSelectExpired(t *testing.T) {
 				otherNode.Node = "cp-10"
 				otherCluster.Cluster = "00000000"
 				for _, id := range []archive.Name{otherNode, otherCluster, id} {
-					entries = append(entries, Entry{Time: id.Time, id: id, IsProven: slices.Contains(test.proven, hours)})
+					entries = append(entries, Entry{Time: id.Time, id: id, IsProven: slices.Contains(test.proven, hours), HasFailed: slices.Contains(test.failed, hours)})
 				}
 			}
 			expired := selectExpired(entries, test.retention, current)
