@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -122,8 +123,15 @@ func (o *operation) recordBackup(ctx context.Context, description archive.Descri
 
 // wasRestored reports whether `perch etcd restore`, or its --undo, has led from one position to the other.
 func (m *Manager) wasRestored(last, next state.EtcdPosition) bool {
+	if last.ClusterID == next.ClusterID {
+		return false
+	}
+	// A node that has joined after a restore has no journal of it. No cluster that started empty gets this far between two backups.
+	if next.Revision > max(last.Revision, etcd.MinRevisionBump) {
+		return true
+	}
 	journal, err := state.ReadRestore(m.StateDir)
-	if err != nil || journal == nil || last.ClusterID == next.ClusterID {
+	if err != nil || journal == nil {
 		return false
 	}
 	restoredID := strconv.FormatUint(journal.ClusterID, 16)

@@ -74,6 +74,28 @@ func TestManager_ExcusesOnlyTheRestoreItself(t *testing.T) {
 	wantHours(t, n.Dir(), 3, 5, 6)
 }
 
+func TestManager_RecognizesARestoreOnAnotherNode(t *testing.T) {
+	const restored = 1_800_000_000_000
+	for name, test := range map[string]struct {
+		before, after uint64
+		wantWarning   bool
+	}{
+		"the first restore":                    {before: 100, after: restored},
+		"another restore a minute later":       {before: restored, after: restored + 60_000},
+		"an empty cluster after a restore":     {before: restored, after: 5, wantWarning: true},
+		"the stale data of an earlier restore": {before: restored + 60_000, after: restored, wantWarning: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newSharingNode(t, t.TempDir(), 1)
+			n.member.set(1, newSnapshot(t, test.before))
+			n.take()
+			n.member.set(2, newSnapshot(t, test.after))
+			n.take()
+			n.wantWarning(resetWarning, test.wantWarning)
+		})
+	}
+}
+
 func TestManager_PrunesNothingWithoutItsLedger(t *testing.T) {
 	share := t.TempDir()
 	n := newSharingNode(t, share, 1)
