@@ -7,10 +7,15 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/gofrs/flock"
+
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
-const restoreFile = "restore.json"
+const (
+	restoreFile     = "restore.json"
+	restoreLockFile = "restore.lock"
+)
 
 // RestorePhase is the last step of a restore that is complete.
 type RestorePhase string
@@ -47,6 +52,9 @@ type Restore struct {
 	Revision int64 `json:"revision"`
 	// ClusterID is the ID of the restored cluster.
 	ClusterID uint64 `json:"clusterID"`
+	// IncomingClusterID is the ID of the cluster whose data is in etcd's place from RestoreMovedIn on. It is zero in the journals
+	// of releases up to 0.5.0.
+	IncomingClusterID uint64 `json:"incomingClusterID,omitempty"`
 	// Members lists the members of the restored cluster, and LeftOut the earlier ones that are not among them.
 	Members []EtcdMember `json:"members"`
 	LeftOut []EtcdMember `json:"leftOut,omitempty"`
@@ -84,8 +92,28 @@ func SaveRestore(dir string, restore Restore) error {
 	return durable.WriteJSON(filepath.Join(dir, restoreFile), restore)
 }
 
+// RemoveRestore removes the journal durably. The caller must hold the lock of LockRestore.
+func RemoveRestore(dir string) error { return durable.Remove(filepath.Join(dir, restoreFile)) }
+
+// ErrRestoreRunning means that a command holds the lock of LockRestore.
+var ErrRestoreRunning = errors.New("another `perch etcd restore` is running on this node")
+
+// LockRestore excludes all other writers of the journal. It is independent of the agent's lock.
+func LockRestore(dir string) (unlock func() error, err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	lock := flock.New(filepath.Join(dir, restoreLockFile))
+	isLocked, err := lock.TryLock()
+	if err == nil && !isLocked {
+		err = ErrRestoreRunning
+	}
+	return lock.Unlock, err
+}
+
 // ErrRestoring means that no agent may run.
-var ErrRestoring = errors.New("a restore of etcd is unfinished on this node; run the same `perch etcd restore` again, or `perch etcd restore --undo`")
+var ErrRestoring = errors.New("a restore of etcd is unfinished on this node; run the same `perch etcd restore` again, " +
+	"or go back: with --undo from a restore, and with --cancel-undo from an undo")
 
 // CheckNoRestore returns an error if a restore is unfinished, or may be.
 func CheckNoRestore(dir string) error {

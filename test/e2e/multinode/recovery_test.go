@@ -87,6 +87,7 @@ func TestRecovery_OnThreeNodes(t *testing.T) {
 	}
 	r.configure(fmt.Sprintf("backup: {recipients: [%s], destinations: [{directory: %s}]}\n", identity.Recipient(), r.share))
 	r.run("a backup is restored", r.restoresABackup)
+	r.run("an undo is canceled", r.cancelsAnUndo)
 	r.run("the restore is undone", r.undoesTheRestore)
 	r.run("the other nodes join together", r.joinsTogether)
 	r.run("the manual recipe restores it too", r.restoresByHand)

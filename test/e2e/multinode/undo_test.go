@@ -57,6 +57,29 @@ func (r *recovery) releaseAll(ctx context.Context) {
 	}
 }
 
+// cancelsAnUndo interrupts an undo on one node, while the others keep the restored cluster running.
+func (r *recovery) cancelsAnUndo(t *testing.T) {
+	ctx := limit(t, 10*time.Minute)
+	first := r.Nodes[0]
+	log := filepath.Join(t.TempDir(), "perch.log")
+	undoCtx, interrupt := context.WithCancel(ctx)
+	var undo sync.WaitGroup
+	defer undo.Wait()
+	defer interrupt()
+	undo.Go(func() {
+		_, _ = first.DoInto(undoCtx, log, first.Agent().Command("etcd", "restore", "--undo", "--yes")...) // It is interrupted.
+	})
+	r.await(2*time.Minute, "the undo waits for the others", func() bool {
+		out, _ := os.ReadFile(log) // The file may not exist yet.
+		return strings.Contains(string(out), "the restored cluster still answers")
+	})
+	interrupt()
+	undo.Wait()
+	r.createNamespace(ctx, "during-undo")
+	r.runPerch(ctx, first, "etcd", "restore", "--cancel-undo", "--yes")
+	r.releaseAll(ctx)
+}
+
 // undoesTheRestore follows restoresABackup, whose nodes have stopped one after the other and so have kept different data.
 func (r *recovery) undoesTheRestore(t *testing.T) {
 	ctx := limit(t, 10*time.Minute)

@@ -33,7 +33,7 @@ func cpuShards() []Shard {
 				quick: &variant{args: "-every=32"},
 			},
 			Shard{
-				Name: "crash-restores", tests: []string{"TestRestore_SurvivesEveryFault", "TestRestore_ReportsOnlyATrueSuccess"},
+				Name: "crash-restores", tests: []string{"TestRestore_SurvivesEveryFault", "TestRestore_ReportsOnlyATrueSuccess", "TestUndo_LeavesAWorkingClusterAlone", "TestUndo_CanBeCanceled"},
 				smoke: variant{args: "-every=50", tests: subtests("TestRestore_SurvivesEveryFault", "restore")},
 				quick: &variant{args: "-every=20"},
 			},

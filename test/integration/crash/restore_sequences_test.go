@@ -19,14 +19,15 @@ type restoreSequence struct {
 	restorer string
 }
 
-// run runs a command, and checks that it succeeds or fails with the given output.
-func (s restoreSequence) run(command string, wantSuccess bool, want string) {
+// run runs a command, and checks that it succeeds or fails with the given output. It returns the whole output.
+func (s restoreSequence) run(command string, wantSuccess bool, want string) string {
 	s.Helper()
 	s.rig.args = append([]string{s.restorer, s.rig.dir}, strings.Fields(command)...)
 	ended, err := s.rig.run(1, nil)
 	if err != nil || (ended.status == 0) != wantSuccess || !strings.Contains(ended.output, want) {
 		s.Fatalf("%s: %v, status %#x; want %q in:\n%s", command, err, ended.status, want, ended.output)
 	}
+	return ended.output
 }
 
 // killBefore runs a command until it is about to rename a file to the given name.
@@ -63,6 +64,7 @@ func (s restoreSequence) edit(from, to, pattern, replacement string) {
 
 // asReleased removes the fields of the journal that commit dc98d2ca does not write.
 func (s restoreSequence) asReleased() {
+	s.withoutMarks()
 	s.edit("state/restore.json", "state/restore.json", `\s*"served": *true,`, "")
 }
 
@@ -146,16 +148,21 @@ var restoreSequences = map[string]func(restoreSequence){
 }
 
 func TestRestore_ReportsOnlyATrueSuccess(t *testing.T) {
+	playSequences(t, "create", restoreSequences)
+}
+
+// playSequences runs each sequence on a new node.
+func playSequences(t *testing.T, createCommand string, sequences map[string]func(restoreSequence)) {
 	restorer, err := build(t.TempDir(), "restorer", "cmd/perch/internal")
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := rigs(t)[0]
-	for name, sequence := range restoreSequences {
+	for name, sequence := range sequences {
 		t.Run(name, func(t *testing.T) {
 			s := restoreSequence{T: t, rig: r, restorer: restorer}
 			r.clear(t)
-			s.run("create", true, "")
+			s.run(createCommand, true, "")
 			sequence(s)
 		})
 	}

@@ -19,6 +19,8 @@ type restoreScenario struct {
 	name, command, flags string
 	// isAfterRestore runs a restore first. If isUnserved is true, that is killed before it starts etcd.
 	isAfterRestore, isUnserved bool
+	// isAfterUndo then runs an undo, which is killed at the same point.
+	isAfterUndo bool
 	// wantObjects names the data with which the command ends. Its revision must rise unless isUnserved is true.
 	wantObjects string
 }
@@ -30,6 +32,7 @@ var restoreScenarios = []restoreScenario{
 	{name: "undo before any client", command: "undo", flags: "-wal-dir", isAfterRestore: true, isUnserved: true, wantObjects: "original"},
 	{name: "undo of one member", command: "undo", isAfterRestore: true, wantObjects: "original"},
 	{name: "undo of three members", command: "undo", flags: "-members=3", isAfterRestore: true, wantObjects: "original"},
+	{name: "canceled undo", command: "cancel-undo", flags: "-members=3 -wal-dir", isAfterRestore: true, isAfterUndo: true, wantObjects: "backup"},
 }
 
 func TestRestore_SurvivesEveryFault(t *testing.T) {
@@ -76,6 +79,13 @@ func (s restoreScenario) prepare(t *testing.T, r *rig, restorer string) *restore
 		run(&tracer.Observer{Enter: func(call tracer.Call) tracer.Action {
 			return tracer.Action{Kill: s.isUnserved && r.relative(call).To == "manifests/etcd.yaml"}
 		}}, s.isUnserved)
+	}
+	if s.isAfterUndo {
+		selectCommand("undo")
+		run(&tracer.Observer{Enter: func(call tracer.Call) tracer.Action {
+			return tracer.Action{Kill: r.relative(call).To == "manifests/etcd.yaml"}
+		}}, true)
+		s.flags += " -peers=restored"
 	}
 	r.keep(t)
 	before, err := readRestoreState(r)

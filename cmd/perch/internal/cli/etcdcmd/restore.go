@@ -20,7 +20,7 @@ func newRestoreCommand(o *cli.Options) *cobra.Command {
 	var identityFiles identityFlag
 	var flags planFlags
 	cmd := &cobra.Command{
-		Use:   "restore BACKUP | --from-member | --undo",
+		Use:   "restore BACKUP | --from-member | --undo | --cancel-undo",
 		Short: "Restore etcd from a backup, or after a lost quorum",
 		Long: `Replace the data of this node's etcd member. BACKUP is a backup or a snapshot, as
 for "perch etcd verify". Run the command on one node; it prints the command for the
@@ -31,8 +31,10 @@ in a drill, and shows its plan. It then suspends the agent, stops the control pl
 and keeps the old data under a dated name. No API server starts while a member of
 the old cluster answers. Afterward, the node stays held until "perch release".
 
-Run --undo on every restored node. It raises the revision if clients have seen the
-restored data. Repeat it to go back one more restore.
+Run --undo on every restored node. It stops the whole control plane, and raises the
+revision if clients have seen the restored data. Repeat it to go back one more
+restore. While the restored cluster still answers on another node, --cancel-undo
+returns this node to it.
 
 After a failure or a reboot, run the same command again to continue. On a new
 machine, it first installs the certificates and manifests from the backup. It
@@ -48,8 +50,8 @@ Kubernetes only below --allow-path, which --yes does not imply.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			request.Backup = strings.Join(args, "")
-			if (request.Backup != "") == (request.FromMember || request.Undo) {
-				return cli.WithExitCode(cli.ExitUsage, errors.New("specify one of BACKUP, --from-member and --undo; see `perch etcd backups`"))
+			if (request.Backup != "") == (request.FromMember || request.Undo || request.CancelUndo) {
+				return cli.WithExitCode(cli.ExitUsage, errors.New("specify one of BACKUP, --from-member, --undo and --cancel-undo; see `perch etcd backups`"))
 			}
 			for i, path := range request.AllowedPaths {
 				if request.AllowedPaths[i] = filepath.Clean(path); !filepath.IsAbs(path) || request.AllowedPaths[i] == "/" {
@@ -84,13 +86,14 @@ Kubernetes only below --allow-path, which --yes does not imply.`,
 	set := cmd.Flags()
 	set.BoolVar(&request.FromMember, "from-member", false, "make a new cluster from this member's data, after the quorum is lost")
 	set.BoolVar(&request.Undo, "undo", false, "put the data from before the last restore back")
+	set.BoolVar(&request.CancelUndo, "cancel-undo", false, "call an unfinished --undo off, and return to the restored cluster")
 	set.StringSliceVar(&request.Members, "members", nil, "members of the new cluster, each as `NAME` or NAME=PEER-URL (default: those in the backup)")
 	set.StringVar(&request.Join, "join", "", "take part in the restore with this `ID`, which the first node prints")
 	set.StringSliceVar(&request.ConfirmedOff, "confirm-off", nil, "confirm that the unreachable members with these `names` are off")
 	set.StringArrayVar(&request.AllowedPaths, "allow-path", nil, "let a new machine receive the backup's files at or below this `path` (repeatable)")
 	set.BoolVar(&request.IgnoresDrill, "ignore-drill", false, "restore the data even if it fails the drill")
 	for _, other := range []string{"members", "join"} {
-		cmd.MarkFlagsMutuallyExclusive("from-member", "undo", other)
+		cmd.MarkFlagsMutuallyExclusive("from-member", "undo", "cancel-undo", other)
 	}
 	return cmd
 }

@@ -248,7 +248,7 @@ func (n *Node) openStore() (*state.Store, error) {
 	if !n.options.ReadOnly {
 		n.closers = append(n.closers, store.Close)
 		// The manifests of a restore are parked, and a repair of that drift would start etcd on the wrong data.
-		if err := state.CheckNoRestore(n.config.State.Dir); err != nil {
+		if err := checkNoRestore(n.config.State.Dir, n.options.Log); err != nil {
 			return nil, err
 		}
 	}

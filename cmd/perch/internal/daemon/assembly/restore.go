@@ -2,10 +2,14 @@ package assembly
 
 import (
 	"context"
+	"fmt"
 	"time"
+
+	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -23,7 +27,7 @@ func awaitRestore(ctx context.Context, c config.AgentConfiguration, options Opti
 		defer node.Close() //nolint:errcheck // A read-only node has nothing to save.
 	}
 	var checkedAt time.Time
-	for state.CheckNoRestore(c.State.Dir) != nil {
+	for checkNoRestore(c.State.Dir, options.Log) != nil {
 		options.OnHeartbeat(0)
 		if node != nil && time.Since(checkedAt) >= restoreStandInInterval {
 			node.Agent.Rollout.StandInManager().SyncStandInsDuringRestore(ctx)
@@ -34,4 +38,16 @@ func awaitRestore(ctx context.Context, c config.AgentConfiguration, options Opti
 		}
 	}
 	return true
+}
+
+// checkNoRestore is like state.CheckNoRestore, but first ends a restore whose data has been replaced. The node stays held.
+func checkNoRestore(stateDir string, log logrus.FieldLogger) error {
+	isEnded, err := etcd.EndReplacedRestore(stateDir)
+	if err != nil {
+		return fmt.Errorf("end the unfinished restore of etcd: %w", err)
+	}
+	if isEnded {
+		log.Warn("ended the unfinished restore of etcd, because the member's data has been replaced")
+	}
+	return state.CheckNoRestore(stateDir)
 }

@@ -38,7 +38,7 @@ func (r *Runner) cleanUpCluster(ctx context.Context) (remaining []string, err er
 	if hasServer {
 		r.Operator.Reportf("The API server is ready.")
 	}
-	if !r.journal.IsUndo { // Otherwise the data is as the agents have left it.
+	if makesNewCluster(*r.journal) { // Otherwise the data is as the agents have left it.
 		remaining = r.resetFleet(ctx)
 	}
 	// The kubelet may have cached the old cluster through another node's API server.

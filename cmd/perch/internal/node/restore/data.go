@@ -134,16 +134,7 @@ func hasDatabase(j state.Restore, subdir string) bool {
 	return exists(filepath.Join(j.DataDir, subdir, memberDir, "snap", "db"))
 }
 
-func hasWAL(j state.Restore, subdir string) bool { return readClusterID(j, subdir) != 0 }
-
-// readClusterID returns the ID of the cluster whose write-ahead log is in a subdirectory, or zero.
-func readClusterID(j state.Restore, subdir string) uint64 {
-	dir := filepath.Join(j.DataDir, subdir, memberDir, "wal")
-	if j.WALDir != "" {
-		dir = filepath.Join(j.WALDir, subdir)
-	}
-	return etcd.ReadClusterID(dir)
-}
+func hasWAL(j state.Restore, subdir string) bool { return etcd.ReadRestoreClusterID(j, subdir) != 0 }
 
 // hasOriginalData reports whether the data from before a restore exists, wherever that restore has left it.
 func hasOriginalData(j state.Restore) bool {

@@ -111,6 +111,7 @@ func TestRunner_SwapsDataDespiteInterruptions(t *testing.T) {
 				}
 				undo := *undone.journal
 				undo.Incoming, undo.Outgoing = undo.Original, "undone-1"
+				undo.Phase = state.RestoreBegun
 				check(t, undone.begin(undo))
 				check(t, undone.advance(state.RestoreStopped))
 				check(t, undone.swapData())

@@ -64,6 +64,39 @@ func (r *Runner) checkJournalHasQuorum(ctx context.Context) error {
 	return checkQuorum(members, off)
 }
 
+// checkUndoCanContinue refuses to stop anything for an undo that the other members have finished. Once the kept data is in
+// place, it may be frozen, and this member can then still follow them.
+func (r *Runner) checkUndoCanContinue(ctx context.Context) error {
+	if !r.journal.IsUndo || r.journal.Phase == state.RestoreMovedIn {
+		return nil
+	}
+	_, member, err := r.listManifests()
+	if err != nil {
+		return err
+	}
+	probes, err := r.probeMembers(ctx, member)
+	if err != nil {
+		return err
+	}
+	return checkOthersHaveNotFinished(*r.journal, probes)
+}
+
+// checkOthersHaveNotFinished refuses an undo whose cluster has been succeeded by another.
+func checkOthersHaveNotFinished(j state.Restore, probes []etcd.ProbeResult) error {
+	for _, probe := range probes {
+		if isInNewerCluster(j, probe) {
+			return operator.Refuse("the other nodes have finished an undo or a restore without this one, as member %s shows; %s", probe.Name, replaceMemberAdvice)
+		}
+	}
+	return nil
+}
+
+// isInNewerCluster reports whether a member is in a cluster that a later restore or undo has made. Each of them starts above the
+// revisions of all earlier data.
+func isInNewerCluster(j state.Restore, probe etcd.ProbeResult) bool {
+	return probe.ClusterID != j.ClusterID && probe.Revision >= j.Revision
+}
+
 // checkOtherClusterIsSilent returns an error while a member of the cluster that is being replaced answers.
 func checkOtherClusterIsSilent(j state.Restore, probes []etcd.ProbeResult) error {
 	var names []string

@@ -154,23 +154,15 @@ func (r *Runner) startControlPlane(ctx context.Context) error {
 	if err := r.startMember(ctx, member); err != nil {
 		return err
 	}
-	if !r.journal.IsUndo {
-		if err := r.awaitMembers(ctx, member, func(probes []etcd.ProbeResult) error {
-			return checkClusterIsComplete(*r.journal, probes, r.listConfirmedOff())
-		}); err != nil {
-			return err
-		}
-		err := r.Operator.Await(ctx, stopTimeout, func() error {
-			_, err := r.machine.Etcd.DisarmAlarms(ctx, member.Pod)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		r.journal.WasServed = true
-		if err := r.advance(state.RestoreMovedIn); err != nil {
-			return err
-		}
+	switch {
+	case makesNewCluster(*r.journal):
+		err = r.awaitNewCluster(ctx, member)
+	case r.journal.Command == cancelCommand:
+		name := etcd.LocateData(member).Name
+		err = r.awaitMembers(ctx, member, func(probes []etcd.ProbeResult) error { return checkMemberHasReturned(*r.journal, probes, name) })
+	}
+	if err != nil {
+		return err
 	}
 	r.Operator.Reportf("Starting the rest of the control plane.")
 	for _, m := range all {
@@ -179,6 +171,28 @@ func (r *Runner) startControlPlane(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// makesNewCluster reports whether a journal's data is a restored snapshot, rather than the member's own earlier data.
+func makesNewCluster(j state.Restore) bool { return !j.IsUndo && j.Command != cancelCommand }
+
+// awaitNewCluster returns once the restored cluster is complete and ready for clients.
+func (r *Runner) awaitNewCluster(ctx context.Context, member render.Manifest) error {
+	err := r.awaitMembers(ctx, member, func(probes []etcd.ProbeResult) error {
+		return checkClusterIsComplete(*r.journal, probes, r.listConfirmedOff())
+	})
+	if err != nil {
+		return err
+	}
+	err = r.Operator.Await(ctx, stopTimeout, func() error {
+		_, err := r.machine.Etcd.DisarmAlarms(ctx, member.Pod)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	r.journal.WasServed = true
+	return r.advance(state.RestoreMovedIn)
 }
 
 // startMember starts etcd once no member of the other cluster answers. An etcd that waits for its peers too long fails its

@@ -113,7 +113,7 @@ func (r *Runner) locateData(p *plan) error {
 	case p.data.ForcesNewCluster:
 		return operator.Refuse("Pod %s has --force-new-cluster, which would evict the other members; remove that flag first", p.member)
 	}
-	p.journal = state.Restore{Started: now(), Command: r.request.identify(), DataDir: dataDir}
+	p.journal = state.Restore{Phase: state.RestoreBegun, Started: now(), Command: r.request.identify(), DataDir: dataDir}
 	if p.data.WALDir != filepath.Join(dataDir, memberDir, "wal") {
 		p.journal.WALDir = p.data.WALDir
 	}

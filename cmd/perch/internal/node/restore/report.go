@@ -75,7 +75,7 @@ func joinNames(members []state.EtcdMember, separator string) string {
 // printCommandForOthers prints the command with which the other members join the restore.
 func (r *Runner) printCommandForOthers() {
 	j, request := r.journal, r.request
-	if len(j.Members) < 2 || request.Join != "" {
+	if len(j.Members) < 2 || request.Join != "" || request.CancelUndo {
 		return
 	}
 	if request.Undo {
@@ -115,6 +115,10 @@ func quoteCommand(words []string) string {
 
 func (r *Runner) printNextSteps(steps []string) {
 	j := r.journal
+	if r.request.CancelUndo {
+		r.printSteps("The undo is canceled", append(steps, "Run `perch plan`, and then `perch release`."))
+		return
+	}
 	steps = append(steps, "Restart the kubelet on every worker, and any controller that misbehaves. They have cached the data from before.")
 	if len(j.LeftOut) > 0 && !j.IsUndo {
 		steps = append(steps, "Keep "+joinNames(j.LeftOut, " and ")+" off. Delete their Nodes, and add them again with empty data as docs/disaster.md describes.")
@@ -132,10 +136,14 @@ func (r *Runner) printNextSteps(steps []string) {
 		steps = append(steps, "When you have verified the cluster, remove "+strings.Join(kept, " and ")+".")
 	}
 	if r.request.Undo {
-		r.Operator.Reportf("\nThe restore is undone on this node, which stays held. What is left to do:")
+		r.printSteps("The restore is undone", steps)
 	} else {
-		r.Operator.Reportf("\netcd is restored on this node, which stays held. What is left to do:")
+		r.printSteps("etcd is restored", steps)
 	}
+}
+
+func (r *Runner) printSteps(result string, steps []string) {
+	r.Operator.Reportf("\n%s on this node, which stays held. What is left to do:", result)
 	for i, step := range steps {
 		r.Operator.Reportf("  %d. %s", i+1, step)
 	}

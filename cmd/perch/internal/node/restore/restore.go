@@ -3,7 +3,7 @@
 // A restore first prepares the new data beside the old, while everything keeps running. It then records a journal, which
 // suspends the agent, and works through the phases of state.Restore. Each phase can be repeated, so the same command
 // continues after a failure or a kill. The manifests of the control plane are parked while etcd has no complete data, so the
-// kubelet cannot start it empty, not even after a reboot.
+// kubelet cannot start it empty, not even after a reboot. The journal ends early if something else replaces the member's data.
 //
 // Nodes need no connection to each other but etcd's own. They form one cluster only if they derive the same ID from the
 // snapshot, the members and the revision.
@@ -13,14 +13,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"filippo.io/age"
-	"github.com/gofrs/flock"
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
@@ -31,7 +29,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Request holds the arguments of the command. Exactly one of Backup, FromMember and Undo is set.
+// Request holds the arguments of the command. Exactly one of Backup, FromMember, Undo and CancelUndo is set.
 type Request struct {
 	// Backup is the path or the name of a backup or a plain snapshot.
 	Backup     string
@@ -40,6 +38,7 @@ type Request struct {
 	IdentityFiles []string
 	FromMember    bool
 	Undo          bool
+	CancelUndo    bool
 
 	// Members lists the members of the new cluster as NAME or NAME=PEER-URL. It defaults to those in the snapshot.
 	Members []string
@@ -59,6 +58,8 @@ func (r Request) identify() string {
 	switch {
 	case r.Undo:
 		return undoCommand
+	case r.CancelUndo:
+		return cancelCommand
 	case r.FromMember:
 		return "--from-member"
 	default:
@@ -95,12 +96,18 @@ func (r *Runner) Run(ctx context.Context, request Request) error {
 	if err := r.load(); err != nil {
 		return err
 	}
-	unlock, err := r.lock()
+	unlock, err := state.LockRestore(r.machine.Config.State.Dir)
+	if errors.Is(err, state.ErrRestoreRunning) {
+		return operator.Refuse("%v", err)
+	}
 	if err != nil {
 		return err
 	}
 	defer unlock() //nolint:errcheck // The lock ends with the process.
 	if r.journal, err = state.ReadRestore(r.machine.Config.State.Dir); err != nil {
+		return err
+	}
+	if err := r.endReplacedJournal(ctx); err != nil {
 		return err
 	}
 	if len(r.machine.Config.Kubelet.Restart) == 0 {
@@ -118,6 +125,8 @@ func (r *Runner) Run(ctx context.Context, request Request) error {
 		return r.resume(ctx)
 	case request.Undo:
 		return r.undo(ctx)
+	case request.CancelUndo:
+		return r.cancelUndo(ctx)
 	default:
 		return r.restore(ctx)
 	}
@@ -129,17 +138,34 @@ func (r *Runner) load() (err error) {
 	return err
 }
 
-// lock excludes another restore. The agent may still be running.
-func (r *Runner) lock() (unlock func() error, err error) {
-	if err := os.MkdirAll(r.machine.Config.State.Dir, 0o700); err != nil {
-		return nil, err
+// endReplacedJournal removes an unfinished journal whose data has been replaced. It refuses a request that refers to that
+// journal, which would otherwise start anew on a working cluster.
+func (r *Runner) endReplacedJournal(ctx context.Context) error {
+	j := r.journal
+	if !j.IsUnfinished() || !(etcd.IsRestoreDataReplaced(*j) || r.hasJoinedNewerCluster(ctx)) {
+		return nil
 	}
-	lock := flock.New(filepath.Join(r.machine.Config.State.Dir, "restore.lock"))
-	isLocked, err := lock.TryLock()
-	if err == nil && !isLocked {
-		err = operator.Refuse("another `perch etcd restore` is running on this node")
+	if !r.Operator.IsDryRun {
+		if err := state.RemoveRestore(r.machine.Config.State.Dir); err != nil {
+			return err
+		}
 	}
-	return lock.Unlock, err
+	r.journal = nil
+	if r.request.Undo || r.request.CancelUndo || r.request.identify() == j.Command {
+		return operator.Refuse("this member's data has been replaced since restore %s began, so there is nothing to continue or undo; "+
+			"check `perch etcd status`, and run `perch release`", j.ID)
+	}
+	return nil
+}
+
+// hasJoinedNewerCluster recognizes replaced data that the journal of a release up to 0.5.0 cannot tell from its own.
+func (r *Runner) hasJoinedNewerCluster(ctx context.Context) bool {
+	_, member, err := r.listManifests()
+	if err != nil || r.journal.IncomingClusterID != 0 {
+		return false
+	}
+	probes, err := r.machine.Etcd.Probe(ctx, member.Pod, []etcd.Member{{Name: etcd.LocateData(member).Name}})
+	return err == nil && isInNewerCluster(*r.journal, probes[0])
 }
 
 // restore prepares the new data, and replaces the old.
@@ -183,6 +209,9 @@ func (r *Runner) isFileReplaced(ctx context.Context) bool {
 // resume continues the restore in the journal, to which the operator has agreed before.
 func (r *Runner) resume(ctx context.Context) error {
 	r.Operator.Reportf("Restore %s is unfinished on this node, and continues after the phase %s.", r.journal.ID, r.journal.Phase)
+	if err := r.checkUndoCanContinue(ctx); err != nil {
+		return err
+	}
 	if err := r.checkJournalHasQuorum(ctx); err != nil || r.Operator.IsDryRun {
 		return err
 	}
@@ -190,16 +219,20 @@ func (r *Runner) resume(ctx context.Context) error {
 	return r.proceed(ctx)
 }
 
-// begin records a new journal. If an earlier one has stopped in the middle of its move, that move is completed first, so
-// that each directory holds the data of one cluster.
+// begin marks the data of a new journal, and records that in its first phase. If an earlier one has stopped in the middle of its
+// move, that move is completed first, so that each directory holds the data of one cluster.
 func (r *Runner) begin(next state.Restore) error {
 	if r.journal != nil && (r.journal.Phase == state.RestoreStopped || r.journal.Phase == state.RestoreMovedOut) {
 		if err := r.finishMove(); err != nil {
 			return err
 		}
 	}
+	if err := errors.Join(etcd.MarkRestoreData(next, ""), etcd.MarkRestoreData(next, next.Incoming)); err != nil {
+		return err
+	}
+	next.IncomingClusterID = etcd.ReadRestoreClusterID(next, next.Incoming)
 	r.journal = &next
-	return r.advance(state.RestoreBegun)
+	return r.advance(next.Phase)
 }
 
 func (r *Runner) advance(phase state.RestorePhase) error {
@@ -214,7 +247,10 @@ func (r *Runner) wrapUnfinished(err error) error {
 		err = errors.New("interrupted")
 	}
 	alternative := "`perch etcd restore --undo`"
-	if r.request.Undo {
+	switch {
+	case r.journal.IsUndo && r.journal.WasServed:
+		alternative = "`perch etcd restore --cancel-undo` while the restored cluster still answers"
+	case r.request.Undo:
 		alternative = "restore a backup"
 	}
 	return fmt.Errorf("%s; the restore is unfinished and the agent is suspended: run the same command again to continue, or %s", err.Error(), alternative)

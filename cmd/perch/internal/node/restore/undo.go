@@ -41,8 +41,11 @@ func (r *Runner) undo(ctx context.Context) error {
 	if p.probes[indexOf(known, p.name)].FrozenRevision != 0 { // Another node's undo is waiting for this member.
 		return r.restore(ctx)
 	}
-	next, kept, err := r.newUndoJournal()
+	next, kept, err := r.newUndoJournal(p)
 	if err != nil {
+		return err
+	}
+	if err := checkOthersHaveNotFinished(next, p.probes); err != nil {
 		return err
 	}
 	if next.WasServed = r.mayHaveServed(ctx, p); next.WasServed {
@@ -53,16 +56,22 @@ func (r *Runner) undo(ctx context.Context) error {
 }
 
 // newUndoJournal returns the journal that swaps the kept data back in, and the subdirectory that has its database now.
-func (r *Runner) newUndoJournal() (next state.Restore, kept string, err error) {
+func (r *Runner) newUndoJournal(p *plan) (next state.Restore, kept string, err error) {
 	if r.journal == nil {
 		return next, "", operator.Refuse("there is no restore to undo on this node")
 	}
 	next = *r.journal
+	if next.DataDir != p.journal.DataDir || etcd.IsRestoreDataReplaced(next) {
+		return next, "", operator.Refuse("this member's data has been replaced or moved since restore %s, so there is nothing to undo on this node; "+
+			"to return to older data, restore a backup, or the file member/snap/db of a %s-* directory in %s", next.ID, keptPrefix, next.DataDir)
+	}
 	if next.Command == undoCommand { // The last restore is undone already, so it is the turn of the one before.
 		if next.Original = findOlderData(next); next.Original == "" {
 			return next, "", operator.Refuse("there is no restore to undo on this node")
 		}
-		next.ClusterID = readClusterID(next, "")
+		if next.IsUndo { // That undo has left the restored cluster without making a new one.
+			next.ClusterID = etcd.ReadRestoreClusterID(next, "")
+		}
 	}
 	if !hasOriginalData(next) {
 		return next, "", operator.Refuse("this node has no complete data from before restore %s, and etcd must not start empty; restore a backup instead%s",
@@ -72,6 +81,7 @@ func (r *Runner) newUndoJournal() (next state.Restore, kept string, err error) {
 		kept = next.Original
 	}
 	isUntouched := next.Phase == state.RestoreBegun && next.Outgoing == next.Original
+	next.Phase = state.RestoreBegun
 	next.IsUndo = true
 	next.Command = undoCommand
 	next.Started = now()
@@ -80,6 +90,9 @@ func (r *Runner) newUndoJournal() (next state.Restore, kept string, err error) {
 	next.Outgoing = newDirName(next.DataDir, "undone")
 	if isUntouched {
 		next.Incoming = ""
+	}
+	if isUntouched && r.journal.Command == cancelCommand { // The earlier undo has already moved the restored data out.
+		next.Outgoing = r.journal.Incoming
 	}
 	return next, kept, nil
 }
@@ -122,6 +135,7 @@ func (r *Runner) swapBack(ctx context.Context, next state.Restore) error {
 	case next.WasServed:
 		r.Operator.PrintField("Members", joinNames(next.Members, ", ")+" agree on the newest data that they have kept, and restore it with a higher revision")
 		r.Operator.PrintField("Left out", joinNames(next.LeftOut, ", "))
+		r.Operator.PrintField("Stops", "the whole control plane, until the command has run on all of those members")
 	case len(next.Members) > 1:
 		r.Operator.PrintField("Others", "run the same command on every node that was restored; no control plane starts before then")
 	}
@@ -231,13 +245,14 @@ func (r *Runner) freezeKeptCluster(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if etcd.IsRestoreDataReplaced(*r.journal) { // The node may have been reset and joined while this command was waiting.
+			return operator.Permanent(errors.New("this member's data has been replaced, so its cluster is left alone"))
+		}
 		if slices.ContainsFunc(probes, func(probe etcd.ProbeResult) bool { return probe.Name == data.Name && probe.FrozenRevision != 0 }) {
 			return nil
 		}
-		if slices.ContainsFunc(probes, func(probe etcd.ProbeResult) bool {
-			return probe.ClusterID != kept.ClusterID && probe.Revision >= revision
-		}) {
-			return operator.Permanent(errors.New("the other nodes have finished the undo without this one; " + replaceMemberAdvice))
+		if err := checkOthersHaveNotFinished(*r.journal, probes); err != nil {
+			return operator.Permanent(err)
 		}
 		if err := checkClusterIsComplete(kept, probes, r.listConfirmedOff()); err != nil {
 			return err

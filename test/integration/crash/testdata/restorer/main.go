@@ -3,10 +3,10 @@
 //
 // Usage:
 //
-//	restorer DIR create|snapshot|restore|from-member|undo [FLAGS]
+//	restorer DIR create|snapshot|rejoin|restore|from-member|undo|cancel-undo [FLAGS]
 //
 // The node is in DIR/node. The command create gives it a control plane, and writes DIR/snapshot.db, which the
-// command snapshot replaces.
+// command snapshot replaces. The command rejoin does what `kubeadm reset` and `kubeadm join` do.
 package main
 
 import (
@@ -43,6 +43,9 @@ func run(dir, command string, args []string) error {
 	flags.IntVar(&n.memberCount, "members", 1, "number of members")
 	flags.BoolVar(&n.hasWALDir, "wal-dir", false, "keep the write-ahead log in a directory of its own")
 	flags.BoolVar(&n.isKubeletOff, "kubelet-off", false, "start no temporary Pod")
+	flags.StringVar(&n.peerCluster, "peers", "", `cluster of the other members: "restored", "newer" or "original" (default: that of this member)`)
+	flags.BoolVar(&n.rejoinsAtProbe, "rejoin-at-probe", false, "rejoin while the command waits for the other members")
+	flags.BoolVar(&n.isLeaderless, "leaderless", false, "give this member no leader, and interrupt the command once it has seen that")
 	snapshot := content{Revision: 100}
 	flags.StringVar(&snapshot.Objects, "objects", "backup", "name of the snapshot's data")
 	flags.BoolVar(&snapshot.IsEncrypted, "encrypted", false, "give the snapshot an encrypted Secret")
@@ -56,6 +59,10 @@ func run(dir, command string, args []string) error {
 		return errors.Join(n.create(), n.writeSnapshot(snapshot))
 	case "snapshot":
 		return n.writeSnapshot(snapshot)
+	case "rejoin":
+		return n.rejoin()
+	case "cancel-undo":
+		request.CancelUndo = true
 	case "restore":
 		request.Backup = filepath.Join(dir, "snapshot.db")
 	case "from-member":
@@ -66,7 +73,10 @@ func run(dir, command string, args []string) error {
 		request.Undo = true
 	}
 	runner := &restore.Runner{Load: n.load, Operator: operator.Operator{Console: console{}}, Log: logrus.New()}
-	return runner.Run(context.Background(), request)
+	ctx, interrupt := context.WithCancel(context.Background())
+	defer interrupt()
+	n.interrupt = interrupt
+	return runner.Run(ctx, request)
 }
 
 func (n *node) load() (restore.Machine, error) {
@@ -121,6 +131,21 @@ func (n *node) create() error {
 		os.WriteFile(n.path("manifests/etcd.yaml"), []byte(strings.NewReplacer("WAL", walFlag, "NODE", n.path("")).Replace(etcdManifest)), 0o600),
 		os.WriteFile(n.path("manifests/kube-apiserver.yaml"), []byte(apiServerManifest), 0o600),
 		n.writeMember(n.path("etcd/data/member"), n.walDir(), content{Objects: "original", Cluster: originalCluster, Revision: 200, Members: n.listMembers()}),
+	)
+}
+
+// rejoin replaces everything in etcd's directory with a member of the peers' cluster, and starts the control plane.
+func (n *node) rejoin() error {
+	c, err := n.describePeers()
+	if err != nil {
+		return err
+	}
+	dir := manifestdir.New(n.path("manifests"))
+	return errors.Join(
+		os.RemoveAll(n.path("etcd/data")),
+		n.writeMember(n.path("etcd/data/member"), n.walDir(), c),
+		dir.Unpark("etcd.yaml"),
+		dir.Unpark("kube-apiserver.yaml"),
 	)
 }
 

@@ -21,15 +21,23 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-const originalCluster = 1
+const (
+	originalCluster = 1
+	newerCluster    = 2
+)
 
-// node plays the kubelet and etcd. The member runs while the kubelet sees its manifest, and its peers keep in step with it.
+// node plays the kubelet and etcd. The member runs while the kubelet sees its manifest, and its peers keep in step with it
+// unless peerCluster is set.
 type node struct {
-	dir          string
-	memberCount  int
-	hasWALDir    bool
-	arePeersOff  bool
-	isKubeletOff bool
+	dir            string
+	memberCount    int
+	hasWALDir      bool
+	arePeersOff    bool
+	isKubeletOff   bool
+	peerCluster    string
+	rejoinsAtProbe bool
+	isLeaderless   bool
+	interrupt      func()
 }
 
 func (n *node) path(name string) string { return filepath.Join(n.dir, "node", name) }
@@ -57,9 +65,34 @@ func (n *node) readRunningMember() (content, error) {
 	return readContent(n.databaseFile())
 }
 
+// describePeers returns the content of the cluster that peerCluster names.
+func (n *node) describePeers() (content, error) {
+	c := content{Objects: "peers", Cluster: originalCluster, Revision: 5, Members: n.listMembers()}
+	journal, err := state.ReadRestore(n.path("state"))
+	switch {
+	case journal == nil:
+	case n.peerCluster == "restored":
+		c.Cluster = journal.ClusterID
+		c.Revision = journal.Revision
+	case n.peerCluster == "newer":
+		c.Cluster = newerCluster
+		c.Revision = journal.Revision + etcd.MinRevisionBump
+	}
+	return c, err
+}
+
 func (n *node) Probe(_ context.Context, _ *corev1.Pod, members []etcd.Member) (results []etcd.ProbeResult, _ error) {
-	c, err := n.readRunningMember()
+	if own, err := n.readRunningMember(); n.rejoinsAtProbe && err == nil && own.Cluster == originalCluster {
+		n.rejoinsAtProbe = false
+		if err := n.rejoin(); err != nil {
+			return nil, err
+		}
+	}
 	for _, m := range members {
+		c, err := n.readRunningMember()
+		if m.Name != "cp-1" && n.peerCluster != "" {
+			c, err = n.describePeers()
+		}
 		result := etcd.ProbeResult{Name: m.Name}
 		if err == nil && (m.Name == "cp-1" || !n.arePeersOff) {
 			result.IsRunning = true
@@ -67,6 +100,10 @@ func (n *node) Probe(_ context.Context, _ *corev1.Pod, members []etcd.Member) (r
 			result.Revision = c.Revision
 			result.FrozenRevision = c.FrozenRevision
 			result.HasLeader = !n.arePeersOff || len(c.Members) == 1
+		}
+		if n.isLeaderless && m.Name == "cp-1" && result.IsRunning {
+			result.HasLeader = false
+			n.interrupt()
 		}
 		results = append(results, result)
 	}
