@@ -23,6 +23,11 @@ const (
 	etcdPrefixFlag = "etcd-prefix"
 )
 
+// IsRepeatable reports whether a flag is one of those above whose copies add up.
+func IsRepeatable(flag string) bool {
+	return flag == issuerFlag || flag == keyFileFlag || flag == audiencesFlag
+}
+
 // defaultEtcdPrefix is DefaultEtcdPathPrefix of k8s.io/kubernetes/pkg/kubeapiserver/options.
 const defaultEtcdPrefix = "/registry"
 

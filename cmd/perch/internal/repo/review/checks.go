@@ -41,6 +41,7 @@ var checks = []check{
 	{run: warnAboutIneffectiveGuards},
 	{run: warnAboutEtcdIdentities},
 	{run: warnAboutGracefulSettings, isAdvice: true},
+	{run: warnAboutRepeatedFlags},
 	{run: warnAboutRemovedNodes},
 	{run: warnAboutLargeFiles},
 }
