@@ -16,11 +16,12 @@ const EncryptionConfigFlag = "encryption-provider-config"
 type EncryptionConfig struct {
 	Resources []struct {
 		Resources []string             `json:"resources"`
-		Providers []encryptionProvider `json:"providers"`
+		Providers []EncryptionProvider `json:"providers"`
 	} `json:"resources"`
 }
 
-type encryptionProvider struct {
+// EncryptionProvider is an entry of a rule's providers, which sets one of its fields.
+type EncryptionProvider struct {
 	AESCBC    keyList   `json:"aescbc"`
 	AESGCM    keyList   `json:"aesgcm"`
 	Secretbox keyList   `json:"secretbox"`
@@ -52,6 +53,13 @@ type EncryptionKey struct {
 	Endpoint string
 }
 
+// ProviderAndName returns the parts of the Prefix, such as "aesgcm" and "key1".
+func (k EncryptionKey) ProviderAndName() (provider, name string) {
+	provider, rest, _ := strings.Cut(strings.TrimPrefix(k.Prefix, EncryptedPrefix), ":")
+	_, name, _ = strings.Cut(strings.TrimSuffix(rest, ":"), ":")
+	return provider, name
+}
+
 // Socket returns the Endpoint in the form of EncryptionConfig.KMSSockets.
 func (k EncryptionKey) Socket() string {
 	socket := strings.TrimPrefix(k.Endpoint, "unix://")
@@ -78,14 +86,15 @@ func (c EncryptionConfig) Keys() map[string][]EncryptionKey {
 		for _, resource := range rule.Resources {
 			name := schema.ParseGroupResource(resource).String()
 			for _, provider := range rule.Providers {
-				keys[name] = append(keys[name], provider.keys()...)
+				keys[name] = append(keys[name], provider.Keys()...)
 			}
 		}
 	}
 	return keys
 }
 
-func (p encryptionProvider) keys() (keys []EncryptionKey) {
+// Keys returns the keys of a provider in order.
+func (p EncryptionProvider) Keys() (keys []EncryptionKey) {
 	switch {
 	case p.Identity != nil:
 		return []EncryptionKey{{}}

@@ -6,7 +6,6 @@ package keyring
 
 import (
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -60,6 +59,16 @@ func ReadNames(server controlplane.Settings, readFile func(string) ([]byte, erro
 	return Keyring{encryption: encryption}
 }
 
+// ListNewlyEncrypted returns the resources and wildcards that k stores in plaintext, and next encrypts.
+func (k Keyring) ListNewlyEncrypted(next Keyring) []string {
+	if !k.HasEncryptionKeys() || !next.HasEncryptionKeys() {
+		return nil
+	}
+	return slices.DeleteFunc(listResources(k.encryption, next.encryption), func(resource string) bool {
+		return selectKeys(k.encryption, resource)[0].Prefix != "" || selectKeys(next.encryption, resource)[0].Prefix == ""
+	})
+}
+
 // FromEncryptionConfig returns a keyring in which only the encryption keys are known.
 func FromEncryptionConfig(config controlplane.EncryptionConfig) Keyring {
 	return Keyring{encryption: config.Keys()}
@@ -107,8 +116,7 @@ func listResources[Key any](a, b map[string][]Key) (resources []string) {
 
 // describeKey returns the provider and the name of a key, such as "aesgcm key key1".
 func describeKey(prefix string) string {
-	provider, rest, _ := strings.Cut(strings.TrimPrefix(prefix, controlplane.EncryptedPrefix), ":")
-	_, name, _ := strings.Cut(strings.TrimSuffix(rest, ":"), ":")
+	provider, name := controlplane.EncryptionKey{Prefix: prefix}.ProviderAndName()
 	if prefix == "" {
 		return "the identity provider"
 	}

@@ -99,6 +99,17 @@ func (d Directory) Digest() string {
 // Path returns the location of the directory on the node.
 func (d Directory) Path() string { return path.Join(Root, d.Digest()) }
 
+// FindFile returns the file that has a path on the node among some directories, or nil.
+func FindFile(directories []Directory, hostPath string) *File {
+	for _, d := range directories {
+		dir := d.Path()
+		if i := slices.IndexFunc(d.Files, func(file File) bool { return path.Join(dir, file.Path) == hostPath }); i >= 0 {
+			return &d.Files[i]
+		}
+	}
+	return nil
+}
+
 // Directories returns all subdirectories, with parents before their children.
 func (d Directory) Directories() []string {
 	all := map[string]bool{}

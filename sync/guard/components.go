@@ -9,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/configmap"
 )
 
 const (
@@ -37,6 +38,8 @@ type instance struct {
 	settings controlplane.Settings
 	// hostFile returns the host path of a file in the container, or "" if there is none.
 	hostFile func(file string) string
+	// volumes holds the Pod's ConfigMaps and Secrets, as far as they are known.
+	volumes []configmap.Directory
 }
 
 // nameAndRelease returns the Pod name followed by the image's version or, failing that, its abbreviated digest. The
@@ -68,7 +71,7 @@ func findInstances(set render.Manifests, components ...string) []instance {
 				return onHost
 			}
 			found = append(found, instance{name: m.String(), component: c.Name, version: c.Version(), flags: c.Flags(), wave: m.Wave(),
-				image: c.Container.Image, settings: c.Settings, hostFile: hostFile})
+				image: c.Container.Image, settings: c.Settings, hostFile: hostFile, volumes: m.Volumes})
 		}
 	}
 	return found

@@ -1,6 +1,9 @@
 package guard
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // ListIrreversibleSteps describes the parts of a change that a revert does not undo, because they affect the stored data.
 func ListIrreversibleSteps(c Change) (steps []string) {
@@ -30,6 +33,9 @@ func ListIrreversibleSteps(c Change) (steps []string) {
 		}
 		if len((flagChange{old: *step.added, next: step.removed[0]}).checkEncryption()) > 0 {
 			steps = append(steps, fmt.Sprintf("%s: once the API server has encrypted data, it cannot read it without --%s", step.added.name, encryptionFlag))
+		} else if resources := step.removed[0].readKeyNames().ListNewlyEncrypted(step.added.readKeyNames()); len(resources) > 0 {
+			steps = append(steps, fmt.Sprintf("%s: the API server starts to encrypt %s, which a revert does not decrypt, so it needs the key from now on",
+				step.added.name, strings.Join(resources, ", ")))
 		}
 	}
 	return steps

@@ -45,7 +45,7 @@ func (r *Rollout) checkNoRegression(ctx context.Context, p *plan) error {
 	if p.kind != state.KindUpdate || p.shouldSkipPeers() {
 		return nil
 	}
-	steps := guard.ListIrreversibleSteps(guard.Change{Before: p.inPlace, After: p.resultingManifests(), RunningVersions: r.runningVersions(ctx, p.inPlace)})
+	steps := guard.ListIrreversibleSteps(guard.Change{Before: r.Store.WithVolumes(p.inPlace), After: p.resultingManifests(), RunningVersions: r.runningVersions(ctx, p.inPlace)})
 	if len(steps) == 0 {
 		return nil
 	}

@@ -65,6 +65,19 @@ func (s *Store) LoadVolume(digest string) (configmap.Directory, error) {
 	return volume, nil
 }
 
+// WithVolumes returns a copy of manifests that were read from disk, with those of their volumes that are stored.
+func (s *Store) WithVolumes(manifests render.Manifests) render.Manifests {
+	manifests = slices.Clone(manifests)
+	for i, manifest := range manifests {
+		for _, digest := range configmap.ReferencedDigests(manifest.Data) {
+			if volume, err := s.LoadVolume(digest); err == nil {
+				manifests[i].Volumes = append(manifests[i].Volumes, volume)
+			}
+		}
+	}
+	return manifests
+}
+
 // HasVolumes reports whether any volume has ever been stored.
 func (s *Store) HasVolumes() bool {
 	_, err := os.Stat(filepath.Join(s.dir, volumesDir))

@@ -2,8 +2,6 @@ package review
 
 import (
 	"context"
-	"io/fs"
-	"path"
 	"slices"
 	"strings"
 
@@ -13,14 +11,22 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 )
 
-// This file predicts whether the nodes would wait for each other's encryption keys, as SkewChecker.checkKeys makes them.
+// This file predicts whether the nodes would wait for each other's keys, as SkewChecker.checkKeys makes them.
 
-// checkKeys refuses a change of the encryption keys that no API server can be the first to make.
+// checkKeys refuses a change of the encryption keys that no API server can be the first to make. It only warns about the keys
+// for tokens, which the repository does not show.
 func checkKeys(c *comparison) {
 	count, isKnown := c.after.countAPIServers()
+	if isKnown && count < 2 {
+		return
+	}
 	for _, t := range c.transitions {
+		if file := guard.FindUnstagedTokenKey(guard.Change{Before: withoutStandIns(t.before), After: withoutStandIns(t.after)}); file != "" {
+			c.hopWarnings.addFor(t.Target, Finding{Message: "this changes both --service-account-signing-key-file and --service-account-key-file=" + file +
+				"; if the signing key is new to the other API servers, every node would wait for the others; " + keyring.Advice})
+		}
 		err := findKeyConflict(t.before, t.after)
-		if err == nil || (isKnown && count < 2) {
+		if err == nil {
 			continue
 		}
 		problem := "every node would wait for the others, because " + err.Error() + "; " + keyring.Advice
@@ -92,32 +98,6 @@ func findKeyConflict(before, after render.Manifests) error {
 	return readKeyNames(before).CheckReplacement(readKeyNames(after), "another API server", nil)
 }
 
-// readKeyNames returns what the repository shows of the encryption keys of the API server among some manifests.
 func readKeyNames(set render.Manifests) keyring.Keyring {
-	for _, m := range withoutStandIns(set) {
-		if server, isServer := controlplane.Find(m.Pod, controlplane.APIServer); isServer {
-			return keyring.ReadNames(server.Settings, func(file string) ([]byte, error) { return readMountedFile(m, server, file) })
-		}
-	}
-	return keyring.Keyring{}
-}
-
-// readMountedFile returns a file of a ConfigMap or a Secret as it is in Git.
-func readMountedFile(m render.Manifest, server controlplane.Component, name string) ([]byte, error) {
-	hostFile, err := controlplane.HostFile(m.Pod, server.Container, name)
-	if err != nil {
-		return nil, err
-	}
-	for _, volume := range m.Volumes {
-		for _, file := range volume.Files {
-			switch {
-			case path.Join(volume.Path(), file.Path) != hostFile:
-			case file.Encrypted == nil:
-				return file.Data, nil
-			case file.Encrypted.SecretKey == nil:
-				return file.Encrypted.Text, nil
-			}
-		}
-	}
-	return nil, fs.ErrNotExist
+	return guard.ReadKeyNames(withoutStandIns(set))
 }

@@ -1,8 +1,10 @@
 package review
 
 import (
+	"io/fs"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
@@ -84,4 +86,58 @@ func TestEngine_ChecksEncryptionKeys(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEngine_ReportsTheStartOfEncryption(t *testing.T) {
+	for name, c := range map[string]struct{ before, after, want string }{
+		"a key moves before identity": {"identity a", "a identity", "starts to encrypt secrets"},
+		"a key is only added":         {"identity a", "identity a b", ""},
+		"a key replaces another":      {"a b", "b a", ""},
+		"encryption is turned off":    {"a identity", "identity a", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newKeyRepo(t, "nodes: [{name: cp-1}]\n", c.before)
+			r.commit(c.after, barrier)
+			report, err := reviewSince(t, r.Dir, "main", Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			expectFinding(t, report.Irreversible, c.want)
+		})
+	}
+}
+
+func TestEngine_WarnsAboutUnstagedTokenKey(t *testing.T) {
+	const several = "overlays: [{path: a, nodeSelector: {}}]\nnodes: [{name: cp-1}, {name: cp-2}]"
+	// newServer takes the file that signs, followed by those that verify.
+	newServer := func(files string) string {
+		signer, verifiers, _ := strings.Cut(files, " ")
+		flags := []string{"--service-account-signing-key-file=/" + signer}
+		for file := range strings.FieldsSeq(verifiers) {
+			flags = append(flags, "--service-account-key-file=/"+file)
+		}
+		return newPod("kube-apiserver", "v1.36.3", flags...)
+	}
+	for name, c := range map[string]struct{ fleet, before, after, want string }{
+		"a key is added and used at once":    {several, "a.key a.pub", "b.key a.pub b.pub", "--service-account-key-file=/b.pub"},
+		"a key is only added":                {several, "a.key a.pub", "a.key a.pub b.pub", ""},
+		"an earlier key is used":             {several, "a.key a.pub b.pub", "b.key a.pub b.pub", ""},
+		"a single API server waits for none": {oneNode, "a.key a.pub", "b.key a.pub b.pub", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			report := reviewFiles(t, Options{}, newTree(c.fleet, newServer(c.before)), newTree(c.fleet, newServer(c.after)))
+			expectFinding(t, filterFindings(report.Warnings, "signing key"), c.want)
+		})
+	}
+
+	t.Run("files from the repository are compared by their content", func(t *testing.T) {
+		newKeys := func(private, public string) fs.FS {
+			pod := strings.Replace(newServer("keys/key keys/pub"), "]}]}", "], volumeMounts: [{name: keys, mountPath: /keys}]}], volumes: [{name: keys, configMap: {name: keys}}]}", 1)
+			tree := newTree(several, pod).(fstest.MapFS)
+			tree["a/kustomization.yaml"].Data = []byte("resources: [pod.yaml]\nconfigMapGenerator: [{name: keys, namespace: kube-system, literals: [key=" + private + ", pub=" + public + "]}]\n")
+			return tree
+		}
+		expectFinding(t, filterFindings(reviewFiles(t, Options{}, newKeys("a", "a"), newKeys("b", "ab")).Warnings, "signing key"), "/keys/pub")
+		expectFinding(t, filterFindings(reviewFiles(t, Options{}, newKeys("a", "a"), newKeys("a", "ab")).Warnings, "signing key"), "")
+	})
 }
