@@ -40,6 +40,10 @@ type GraphCommit struct {
 	// Cancels lists the commits that the message names in a Cancel-Barrier line, or as reverted. Each is a lowercase hash,
 	// which may be abbreviated.
 	Cancels []string
+	// CancelTrailers lists those of Cancels that are from a Cancel-Barrier line.
+	CancelTrailers []string
+	// HasMalformedCancellation is true if a Cancel-Barrier line is the subject, or has no hash.
+	HasMalformedCancellation bool
 	// Changes has a checksum of the added and removed lines for each file in a Scope that differs from the first parent. The
 	// checksums of a change and of its revert add up to zero; see Scope.Identify.
 	Changes map[string]uint64
@@ -130,7 +134,7 @@ func (c *cache) readCommitIfPresent(hash plumbing.Hash) (*datedCommit, error) {
 	}
 	headers, message, _ := strings.Cut(string(raw), "\n\n")
 	commit := &datedCommit{GraphCommit: GraphCommit{Subject: parseSubject(message), HasBarrierTrailer: hasTrailer(message, "Barrier", "true")}}
-	commit.BarrierLines, commit.Cancels = parseBarrierLines(message)
+	commit.parseBarrierLines(message)
 	for _, parent := range parseParents(raw) {
 		commit.Parents = append(commit.Parents, parent.String())
 	}

@@ -45,13 +45,14 @@ func TestCommit_Graph(t *testing.T) {
 			lines     int
 			isTrailer bool
 			cancels   []string
+			trailers  []string
 		}{
 			{message: "Subject\n\nbarrier: TRUE", lines: 1, isTrailer: true},
 			{message: "Subject\n\nBarrier: true\r\n\r\nCo-authored-by: Ada <ada@example.com>", lines: 1},
 			{message: "Squashed\n\n    One\n\n    Barrier: true\n\n    Two\n\n    Barrier: true", lines: 2},
 			{message: "Barrier: true"},
 			{message: "Subject\n\nAdd Barrier: true later.\nBarrier: true, I think\n> Barrier: true\nBarrier: false"},
-			{message: "Subject\n\n  Cancel-Barrier: " + strings.ToUpper(hash) + "\n\nMore text.", cancels: []string{hash}},
+			{message: "Subject\n\n  Cancel-Barrier: " + strings.ToUpper(hash) + "\n\nMore text.", cancels: []string{hash}, trailers: []string{hash}},
 			{message: "Subject\n\n    This reverts commit " + hash + ".", cancels: []string{hash}},
 		}
 		var commits []string
@@ -67,6 +68,9 @@ func TestCommit_Graph(t *testing.T) {
 		for i, c := range cases {
 			if got := graph.Commits[commits[i]]; got.BarrierLines != c.lines || got.HasBarrierTrailer != c.isTrailer || !slices.Equal(got.Cancels, c.cancels) {
 				t.Errorf("message %q gives %+v", c.message, got)
+			}
+			if got := graph.Commits[commits[i]].CancelTrailers; !slices.Equal(got, c.trailers) {
+				t.Errorf("message %q has the trailers %v, want %v", c.message, got, c.trailers)
 			}
 		}
 	})

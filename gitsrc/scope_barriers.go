@@ -41,6 +41,7 @@ func (s *Scope) MarkUnrelated(ctx context.Context, head *Commit, graph *Graph) (
 		if !cancelsBarrier {
 			commit.IsUnrelated = true
 			commit.Cancels = nil
+			commit.CancelTrailers = nil
 			graph.Commits[hash] = commit
 		}
 	}

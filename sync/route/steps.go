@@ -92,23 +92,31 @@ func (h *history) describeBarrier(step Step) rule.Barrier {
 }
 
 // findCancellations maps each commit that is canceled or reverted to the first commit that does so, and is not canceled
-// itself. A commit that cancels a merge also cancels the commits that the merge brought in.
+// itself. A commit that cancels a merge also cancels the commits that the merge brought in. A Cancel-Barrier trailer outlasts
+// the changes of its commit, which may have been a workaround: only a commit that names its hash withdraws it.
 func (h *history) findCancellations() map[string]string {
 	cancellations := map[string]string{}
+	isNamed := map[string]bool{}
 	for i, commit := range slices.Backward(h.order) {
 		if byMerge := cancellations[h.broughtBy[commit]]; cancellations[commit] == "" && byMerge != "" {
 			cancellations[commit] = byMerge
 		}
-		if cancellations[commit] != "" {
+		isNamed[commit] = isNamed[commit] || isNamed[h.broughtBy[commit]]
+		if isNamed[commit] {
 			continue
 		}
-		for _, prefix := range h.Commits[commit].Cancels {
-			if target := slices.IndexFunc(h.order[:i], func(hash string) bool { return strings.HasPrefix(hash, prefix) }); target >= 0 {
-				cancellations[h.order[target]] = commit
+		prefixes := h.Commits[commit].CancelTrailers
+		if cancellations[commit] == "" {
+			prefixes = h.Commits[commit].Cancels
+			for _, target := range h.listReverted(commit) {
+				cancellations[target] = commit
 			}
 		}
-		for _, target := range h.listReverted(commit) {
-			cancellations[target] = commit
+		for _, prefix := range prefixes {
+			if target := slices.IndexFunc(h.order[:i], func(hash string) bool { return strings.HasPrefix(hash, prefix) }); target >= 0 {
+				cancellations[h.order[target]] = commit
+				isNamed[h.order[target]] = true
+			}
 		}
 	}
 	return cancellations
