@@ -46,6 +46,9 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 	if commit.Err == nil && len(commit.step.Steps) > 0 {
 		newest = state.NewestCommit{Commit: commit.newest.Commit, Subject: commit.newest.Subject, Barrier: commit.step.Steps[0].Barrier, Steps: commit.Steps()}
 	}
+	if isJoinWait(commit.Err) {
+		newest.UnusableReason = ""
+	}
 	if refusal, ok := errors.AsType[*gitsrc.Refusal](primaryError(commit.Err)); ok {
 		newest.Commit = refusal.Commit
 	}
@@ -57,6 +60,7 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 		a.record.place = new(commit.Revision.Place)
 		a.restart.windows = commit.Revision.Windows
 	}
+	a.withdrawDesiredCommit(commit.Err)
 
 	stored := a.Store.LastSync()
 	updated := stored

@@ -21,11 +21,16 @@ func OutcomeOf(err error) lifecycle.Outcome {
 	if isRefusedByPoll(err) {
 		return lifecycle.Refused
 	}
+	if isJoinWait(err) {
+		return lifecycle.Held
+	}
 	return lifecycle.Failed
 }
 
 // isRefusedByPoll reports whether the node refuses a commit, or a hop on its route, before the preflight checks.
-func isRefusedByPoll(err error) bool { return isRefusedBySource(err) || errors.As(err, new(*hopError)) }
+func isRefusedByPoll(err error) bool {
+	return isRefusedBySource(err) || errors.As(err, new(*hopError)) || errors.As(err, new(*route.SkipError))
+}
 
 // isRefusedBySource reports whether source.url offered a commit that this node does not accept.
 func isRefusedBySource(err error) bool { return errors.As(primaryError(err), new(*gitsrc.Refusal)) }
@@ -127,6 +132,8 @@ const maxRefusalCauseBytes = 200
 func describeRefusalCause(err error) string {
 	cause := err.Error()
 	if failure, ok := errors.AsType[*route.BlockedError](err); ok {
+		cause = failure.Summary()
+	} else if failure, ok := errors.AsType[*route.SkipError](err); ok {
 		cause = failure.Summary()
 	} else if failure, ok := errors.AsType[*renderError](err); ok {
 		cause = failure.cause.Error()

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/clusterdir"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/state"
@@ -69,6 +70,8 @@ type step struct {
 	undecided error
 	// contested lists the commits by which the other nodes were sampled.
 	contested []string
+	// hasCluster is true if another node is known to run a commit.
+	hasCluster bool
 }
 
 // mayWait reports whether other nodes may delay the revision.
@@ -150,17 +153,23 @@ func (p *Poller) renderStep(ctx context.Context, head *gitsrc.Commit, result Pol
 	history := &ancestors{ctx: ctx, poller: p, head: head, newest: newest, at: at}
 	var err error
 	result.step, err = p.planRoute(ctx, history)
-	_, isBlocked := errors.AsType[*route.BlockedError](err)
+	blocked, isBlocked := errors.AsType[*route.BlockedError](err)
 	switch {
 	case history.err != nil:
 		return PollResult{Err: history.err, fetch: result.fetch}
 	case isBlocked && result.step.undecided != nil: // The cluster may have finished the step that is at fault.
+		return result
+	case isBlocked && blocked.From == "" && at.running == "" && result.step.hasCluster:
+		result.Err = newJoinWaitError(newest, blocked)
 		return result
 	case isBlocked:
 		result.Err = err
 		return result
 	case err != nil:
 		return PollResult{Err: err, fetch: result.fetch}
+	}
+	if result.Err = p.checkSkips(history, result.step); result.Err != nil {
+		return result
 	}
 	if steps := result.step.Steps; len(steps) > 0 {
 		result.Revision, result.Err = history.render(steps[0].Commit)
@@ -204,6 +213,7 @@ func (p *Poller) planRoute(ctx context.Context, history *ancestors) (result step
 	case err != nil && !isUnreachable:
 		return step{}, err
 	}
+	result.hasCluster = slices.ContainsFunc(in.Peers, func(peer rule.Node) bool { return peer.Commit != "" })
 	p.ancestors.prune(in.Graph)
 	result.Route, err = route.Plan(in)
 	if result.UnplacedPeer != "" && !at.mustProceed {

@@ -26,7 +26,8 @@ func NewQuery(in Input) Query {
 		contested := p.listContested(step)
 		q.Contested = append(q.Contested, contested...)
 		isAhead := !p.contains(p.Running, step.Commit)
-		q.NeedsPeers = q.NeedsPeers || isAhead || len(contested) > 0 || p.isKeptInPlace(step)
+		isSquashed := p.Commits[step.Barrier].BarrierLines > 1
+		q.NeedsPeers = q.NeedsPeers || isAhead || isSquashed || len(contested) > 0 || p.isKeptInPlace(step)
 	}
 	slices.Sort(q.Contested)
 	q.Contested = slices.Compact(q.Contested)

@@ -7,7 +7,9 @@
 //   - The head is the only goal. If the node could not get there, it takes no step at all.
 //   - Content decides where a node stands, so neither a revert nor a rewritten history replays a step.
 //   - A node never goes behind the cluster, or behind itself.
-//   - A step that is wanted but cannot be kept causes a Notice.
+//   - A step that is wanted but cannot be kept causes a Notice. A node refuses to skip it with a change that cannot be undone.
+//
+// These rules are complete. Where the history does not fit them, perch stops and explains; it does not guess the intent.
 //
 // Agents and the checks of a pull request use the same function.
 package route
@@ -65,6 +67,8 @@ type Route struct {
 	// IsOwn is true if an agent that does not plan routes would take other steps, or would not recognize the node's commit.
 	IsOwn   bool
 	Notices []Notice
+	// Skips lists the notices for the steps that the node's next change leaves out, although no commit cancels their barriers.
+	Skips []Notice
 	// UnplacedPeer names a node on another version of the history that may have finished the first step. The route is only
 	// provisional until that node has found its place in this one.
 	UnplacedPeer string
@@ -115,6 +119,7 @@ func Plan(in Input) (Route, error) {
 			p.route.Barriers = append(p.route.Barriers, p.exportBarrier(step))
 		}
 	}
+	p.route.Skips = p.listSkips(next)
 	p.route.IsOwn = p.route.IsOwn || !p.isFirstParentRoute(slices.Concat(reached, steps))
 	p.route.planner = p
 	return p.route, nil

@@ -221,7 +221,7 @@ func (u *upgrade) awaitOthers(except *simNode) {
 	isBehind := func(n *simNode) bool { return n != except && n.arrived(u.newest) != "" }
 	for deadline := time.Now().Add(3 * time.Hour); slices.ContainsFunc(u.nodes, isBehind); time.Sleep(10 * time.Second) {
 		if time.Now().After(deadline) {
-			u.fault("arrives: the other nodes do not reach the newest commit without node %s", except.name)
+			u.fault("arrives: node %s does not reach the newest commit", u.nodes[slices.IndexFunc(u.nodes, isBehind)].name)
 			return
 		}
 	}

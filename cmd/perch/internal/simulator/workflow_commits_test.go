@@ -147,7 +147,12 @@ func (w *workflow) mergeSteps() {
 
 // mergeOneStep merges a barrier into a branch that has moved on, whose newest commit then is the step.
 func (w *workflow) mergeOneStep() {
-	barrier := w.commit("Take a step"+barrierTrailer, w.nextStep(w.newest), w.newest)
+	next := w.nextStep(w.newest)
+	// A released agent may skip this step. The current code, which stands in for it, would refuse that for a minor version.
+	if w.hasReleasedAgents() && w.begin.path != "" && next["kube-apiserver"] != w.names(w.newest)["kube-apiserver"] {
+		next = w.change(w.newest, "web")
+	}
+	barrier := w.commit("Take a step"+barrierTrailer, next, w.newest)
 	parent := w.history[len(w.history)-1].parents[0]
 	w.advanceMain()
 	// If the branch begins with an unrelated commit, a released agent takes that one as the step.
@@ -190,6 +195,32 @@ func (w *workflow) squashTwoSteps() {
 		w.arrive(w.newest)
 		w.checkWarning("squashed")
 	}
+}
+
+// skipStepOfUpgrade pushes a minor version whose step is squashed into it, or lacks the newest commit. It cancels the barrier
+// once the fleet has named it.
+func (w *workflow) skipStepOfUpgrade() {
+	if w.hasReleasedAgents() || w.absent != nil { // A released agent goes ahead, and an absent node may be before both branches.
+		return
+	}
+	upgraded := w.withVersion(w.newest, "kube-apiserver", fmt.Sprintf("1.%d", w.minorOf(w.newest)+1))
+	var barrier, head string
+	if w.random.IntN(2) == 0 {
+		barrier = w.commit("Take two steps (#8)\n\n* One"+barrierTrailer+"\n\n* Two"+barrierTrailer, upgraded, w.newest)
+		head = barrier
+	} else {
+		step := w.commit("Prepare", w.change(w.newest, "web"), w.newest)
+		barrier = w.commit("Take a step"+barrierTrailer, upgraded, step)
+		w.advanceMain()
+		w.arrive(w.newest)
+		head = w.mergeCommits("Merge a pull request", barrier, w.newest, w.newest, barrier)
+	}
+	w.forbid(head, "final, and skips a step")
+	w.publish(head)
+	w.sleepMinutes(13, 20)
+	w.checkFailureNames(barrier)
+	w.forbid(head, "")
+	w.publish(w.commit("Skip the step\n\nCancel-Barrier: "+barrier[:12], w.names(head), head))
 }
 
 // pushRevertedSteps pushes steps together with a commit that restores the content before them, and perhaps one more.

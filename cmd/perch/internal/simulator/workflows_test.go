@@ -190,6 +190,8 @@ func (w *workflow) playEpisode() {
 		w.revertWithoutHashes()
 	case 4:
 		w.splitRefusedCommit()
+	case 5:
+		w.skipStepOfUpgrade()
 	}
 	changes := []func(){w.pushDirectly, w.mergeSteps, w.mergeOneStep, w.squashOneStep, w.pullOverSteps, w.mergeStaleSteps, w.promoteByMerge}
 	for range w.drawCount(4) {
