@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"context"
 	"io/fs"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
@@ -21,7 +23,7 @@ const (
 )
 
 // findMoves maps each added cluster to the removed one that it continues. Like Git, it prefers a similar one with the same
-// name, and otherwise takes the most similar.
+// name, and otherwise takes the most similar. Clusters resemble each other, so the two must also be able to share a node.
 func findMoves(ctx context.Context, before, after Revision, removed, added []string) (map[string]string, error) {
 	type move struct {
 		from, to string
@@ -34,7 +36,7 @@ func findMoves(ctx context.Context, before, after Revision, removed, added []str
 			if err != nil {
 				return nil, err
 			}
-			if similarity < minSimilarity {
+			if similarity < minSimilarity || !mayShareNode(ReadFleetFile(before.InCluster(from).Files), ReadFleetFile(after.InCluster(to).Files)) {
 				continue
 			}
 			moves = append(moves, move{from: from, to: to, score: float64(countCommonSuffix(from, to)) + similarity})
@@ -50,6 +52,50 @@ func findMoves(ctx context.Context, before, after Revision, removed, added []str
 		}
 	}
 	return origins, nil
+}
+
+// mayShareNode reports whether a machine may follow first one fleet file and then the other.
+func mayShareNode(a, b nodeselect.Fleet) bool {
+	first, second := listAllNodes(a), listAllNodes(b)
+	if first == nil || second == nil {
+		return true
+	}
+	return slices.ContainsFunc(first, func(node nodeselect.Node) bool {
+		return slices.ContainsFunc(second, func(other nodeselect.Node) bool { return mayBeSameMachine(node, other) })
+	})
+}
+
+// listAllNodes returns the nodes that a fleet file lists or, without any, names in its overlays. It returns nil if it
+// selects them by a pattern or by labels instead.
+func listAllNodes(fleet nodeselect.Fleet) (nodes []nodeselect.Node) {
+	if len(fleet.Nodes) > 0 {
+		return fleet.Nodes
+	}
+	for _, overlay := range fleet.Overlays {
+		if len(overlay.NodeNames) == 0 || strings.ContainsAny(strings.Join(overlay.NodeNames, ""), `*?[\`) {
+			return nil
+		}
+		for _, name := range overlay.NodeNames {
+			nodes = append(nodes, nodeselect.Node{Name: name})
+		}
+	}
+	return nodes
+}
+
+// mayBeSameMachine tells nodes apart by their names and, because clusters often share those, by the addresses in their variables.
+func mayBeSameMachine(a, b nodeselect.Node) bool {
+	first, second := listAddresses(a), listAddresses(b)
+	sharesAddress := slices.ContainsFunc(first, func(address netip.Addr) bool { return slices.Contains(second, address) })
+	return a.Name == b.Name && (len(first) == 0 || len(second) == 0 || sharesAddress)
+}
+
+func listAddresses(node nodeselect.Node) (addresses []netip.Addr) {
+	for _, value := range node.Vars {
+		if address, err := netip.ParseAddr(value); err == nil {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }
 
 // countCommonSuffix returns the number of names with which both paths end.

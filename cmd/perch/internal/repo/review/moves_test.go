@@ -42,3 +42,26 @@ func TestFindClusters_PairsMovedClusters(t *testing.T) {
 		})
 	}
 }
+
+func TestFindClusters_TellsClustersByTheirNodes(t *testing.T) {
+	const anyNode = "overlays: [{path: cp-1, nodeSelector: {}}]\n"
+	for name, c := range map[string]struct{ before, after, wantOrigin string }{
+		"other names in the overlays": {"overlays: [{path: cp-1, nodeNames: [a-1]}]", "overlays: [{path: cp-1, nodeNames: [b-1]}]", "new"},
+		"other listed nodes":          {anyNode + "nodes: [{name: a-1}]", anyNode + "nodes: [{name: b-1}]", "new"},
+		"other addresses":             {anyNode + "nodes: [{name: a-1, vars: {ip: 192.0.2.1}}]", anyNode + "nodes: [{name: a-1, vars: {ip: 192.0.2.2}}]", "new"},
+		"one node stays":              {anyNode + "nodes: [{name: a-1, vars: {ip: 192.0.2.1}}]", anyNode + "nodes: [{name: a-1, vars: {ip: 192.0.2.1}}, {name: b-1}]", "old"},
+		"a pattern may match":         {"overlays: [{path: cp-1, nodeNames: [a-1]}]", "overlays: [{path: cp-1, nodeNames: ['*-1']}]", "old"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			open := func(dir, fleet string) Revision {
+				files := addCluster(fstest.MapFS{}, dir, newPod("etcd", "3.7.3")+strings.Repeat("# The same.\n", 100))
+				files[dir+"/perch.yaml"].Data = []byte("apiVersion: perch/v1alpha1\nkind: Fleet\n" + fleet + "\n")
+				return Revision{repository: files}.InCluster("")
+			}
+			clusters, _, err := FindClusters(t.Context(), new(open("old", c.before)), open("new", c.after))
+			if err != nil || clusters[0].Before.Dir() != c.wantOrigin {
+				t.Errorf("FindClusters = %+v, %v; want the origin %s", clusters, err, c.wantOrigin)
+			}
+		})
+	}
+}
