@@ -21,7 +21,8 @@ if ! grep -Eq '"ahead": ?0\b' <<< "$result"; then
   exit 0
 fi
 
-# Staging now runs exactly this commit, so production may rise to the versions that it has there. Exit code 6 means a change.
+# Staging now runs exactly this commit, so production may rise to the versions that it has there. This also fails if production
+# would refuse the change, or would run a reverted change on its way. Exit code 6 means a change.
 git fetch -q origin refs/heads/production
 perch diff "$(git rev-parse FETCH_HEAD)" "$commit" "$production" --not-above "$staging" || {
   code=$?

@@ -40,8 +40,11 @@ them. It points out the changes that cannot be undone, the refusals that an over
 downtime of API servers and etcd. If barriers divide the change into steps, it lists them and checks each of them.
 
 The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes or if a node cannot be compared because REV1 is
-invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1. With --not-above, it
-exits with code 4 if the change raises a binary, emulated or etcd version above the lowest one on another cluster's nodes at REV2.`,
+invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.
+
+--not-above checks a promotion. The command then exits with code 4 if the change, or one of its steps, raises a binary, emulated
+or etcd version above the lowest one on another cluster's nodes at REV2. It also does so if nodes would refuse the change, or if
+a step has a change that a later commit reverts.`,
 		Example: `  perch diff main..HEAD
 
   # Show only the changes of this branch, ignoring later commits on main
@@ -72,7 +75,7 @@ exits with code 4 if the change raises a binary, emulated or etcd version above 
 			if o.Output == "markdown" {
 				show = c.printMarkdown
 			}
-			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), c, show)), checkTestedVersions(cmd, c, flags), c.exitError())
+			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), c, show)), checkPromotion(cmd, c, flags), c.exitError())
 		},
 	}, "markdown")
 	flags.inventory.addFlags(cmd)
@@ -81,8 +84,8 @@ exits with code 4 if the change raises a binary, emulated or etcd version above 
 	return cmd
 }
 
-// checkTestedVersions implements --not-above.
-func checkTestedVersions(cmd *cobra.Command, result diffResult, flags diffFlags) error {
+// checkPromotion implements --not-above.
+func checkPromotion(cmd *cobra.Command, result diffResult, flags diffFlags) error {
 	if !cmd.Flags().Changed("not-above") {
 		return nil
 	}
@@ -98,15 +101,14 @@ func checkTestedVersions(cmd *cobra.Command, result diffResult, flags diffFlags)
 	if err != nil {
 		return cli.WrapFailure(err)
 	}
-	findings, err := engine.FindUntestedVersions(cmd.Context(), c.From, c.To, other)
-	if err != nil || len(findings) == 0 {
+	reasons, err := engine.CheckPromotion(cmd.Context(), c.From, c.To, other)
+	if err != nil || len(reasons) == 0 {
 		return cli.WrapFailure(err)
 	}
-	var lines []string
-	for _, finding := range findings {
-		lines = append(lines, sanitizeLine(finding.Message))
+	for i, reason := range reasons {
+		reasons[i] = sanitizeLine(reason)
 	}
-	return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("%s\nupgrade %s first, or revert these versions", strings.Join(lines, "\n"), other))
+	return cli.WithExitCode(cli.ExitRefused, errors.New(strings.Join(reasons, "\n")))
 }
 
 // parseRevisionArgs parses the arguments of diff, and sets *mergeBase for a three-dot range. Ranges are unambiguous

@@ -154,6 +154,13 @@ func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validatio
 		return nil, err
 	}
 	warnings = append(warnings, review.CheckTrackedFiles(after)...)
+	if before != nil {
+		idle, err := review.CheckCancellations(cmd.Context(), *before, after)
+		if err != nil {
+			return nil, fmt.Errorf("--since: %w", err)
+		}
+		warnings = append(warnings, idle...)
+	}
 	if len(clusters) > 0 {
 		return validateClusters(cmd, clusters, flags, warnings)
 	}

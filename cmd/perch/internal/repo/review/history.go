@@ -21,6 +21,15 @@ type clusterHistory struct {
 	tip *gitsrc.Commit
 }
 
+// openHistory returns the history of the later of two revisions. hasCommits is false if there are none between them.
+func openHistory(before, after Revision) (h clusterHistory, hasCommits bool) {
+	h = clusterHistory{dir: after.dir, git: before.git, tip: after.commit}
+	if h.tip == nil && h.git != nil {
+		h.tip, _ = h.git.Commit("HEAD") //nolint:errcheck // A working tree without a commit has no barriers.
+	}
+	return h, h.git != nil && h.tip != nil && h.tip.Hash != before.Commit
+}
+
 // readMergedGraph returns the history that nodes would see if the tip were merged into base.
 func (h clusterHistory) readMergedGraph(ctx context.Context, base *gitsrc.Commit) (gitsrc.Graph, error) {
 	graph, err := h.readGraph(ctx, base)

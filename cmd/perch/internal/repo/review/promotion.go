@@ -5,17 +5,22 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/clusterdir"
+	"github.com/perch-gitops/perch/sync/route"
 )
 
-// FindUntestedVersions returns the versions that a change raises above the lowest one on the nodes of another cluster. A
-// component that the other cluster lacks is not compared.
-func (e *Engine) FindUntestedVersions(ctx context.Context, before, after Revision, otherDir string) ([]Finding, error) {
+// This file checks the changes of a cluster that follows a branch of its own, which a promotion moves forward.
+
+// CheckPromotion returns the reasons not to move a cluster from one revision to another that the cluster in otherDir has
+// tested. The last one says what to do. The branch of a promotion never moves back, so the nodes must not refuse the change.
+func (e *Engine) CheckPromotion(ctx context.Context, before, after Revision, otherDir string) (reasons []string, err error) {
 	old, next, err := e.renderRevisions(ctx, &before, after)
 	if err != nil {
 		return nil, err
@@ -24,24 +29,91 @@ func (e *Engine) FindUntestedVersions(ctx context.Context, before, after Revisio
 	if err != nil {
 		return nil, err
 	}
+	if reasons := findUntestedVersions(old, next, lowest, otherDir); len(reasons) > 0 {
+		return append(reasons, "upgrade "+otherDir+" first, or revert these versions"), nil
+	}
+	report, err := e.reviewChange(ctx, old, next)
+	if err != nil {
+		return nil, err
+	}
+	if len(report.Refusals) > 0 {
+		return []string{"the nodes would refuse this change, or skip one of its steps", "follow the advice for each refusal; " +
+			"if several changes add up to one, revert the later ones for this cluster, and repeat them as barriers"}, nil
+	}
+	for _, step := range report.Steps {
+		if step.revertedChange != "" {
+			return []string{step.revertedChange}, nil
+		}
+		commit, err := before.git.Commit(step.Commit)
+		if err != nil {
+			return nil, err
+		}
+		fleet, err := e.renderLike(ctx, NewRevision(step.Commit, commit).InCluster(after.dir), next)
+		if err != nil {
+			return nil, err
+		}
+		if reasons := findUntestedVersions(old, fleet, lowest, otherDir); len(reasons) > 0 {
+			return append(reasons, fmt.Sprintf("these versions are in the step %.12s; %s", step.Commit, route.AdviseCancellation(step.Barrier))), nil
+		}
+	}
+	return nil, nil
+}
+
+// excuseUnpromotedChanges turns the objections of the guards into warnings if they concern only changes that the cluster has
+// not received. A cluster is taken to follow the branch of origin that is named after its directory, if that branch lags behind
+// the earlier revision. Otherwise an upgrade that was merged too early could neither be promoted nor reverted.
+func (e *Engine) excuseUnpromotedChanges(ctx context.Context, old, next *Fleet, report *Report) error {
+	isObjection := func(f Finding) bool { return f.Objection != nil }
+	base := old.revision
+	if base.git == nil || base.dir == clusterdir.Root || !slices.ContainsFunc(report.Refusals, isObjection) {
+		return nil
+	}
+	branch := "origin/" + path.Base(base.dir)
+	commit, _ := base.git.Commit("refs/remotes/" + branch) //nolint:errcheck // Most clusters have no such branch.
+	if commit == nil || commit.Hash == base.Commit || !(clusterHistory{}).isInHistory(ctx, base.commit, commit.Hash) {
+		return nil
+	}
+	revision := NewRevision(branch, commit).InCluster(base.dir)
+	revision.git = base.git
+	promoted, err := e.renderLike(ctx, revision, next)
+	if err != nil || promoted.FileErr != nil {
+		return err
+	}
+	fromBranch, err := e.reviewChange(ctx, promoted, next)
+	if err != nil || len(fromBranch.Refusals)+len(fromBranch.NotCompared) > 0 {
+		return err
+	}
+	for _, refusal := range report.Refusals {
+		if isObjection(refusal) {
+			refusal.Message = fmt.Sprintf("nodes that follow %s accept this change, but any that already run %s would refuse it: %s", branch, base.Name, refusal.Objection)
+			report.Warnings = append(report.Warnings, refusal)
+		}
+	}
+	report.Refusals = slices.DeleteFunc(report.Refusals, isObjection)
+	return nil
+}
+
+// findUntestedVersions describes the versions that a change raises above the lowest ones of another cluster. A component that
+// the other cluster lacks is not compared.
+func findUntestedVersions(old, next *Fleet, lowest map[string]*version.Version, otherDir string) (found []string) {
 	// A node that is new, or whose earlier manifests are unknown, may run what the cluster has run.
 	highest := collectVersions(old.Results, (*version.Version).GreaterThan)
 	earlier := map[targetID]map[string]*version.Version{}
 	for _, result := range old.Results {
 		earlier[result.id()] = listVersions(result.Manifests)
 	}
-	var found findingSet
 	for _, result := range next.listValidResults() {
 		versions := listVersions(result.Manifests)
 		for _, name := range slices.Sorted(maps.Keys(versions)) {
 			from := cmp.Or(earlier[result.id()][name], highest[name])
 			isRaised := from == nil || versions[name].GreaterThan(from)
 			if isRaised && lowest[name] != nil && versions[name].GreaterThan(lowest[name]) {
-				found.addFor(result.Target, Finding{Message: fmt.Sprintf("%s would rise to %s, but %s runs %s", name, versions[name], otherDir, lowest[name])})
+				found = append(found, fmt.Sprintf("%s would rise to %s, but %s runs %s", name, versions[name], otherDir, lowest[name]))
 			}
 		}
 	}
-	return found.list(), nil
+	slices.Sort(found)
+	return slices.Compact(found)
 }
 
 // findLowestVersions returns the lowest versions on the nodes that a cluster lists or, without any, in its overlays.

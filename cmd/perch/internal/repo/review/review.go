@@ -67,17 +67,26 @@ func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (
 	if err != nil {
 		return Report{}, err
 	}
+	report, err := e.reviewChange(ctx, old, next)
+	if err == nil && old != nil {
+		err = e.excuseUnpromotedChanges(ctx, old, next, &report)
+	}
+	if err == nil && e.options.Containers != nil {
+		err = e.reviewArguments(ctx, old, next, &report)
+	}
+	return report, err
+}
+
+// reviewChange checks next, and each step from old, which may be nil.
+func (e *Engine) reviewChange(ctx context.Context, old, next *Fleet) (report Report, err error) {
 	if old != nil {
 		if old.hasStalledKeys, err = e.revertsStalledKeys(ctx, old, next); err != nil {
 			return Report{}, err
 		}
 	}
-	report, err := Compare(old, next)
+	report, err = Compare(old, next)
 	if err == nil && old != nil {
 		err = e.reviewSteps(ctx, old, next, &report)
-	}
-	if err == nil && e.options.Containers != nil {
-		err = e.reviewArguments(ctx, old, next, &report)
 	}
 	return report, err
 }

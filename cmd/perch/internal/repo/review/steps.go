@@ -21,6 +21,9 @@ type Step struct {
 	Subject string `json:"subject"`
 	// Barrier is the commit that no node starts before all of them run the step.
 	Barrier string `json:"barrier"`
+
+	// revertedChange says that the step has a change which a later commit reverts. It is empty if there is none.
+	revertedChange string
 }
 
 // mergeResult stands for the commit that merges the later revision into the earlier one.
@@ -29,15 +32,11 @@ const mergeResult = "merge"
 // reviewSteps adds the steps between two revisions to the report of the direct change. If there are any, the findings of
 // the guards are replaced by those for each hop.
 func (e *Engine) reviewSteps(ctx context.Context, old, next *Fleet, report *Report) error {
-	base := old.revision.commit
-	tip := next.revision.commit
-	if tip == nil && old.revision.git != nil {
-		tip, _ = old.revision.git.Commit("HEAD") //nolint:errcheck // A working tree without a commit has no barriers.
-	}
-	if old.revision.git == nil || tip == nil || base.Hash == tip.Hash {
+	history, hasCommits := openHistory(old.revision, next.revision)
+	if !hasCommits {
 		return nil
 	}
-	history := clusterHistory{dir: next.revision.dir, git: old.revision.git, tip: tip}
+	base, tip := old.revision.commit, history.tip
 	graph, err := history.readMergedGraph(ctx, base)
 	if errors.Is(err, gitsrc.ErrShallowHistory) {
 		report.Warnings = append(report.Warnings, newHistoryFinding("barriers are not checked, because the clone lacks a part of the history; run git fetch --unshallow"))
@@ -52,25 +51,40 @@ func (e *Engine) reviewSteps(ctx context.Context, old, next *Fleet, report *Repo
 		return err
 	}
 	for _, step := range planned.Steps {
-		report.Steps = append(report.Steps, Step{Commit: step.Commit, Subject: graph.Commits[step.Commit].Subject, Barrier: step.Barrier})
+		report.Steps = append(report.Steps, newStep(graph, planned, step))
 	}
 	if len(planned.Steps) > 0 {
 		commits.checkHops(old, planned.Steps, report)
 	}
+	for _, step := range report.Steps {
+		if step.revertedChange != "" {
+			report.Warnings = append(report.Warnings, newHistoryFinding(step.revertedChange))
+		}
+	}
 	addNotices(report, slices.Concat(planned.Notices, history.findEarlierCancellations(ctx, base, graph)))
 	return commits.err
+}
+
+func newStep(graph gitsrc.Graph, planned route.Route, step route.Step) Step {
+	result := Step{Commit: step.Commit, Subject: graph.Commits[step.Commit].Subject, Barrier: step.Barrier}
+	if change, revert := planned.FindRevertedChange(step); change != "" {
+		result.revertedChange = fmt.Sprintf("nodes would run commit %s as part of the step %.12s, although commit %s reverts it; %s",
+			change, step.Commit, revert, route.AdviseCancellation(step.Barrier))
+	}
+	return result
 }
 
 // addNotices refuses a change that merges steps, unless it says so with a cancellation.
 func addNotices(report *Report, notices []route.Notice) {
 	var refusals, warnings findingSet
 	for _, notice := range notices {
-		accept := fmt.Sprintf(`, or accept this with a commit that has the trailer "Cancel-Barrier: %.12s"`, notice.Step.Barrier)
+		// A branch that is protected or tagged cannot be rebased.
+		advice := fmt.Sprintf(`; otherwise, %s; to accept this, add a commit with the trailer "Cancel-Barrier: %.12s"`, route.RepeatAdvice, notice.Step.Barrier)
 		switch notice.Kind {
 		case route.Squashed:
-			refusals.add(Finding{Message: notice.Message + "; keep one commit for each step" + accept})
+			refusals.add(Finding{Message: notice.Message + "; keep one commit for each step if you can" + advice})
 		case route.Diverged:
-			refusals.add(Finding{Message: notice.Message + "; rebase the branch" + accept})
+			refusals.add(Finding{Message: notice.Message + "; rebase the branch if you can" + advice})
 		case route.Canceled, route.Unverified:
 			warnings.add(Finding{Message: notice.Message})
 		}

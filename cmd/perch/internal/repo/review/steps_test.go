@@ -115,6 +115,21 @@ func TestEngine_ReviewsSteps(t *testing.T) {
 		expectFinding(t, r.review(t).Refusals, "rebase the branch")
 	})
 
+	t.Run("steps that are reverted and repeated need no rebase", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		r.commit("3.5.26", "Patch etcd")
+		first := r.commit("3.5.27", "Patch etcd again"+barrier)
+		second := r.commit("3.6.16", "Upgrade etcd"+barrier)
+		r.advanceMain()
+		r.Git("merge", "-q", "-s", "ours", "-m", "Merge the hotfix", "main")
+		expectFinding(t, r.review(t).Refusals, "revert the barriers, and commit each change again")
+
+		r.Git("revert", "--no-edit", second, first)
+		reverted := r.Head()
+		r.Git("cherry-pick", first, second)
+		expectFinding(t, r.review(t, reverted, r.Git("rev-parse", "HEAD~1")).Refusals, "")
+	})
+
 	t.Run("a single barrier may be behind the target branch", func(t *testing.T) {
 		r := newEtcdRepo(t)
 		r.commit("3.5.26", "Patch etcd"+barrier)
