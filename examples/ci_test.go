@@ -73,7 +73,7 @@ func pipelines(t *testing.T, perch string) map[string]pipeline {
 		hub.script = append(hub.script, strings.Split(strings.TrimSpace(step.Run), "\n")...)
 		hub.script = append(hub.script, `[ ! -e "$GITHUB_PATH" ] || PATH=$(tail -n 1 "$GITHUB_PATH"):$PATH`)
 		for key, value := range step.Env {
-			hub.env[key] = strings.ReplaceAll(value, "${{ github.base_ref }}", "main")
+			hub.env[key] = strings.ReplaceAll(value, "${{ github.event.merge_group.base_sha || format('origin/{0}', github.base_ref) }}", "origin/main")
 		}
 	}
 	maps.Copy(hub.env, pullRequest.env)

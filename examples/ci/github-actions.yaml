@@ -1,7 +1,9 @@
 # This workflow validates each pull request to a fleet repository and posts a summary of its effect.
 # Copy it to .github/workflows/perch.yaml. If the fleet file lists no nodes, add --nodes FILE to both commands.
 name: perch
-on: pull_request
+on:
+  pull_request:
+  merge_group: # A merge queue checks the change again, on top of those that are ahead of it.
 permissions: {contents: read, pull-requests: write}
 env:
   # Use the version that your nodes run, so that CI applies the same checks as they do.
@@ -25,13 +27,13 @@ jobs:
         echo "$PWD/bin" >> "$GITHUB_PATH"
     - name: Summarize the change
       env:
-        BASE: origin/${{ github.base_ref }}
+        BASE: ${{ github.event.merge_group.base_sha || format('origin/{0}', github.base_ref) }}
       # HEAD is the pull request merged into its base. Only a usage error, which is exit code 2, ends the job here.
       run: |
         perch diff "$BASE" HEAD . -o markdown > "$RUNNER_TEMP/perch.md" || [ $? -ne 2 ]
         cat "$RUNNER_TEMP/perch.md" >> "$GITHUB_STEP_SUMMARY"
     - name: Post the summary
-      # The token of a pull request from a fork is read-only.
+      # The token of a pull request from a fork is read-only, and a merge queue has no pull request to comment on.
       if: github.event.pull_request.head.repo.full_name == github.repository
       env:
         GH_TOKEN: ${{ github.token }}
@@ -49,6 +51,6 @@ jobs:
         fi
     - name: Fail if a node would refuse the change
       env:
-        BASE: origin/${{ github.base_ref }}
+        BASE: ${{ github.event.merge_group.base_sha || format('origin/{0}', github.base_ref) }}
       # Each changed component also checks its flags in its own image. Log in to a private registry before this step.
       run: perch validate . --since "$BASE" --check-flags docker
