@@ -74,7 +74,7 @@ func ruleTests(t *testing.T) (fires, quiet map[string]bool) {
 type expression struct{ panel, ref, expr string }
 
 // grafana puts in what it would put in.
-var grafana = strings.NewReplacer("$job", "perch", "$instance", ".+", "$__rate_interval", "20s", "$__range", "5m")
+var grafana = strings.NewReplacer("$cluster", ".*", "$job", "perch", "$instance", ".+", "$__rate_interval", "20s", "$__range", "5m")
 
 func dashboardExpressions(t *testing.T) (all []expression) {
 	t.Helper()
