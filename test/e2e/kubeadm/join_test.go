@@ -41,7 +41,7 @@ func (u *upgraded) joinSecondNode() {
 	u.appendToFile(".sops.yaml", "  - "+joining.installKey("other.txt")+"\n")
 	u.sops("updatekeys", "--yes", encryptionFile)
 	commit := u.git.CommitAll("Add " + joiningName)
-	if output := joining.types("cd " + joining.n.Dir + "\n" + examples.Replace(blocks[0])); strings.Contains(output, "Warning") {
+	if output := joining.types("cd " + joining.n.Dir + "\n" + strings.Replace(examples.Replace(blocks[0]), "COMMIT", commit, 1)); strings.Contains(output, "Warning") {
 		u.Errorf("got a warning:\n%s", output)
 	}
 	joining.runKubeadmJoin(examples.Replace(blocks[1]))

@@ -69,9 +69,11 @@ func NewPrepareJoin(o *cli.Options) *cobra.Command {
 kubeadm patches that replace kubeadm's static Pods with those in the repository. With these patches, kubeadm join starts
 the API server with its encryption configuration and audit policy, and perch later adopts the Pods without a restart.
 
-Run the command as root on the new node, after you have added the node to the repository. It starts nothing, and needs no
-agent configuration, kubelet or cluster. It refuses an etcd that is not configured to join an existing cluster.`,
+Run the command as root on the new node, after you have added the node to the repository, with the commit checked out that
+the other nodes run. It starts nothing, and needs no agent configuration, kubelet or cluster. It refuses an etcd that is not
+configured to join an existing cluster.`,
 		Example: `  git clone https://git.example.com/fleet.git fleet
+  git -C fleet checkout COMMIT
   perch prepare-join fleet
   kubeadm join ENDPOINT --token TOKEN --discovery-token-ca-cert-hash HASH \
     --control-plane --certificate-key KEY --patches /etc/kubernetes/perch/patches`,
