@@ -5,8 +5,11 @@ package etcdmembers
 import (
 	"errors"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -123,6 +126,40 @@ func TestData_CheckMove(t *testing.T) {
 				t.Errorf("the moved files are refused: %v", err)
 			}
 			wantErrorText(t, checkMove(copyData(other)), `belongs to member "cp-2" instead of "cp-1"`)
+		})
+	}
+}
+
+func TestData_IsLostAt(t *testing.T) {
+	for _, version := range []string{"3.6", "3.7"} {
+		t.Run(version, func(t *testing.T) {
+			c := newCluster(t, version)
+			m := c.members[0]
+			m.put(t, "key", "value")
+			m.stop(t)
+			other := prepared(t, version).members[0]
+			restore := exec.CommandContext(t.Context(), filepath.Join(c.cache, "etcd-"+version, "etcdutl"), "snapshot", "restore", "--skip-hash-check", //nolint:gosec // The test has built the program.
+				filepath.Join(m.data(), "member", "snap", "db"), "--data-dir="+other.data(), "--name="+other.name,
+				"--initial-cluster="+other.name+"="+other.peerURL(), "--initial-advertise-peer-urls="+other.peerURL())
+			if output, err := restore.CombinedOutput(); err != nil {
+				t.Fatalf("%v\n%s", err, output)
+			}
+			isLostAfterAnHour := func() bool {
+				segment := filepath.Join(other.data(), "member", "wal", "0000000000000000-0000000000000000.wal")
+				if err := os.Chtimes(segment, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+					t.Fatal(err)
+				}
+				return etcd.LocateData(m.manifest(m.data())).IsLostAt(etcd.LocateData(m.manifest(other.data())))
+			}
+			if isLostAfterAnHour() {
+				t.Error("a restored snapshot counts as stale data")
+			}
+			other.start(t)
+			other.ready(t)
+			other.stop(t)
+			if !isLostAfterAnHour() {
+				t.Error("a directory that a member has used and left does not count as stale data")
+			}
 		})
 	}
 }
