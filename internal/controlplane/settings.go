@@ -101,6 +101,9 @@ var variablePattern = regexp.MustCompile(`\$\$|\$\([^)]*\)`)
 // Expand expands variables like the kubelet: $(NAME) is replaced with its value, and $$ with a dollar sign. It inserts
 // at most maxBytes bytes in total.
 func Expand(text string, env map[string]string, maxBytes int) string {
+	if !strings.Contains(text, "$") { // Every word of every Pod gets here, and a search is much faster than the pattern.
+		return text
+	}
 	return variablePattern.ReplaceAllStringFunc(text, func(match string) string {
 		if match == "$$" {
 			return "$"
