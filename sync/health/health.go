@@ -159,7 +159,8 @@ func New(config Config) (*Node, error) {
 
 // Close closes the connections to the kubelet and the container runtime.
 func (n *Node) Close() error {
-	n.idle.stop()
+	n.idle.stopWatch()
+	n.idle.stopProber()
 	return n.client.Close()
 }
 

@@ -30,6 +30,8 @@ type PodObservation struct {
 	Manifest render.Manifest
 	// Problem explains why the Pod is not ready, and is empty if it is. It contains no private output.
 	Problem string
+	// IsProbePending is true if the Pod's readiness is unknown, because a probe has not responded yet. Problem is then empty.
+	IsProbePending bool
 	// StartedAt is when the Pod's sandbox was created, which a boot repeats. It is zero if there is none.
 	StartedAt time.Time
 	// Restarts is the total restart count of the Pod's containers.
@@ -37,6 +39,8 @@ type PodObservation struct {
 	// LacksServer is true if the Pod is unready or has restarted, and the API server or external etcd that it names does not
 	// respond.
 	LacksServer bool
+	// WasOOMKilled is true if a controller manager or scheduler has restarted since the last call, after it ran out of memory.
+	WasOOMKilled bool
 }
 
 // idleWatch holds what ObservePods keeps between calls.
@@ -44,14 +48,23 @@ type idleWatch struct {
 	// watch stays open if it uses the Pods API, because the kubelet logs five lines for each new watch
 	// (pkg/kubelet/apis/pods/server.go).
 	watch *kubelet.PodWatch
+	// prober keeps running while a probe is pending, because that may take longer to time out than an observation lasts.
+	prober *probe.Prober
 	// restarts holds each Pod's last restart count, by file name.
 	restarts map[string]int32
 }
 
-func (w *idleWatch) stop() {
+func (w *idleWatch) stopWatch() {
 	if w.watch != nil {
 		w.watch.Stop()
 		w.watch = nil
+	}
+}
+
+func (w *idleWatch) stopProber() {
+	if w.prober != nil {
+		w.prober.Stop()
+		w.prober = nil
 	}
 }
 
@@ -59,19 +72,26 @@ func (w *idleWatch) stop() {
 // server unless a Pod runs one, or is one of its clients and has a problem. It must not be called concurrently with itself
 // or with Close.
 func (n *Node) ObservePods(ctx context.Context, manifests render.Manifests) ([]PodObservation, error) {
+	if n.idle.prober == nil {
+		n.idle.prober = probe.New(context.WithoutCancel(ctx))
+		n.idle.prober.FastMode = true
+	}
 	isWatchReused := n.idle.watch != nil
 	observations, err := n.observeWithIdleWatch(ctx, manifests)
 	// An open watch can keep the spec that a Pod had before an update in place, so only a new one may report a problem.
 	if isWatchReused && slices.ContainsFunc(observations, func(o PodObservation) bool { return o.Problem != "" }) {
-		n.idle.stop()
+		n.idle.stopWatch()
 		observations, err = n.observeWithIdleWatch(ctx, manifests)
+	}
+	if !hasPendingProbe(observations) {
+		n.idle.stopProber()
 	}
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, idleObservationTimeout)
 	defer cancel()
-	n.markMissingServers(ctx, manifests, observations)
+	n.explainProblems(ctx, manifests, observations)
 	return observations, nil
 }
 
@@ -82,12 +102,10 @@ func (n *Node) observeWithIdleWatch(ctx context.Context, manifests render.Manife
 	}
 	ctx, cancel := context.WithTimeout(ctx, idleObservationTimeout)
 	defer cancel()
-	o := n.newObserverWith(ctx, n.idle.watch)
-	o.prober.FastMode = true
+	o := n.newObserverWith(n.idle.watch, n.idle.prober)
 	defer func() {
-		o.prober.Stop()
 		if o.watch.Source() != kubelet.SourcePodsAPI { // Any other watch polls.
-			n.idle.stop()
+			n.idle.stopWatch()
 		}
 	}()
 	if err := n.client.CheckHealthz(ctx); err != nil {
@@ -95,9 +113,9 @@ func (n *Node) observeWithIdleWatch(ctx context.Context, manifests render.Manife
 	}
 	o.watch.WaitForSync(ctx)
 	o.beginObservation(ctx, n, manifests)
-	observations, hasPendingProbe, err := n.observeIdlePods(ctx, o, manifests)
-	for end := time.Now().Add(idleObservationTimeout / 2); err == nil && hasPendingProbe && time.Now().Before(end) && wait.Sleep(ctx, kubelet.PollInterval/4); {
-		observations, hasPendingProbe, err = n.observeIdlePods(ctx, o, manifests)
+	observations, err := n.observeIdlePods(ctx, o, manifests)
+	for end := time.Now().Add(idleObservationTimeout / 2); hasPendingProbe(observations) && time.Now().Before(end) && wait.Sleep(ctx, kubelet.PollInterval/4); {
+		observations, err = n.observeIdlePods(ctx, o, manifests)
 	}
 	if err := cmp.Or(err, o.watch.ShutdownError(), ctx.Err()); err != nil {
 		return nil, err
@@ -105,32 +123,35 @@ func (n *Node) observeWithIdleWatch(ctx context.Context, manifests render.Manife
 	return observations, nil
 }
 
-func (n *Node) observeIdlePods(ctx context.Context, o *observer, manifests render.Manifests) (observations []PodObservation, hasPendingProbe bool, err error) {
+func hasPendingProbe(observations []PodObservation) bool {
+	return slices.ContainsFunc(observations, func(o PodObservation) bool { return o.IsProbePending })
+}
+
+func (n *Node) observeIdlePods(ctx context.Context, o *observer, manifests render.Manifests) (observations []PodObservation, err error) {
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	for _, manifest := range manifests {
 		_, problem := n.checkPod(ctx, o, manifest)
 		if problem == nil && controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
 			problem = o.checkAPIServer()
 		}
-		hasPendingProbe = hasPendingProbe || errors.Is(problem, probe.ErrNoResult)
-		if errors.Is(problem, probe.ErrNoResult) || errors.As(problem, new(*kubelet.UnavailableError)) {
+		if errors.As(problem, new(*kubelet.UnavailableError)) {
 			continue
 		}
 		report := n.newPodReport(ctx, o, manifest, sandboxes, nil)
-		observation := PodObservation{Manifest: manifest, StartedAt: report.Since, Restarts: report.Restarts}
-		if problem != nil {
+		observation := PodObservation{Manifest: manifest, StartedAt: report.Since, Restarts: report.Restarts, IsProbePending: errors.Is(problem, probe.ErrNoResult)}
+		if problem != nil && !observation.IsProbePending {
 			observation.Problem = sanitize.Message(problem.Error(), maxProblemBytes)
 		}
 		observations = append(observations, observation)
 	}
-	return observations, hasPendingProbe, nil
+	return observations, nil
 }
 
-// markMissingServers sets LacksServer.
-func (n *Node) markMissingServers(ctx context.Context, manifests render.Manifests, observations []PodObservation) {
+// explainProblems sets LacksServer and WasOOMKilled.
+func (n *Node) explainProblems(ctx context.Context, manifests render.Manifests, observations []PodObservation) {
 	previous := n.idle.restarts
 	n.idle.restarts = map[string]int32{}
 	for i, observation := range observations {
@@ -139,7 +160,23 @@ func (n *Node) markMissingServers(ctx context.Context, manifests render.Manifest
 		if observation.Problem != "" || (isKnown && restarts != observation.Restarts) {
 			observations[i].LacksServer = lacksServer(ctx, observation.Manifest, manifests)
 		}
+		if _, isClient := controlplane.FindAPIClient(observation.Manifest.Pod); isClient && isKnown && observation.Restarts > restarts {
+			observations[i].WasOOMKilled = n.wasOOMKilled(ctx, observation.Manifest)
+		}
 	}
+}
+
+// wasOOMKilled reports whether the last container of a Pod that has exited ran out of memory. The kubelet keeps that container
+// after it has started the next one (pkg/kubelet/pod_container_deletor.go), and the CRI defines the reason (ContainerStatus in
+// k8s.io/cri-api/pkg/apis/runtime/v1/api.proto).
+func (n *Node) wasOOMKilled(ctx context.Context, manifest render.Manifest) bool {
+	exits, _ := n.ExitedContainers(ctx, manifest) // Without the reason, the restart counts like any other.
+	for _, exit := range exits {
+		if exit.Reason == "OOMKilled" {
+			return true
+		}
+	}
+	return false
 }
 
 // lacksServer reports whether the API server that a client names is unready, or whether no external etcd of an API server

@@ -1,14 +1,18 @@
 package health
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
+
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 func TestNode_ObservesAWorkerWithoutAnAPIRequest(t *testing.T) {
@@ -62,4 +66,43 @@ func TestNode_ReportsNoProblemFromAnOutdatedWatch(t *testing.T) {
 		}
 	}
 	checkHealthy()
+}
+
+func TestNode_ObservesAProbeThatHangs(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	t.Cleanup(server.Close)
+	// The timeout is longer than one observation waits for a result.
+	manifests := wanted(t, fmt.Sprintf(`, "readinessProbe": {"timeoutSeconds": 7, "httpGet": {"host": "127.0.0.1", "port": %s}}`, path.Base(strings.ReplaceAll(server.URL, ":", "/"))))
+	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}
+	n := newTestNode(t, &fakeKubelet{shut: true}, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: running}, Config{})
+
+	for range 5 {
+		got, err := n.ObservePods(t.Context(), manifests)
+		if err != nil || len(got) != 1 || got[0].IsProbePending == (got[0].Problem != "") {
+			t.Fatalf("got %+v, %v; want a Pod with either a pending probe or a problem", got, err)
+		}
+		if strings.Contains(got[0].Problem, "readiness probe has failed") {
+			return
+		}
+	}
+	t.Error("the probe is still pending")
+}
+
+func TestNode_ObservesThatALeaderRanOutOfMemory(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]bool{"OOMKilled": true, "Error": false} {
+		exited := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_EXITED, Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}
+		pod := podOf("u2", "d2", "2", true)
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", RestartCount: 1, Ready: true}}
+		n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: exited, exitReason: reason}, Config{})
+		n.idle.restarts = map[string]int32{"etcd.yaml": 0}
+		manifests := wanted(t, `, "command": ["kube-scheduler"]`)
+		if got, err := n.ObservePods(t.Context(), manifests); err != nil || len(got) != 1 || got[0].WasOOMKilled != want {
+			t.Errorf("after the exit reason %s, got %+v, %v", reason, got, err)
+		}
+		if got, err := n.ObservePods(t.Context(), manifests); err != nil || len(got) != 1 || got[0].WasOOMKilled {
+			t.Errorf("without another restart, got %+v, %v", got, err)
+		}
+	}
 }

@@ -31,13 +31,13 @@ type observer struct {
 }
 
 func (n *Node) newObserver(ctx context.Context) *observer {
-	return n.newObserverWith(ctx, n.client.WatchPods(ctx))
+	return n.newObserverWith(n.client.WatchPods(ctx), probe.New(ctx))
 }
 
-func (n *Node) newObserverWith(ctx context.Context, watch *kubelet.PodWatch) *observer {
+func (n *Node) newObserverWith(watch *kubelet.PodWatch, prober *probe.Prober) *observer {
 	return &observer{
 		watch:     watch,
-		prober:    probe.New(ctx),
+		prober:    prober,
 		stuck:     newStuckTracker(time.Now()),
 		tracker:   &restartTracker{baseline: map[string]int32{}},
 		heartbeat: n.config.Heartbeat,

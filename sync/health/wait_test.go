@@ -122,6 +122,7 @@ type runtime struct {
 	asked      func(string)        // is told each question to it, and to the kubelet's Pods API beside it
 	executed   chan []string
 	stopped    chan string
+	exitReason string                   // of every container
 	removed    []string                 // containers
 	images     criv1.ImageServiceServer // nil: it has none
 }
@@ -147,7 +148,7 @@ func (r *runtime) RemoveContainer(_ context.Context, request *criv1.RemoveContai
 }
 
 func (r *runtime) ContainerStatus(context.Context, *criv1.ContainerStatusRequest) (*criv1.ContainerStatusResponse, error) {
-	return &criv1.ContainerStatusResponse{Status: &criv1.ContainerStatus{Mounts: r.mounts}}, nil
+	return &criv1.ContainerStatusResponse{Status: &criv1.ContainerStatus{Mounts: r.mounts, Reason: r.exitReason}}, nil
 }
 
 func (r *runtime) PodSandboxStatus(ctx context.Context, _ *criv1.PodSandboxStatusRequest) (*criv1.PodSandboxStatusResponse, error) {
