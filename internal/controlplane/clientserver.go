@@ -84,3 +84,13 @@ func IsRemoteServer(address string, local Component, nodeName string) bool {
 		return net.ParseIP(advertised) != nil
 	}
 }
+
+// FindAPIClient returns the controller manager or scheduler that a Pod runs.
+func FindAPIClient(pod *corev1.Pod) (Component, bool) {
+	for _, component := range Detect(pod) {
+		if IsAPIClient(component.Name) {
+			return component, true
+		}
+	}
+	return Component{}, false
+}

@@ -23,9 +23,10 @@ const (
 
 // driftState tracks manual edits of manifests and mounted files.
 type driftState struct {
-	manifests []string          // manifests describes each difference from the confirmed revision.
-	volumes   []string          // volumes describes each edited volume that is left in place.
-	unmanaged map[string]string // unmanaged describes the files that perch does not own. It is nil before the first scan.
+	manifests  []string          // manifests describes each difference from the confirmed revision.
+	volumes    []string          // volumes describes each edited volume that is left in place.
+	volumePods []string          // volumePods lists the Pods that mount those volumes.
+	unmanaged  map[string]string // unmanaged describes the files that perch does not own. It is nil before the first scan.
 
 	nextRepair time.Time
 	checkedAt  time.Time // checkedAt is the start of the last reconciliation.

@@ -14,6 +14,9 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
+// shutdownReportTimeout limits how long a cluster that does not respond delays the agent's shutdown.
+const shutdownReportTimeout = 2 * time.Second
+
 // Fleet grants rollout slots and publishes the node's status to other nodes. It is implemented by fleet.Cluster.
 type Fleet interface {
 	Neighbors
@@ -21,6 +24,7 @@ type Fleet interface {
 	AcquireForRestart(ctx context.Context, current status.Node, restartsEtcd, honorsPause bool) error
 	CheckFix(ctx context.Context, current status.Node) error
 	SyncStatus(ctx context.Context, current status.Node) (retryAfter time.Duration)
+	ReportShutdown(ctx context.Context) error
 	MayHoldSlot() bool
 }
 
@@ -67,6 +71,18 @@ func (a *Agent) reportToFleet(ctx context.Context) {
 	a.nextFleetReport = time.Time{}
 	if retryAfter := a.Fleet.SyncStatus(ctx, a.fleetStatus()); retryAfter > 0 {
 		a.nextFleetReport = time.Now().Add(retryAfter)
+	}
+}
+
+// reportShutdown tells the fleet that the Pods are no longer watched, so that the agent's silence is not taken for health.
+func (a *Agent) reportShutdown(ctx context.Context) {
+	if a.Fleet == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownReportTimeout)
+	defer cancel()
+	if err := a.Fleet.ReportShutdown(ctx); err != nil {
+		a.Log.WithError(err).Debug("failed to report the shutdown to the cluster")
 	}
 }
 

@@ -49,6 +49,8 @@ func (o *others) Acquire(context.Context, status.Node, bool) error {
 	return o.answer
 }
 
+func (o *others) ReportShutdown(context.Context) error { return nil }
+
 func (o *others) CheckFix(context.Context, status.Node) error {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,14 +12,20 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// A Pod is failing once it has been unready for unreadyTimeout, or has crashed maxCrashes times within crashWindow. It has
-// recovered once neither holds, and it has been ready for recoveryTime.
+// A Pod is failing once it has been unready for unreadyTimeout, or has crashed maxCrashes times within crashWindow. For a
+// controller manager or scheduler, running out of memory once is enough: only the leader does, and each time the Lease moves to
+// another node, so no node sees many crashes. A Pod has recovered once none of this holds, and it has been ready for
+// recoveryTime.
 const (
 	unreadyTimeout = 2 * time.Minute
 	maxCrashes     = 3
 	crashWindow    = 10 * time.Minute
 	recoveryTime   = 2 * time.Minute
 )
+
+// steadyTime is how long a Pod must be ready without a restart to count as working. It outlasts an election and the start of
+// the controllers.
+const steadyTime = time.Minute
 
 // podTracker decides from a series of observations which Pods are failing. It performs no I/O. The zero value counts no
 // crash from before its first observation.
@@ -42,6 +49,14 @@ type podHistory struct {
 	isDisturbed bool
 	// crashes holds when each crash within crashWindow was noticed.
 	crashes []time.Time
+	// oomKilledAt is when it was noticed that the Pod had run out of memory. It is zero after crashWindow.
+	oomKilledAt time.Time
+	// steadySince is zero while the Pod is disturbed.
+	steadySince time.Time
+}
+
+func (h *podHistory) keepsCrashing() bool {
+	return len(h.crashes) >= maxCrashes || !h.oomKilledAt.IsZero()
 }
 
 // newFailure is a Pod that has just begun to count as failing.
@@ -72,7 +87,12 @@ func (t *podTracker) observe(installed render.Manifests, observations []health.P
 			history.crashes = append(history.crashes, slices.Repeat([]time.Time{now}, min(restarts[i], maxCrashes))...)
 		}
 		history.crashes = slices.DeleteFunc(history.crashes, func(crash time.Time) bool { return now.Sub(crash) > crashWindow })
-		history.hasLackedServer = observation.Problem != "" && (history.hasLackedServer || isServerDown || history.wasServerDown)
+		if observation.WasOOMKilled && restarts[i] > 0 {
+			history.oomKilledAt = now
+		} else if now.Sub(history.oomKilledAt) > crashWindow {
+			history.oomKilledAt = time.Time{}
+		}
+		history.hasLackedServer = !history.unreadySince.IsZero() && (history.hasLackedServer || isServerDown || history.wasServerDown)
 		history.wasServerDown = isServerDown
 	}
 }
@@ -87,12 +107,20 @@ func (t *podTracker) recordReadiness(observation health.PodObservation, now time
 	case history.last.StartedAt.Equal(observation.StartedAt):
 		restarts = max(0, int(observation.Restarts-history.last.Restarts))
 	}
+	if observation.IsProbePending { // The Pod is as ready as it was before.
+		observation.Problem = history.last.Problem
+	}
 	history.last = observation
 	history.isDisturbed = observation.Problem != "" || restarts > 0
+	if history.isDisturbed {
+		history.steadySince = time.Time{}
+	}
 	switch {
+	case observation.IsProbePending:
 	case observation.Problem == "":
 		history.hasBeenReady = true
 		history.unreadySince = time.Time{}
+		history.steadySince = cmp.Or(history.steadySince, now)
 	case history.unreadySince.IsZero():
 		history.unreadySince = now
 	}
@@ -109,7 +137,7 @@ func (t *podTracker) isLocalServerDisturbed(manifest render.Manifest) bool {
 		if file == manifest.File || !other.isDisturbed {
 			continue
 		}
-		if pod := other.last.Manifest.Pod; controlplane.HasComponent(pod, controlplane.Etcd) || controlplane.HasComponent(pod, controlplane.APIServer) {
+		if isServer(other.last.Manifest) {
 			return true
 		}
 	}
@@ -119,7 +147,7 @@ func (t *podTracker) isLocalServerDisturbed(manifest render.Manifest) bool {
 // hasTrouble reports whether a Pod is unready or has crashed recently.
 func (t *podTracker) hasTrouble() bool {
 	for _, history := range t.histories {
-		if history.isDisturbed || len(history.crashes) > 0 {
+		if history.isDisturbed || history.last.IsProbePending || len(history.crashes) > 0 {
 			return true
 		}
 	}
@@ -137,6 +165,23 @@ func (t *podTracker) findCrashingPods() (crashing render.Manifests) {
 	return crashing
 }
 
+// findSteadyPods returns the Pods that have been ready without a restart for steadyTime.
+func (t *podTracker) findSteadyPods(now time.Time) (steady render.Manifests) {
+	for _, history := range t.histories {
+		if !history.steadySince.IsZero() && now.Sub(history.steadySince) >= steadyTime {
+			steady = append(steady, history.last.Manifest)
+		}
+	}
+	steady.Sort()
+	return steady
+}
+
+// isDisturbed reports whether the Pod of a file was unready in the last observation, or had restarted since the one before.
+func (t *podTracker) isDisturbed(file string) bool {
+	history := t.histories[file]
+	return history != nil && history.isDisturbed
+}
+
 // dropRecovered returns the Pods that are still failing. A Pod that is no longer installed is not, and neither is one that is
 // ready with another manifest.
 func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.Manifests, now time.Time) []state.FailingPod {
@@ -148,11 +193,12 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 		case history == nil: // The Pod's state is unknown.
 		case history.isDisturbed:
 			pod.ReadySince = time.Time{}
+		case history.last.IsProbePending:
 		case history.last.Manifest.Digest != pod.Digest:
 			continue
 		case pod.ReadySince.IsZero(), pod.ReadySince.After(now): // The clock may have been set back.
 			pod.ReadySince = toStoredTime(now)
-		case now.Sub(pod.ReadySince) >= recoveryTime && len(history.crashes) < maxCrashes:
+		case now.Sub(pod.ReadySince) >= recoveryTime && !history.keepsCrashing():
 			continue
 		}
 		remaining = append(remaining, pod)
@@ -169,6 +215,10 @@ func (t *podTracker) findNewFailures(known []state.FailingPod, installed render.
 		}
 		failure := newFailure{FailingPod: state.FailingPod{Pod: manifest.String(), File: manifest.File, Digest: manifest.Digest, ReportedAt: toStoredTime(now)}}
 		switch {
+		case !history.oomKilledAt.IsZero():
+			failure.Since = toStoredTime(history.oomKilledAt)
+			failure.Reason = "it was killed because it ran out of memory"
+			failure.isExplained = func(time.Time) bool { return false }
 		case len(history.crashes) >= maxCrashes:
 			failure.Since = toStoredTime(history.crashes[0])
 			failure.Reason = fmt.Sprintf("it has crashed %d times within %.0f minutes", maxCrashes, crashWindow.Minutes())

@@ -12,8 +12,8 @@ import (
 )
 
 // playPods observes an API server and a scheduler every 15 seconds. A script has one character for each observation of its
-// Pod: "." is ready, "u" is unready, "c" is ready after a crash, and "b" is unready in a new sandbox, as after a boot. It
-// returns one character for each observation of the scheduler: "." if it is not failing, "F" if it is, and "R" if that
+// Pod: "." is ready, "u" is unready, "c" is ready after a crash, and "b" is unready in a new sandbox, as after a boot. "o" is
+// ready after running out of memory, "p" has a pending probe, and "P" has one after a crash. It returns one character for each observation of the scheduler: "." if it is not failing, "F" if it is, and "R" if that
 // failure may also count against a revision.
 func playPods(t *testing.T, server, scheduler string) string {
 	t.Helper()
@@ -36,13 +36,15 @@ func playPods(t *testing.T, server, scheduler string) string {
 		now := confirmedAt.Add(time.Duration(step) * podCheckInterval)
 		for i, script := range []string{server + strings.Repeat(".", len(scheduler)), scheduler} {
 			observations[i].Problem = ""
+			observations[i].WasOOMKilled = script[step] == 'o'
+			observations[i].IsProbePending = script[step] == 'p' || script[step] == 'P'
 			switch script[step] {
 			case 'u':
 				observations[i].Problem = "not ready"
 			case 'b':
 				observations[i].Problem = "not ready"
 				observations[i].StartedAt = now
-			case 'c':
+			case 'c', 'o', 'P':
 				observations[i].Restarts++
 			}
 		}
@@ -78,6 +80,10 @@ func TestPodTracker_FindsFailingPods(t *testing.T) {
 		"crashes right after it has restarted do not count":       {".c.c.c", "..c.c.c..", repeat(".", 9)},
 		"a Pod that lacked its API server is no regression":       {".uu", ".uuuuuuuuuu", repeat(".", 9) + "FF"},
 		"a Pod that has not come up after a boot is none":         {"", "ubuuuuuuuu", repeat(".", 8) + "FF"},
+		"a probe that keeps timing out is a failure":              {"", ".pupupupupu", repeat(".", 10) + "R"},
+		"a probe that is only slow is none":                       {"", repeat("p.", 10), repeat(".", 20)},
+		"crashes count while a probe is pending":                  {"", ".PPPp", "...RR"},
+		"running out of memory once is a failure for ten minutes": {"", ".o" + repeat(".", 42), "." + repeat("R", 41) + ".."},
 		"a Pod that fails after it has come up is one":            {"", "ub.uuuuuuuuu", repeat(".", 11) + "R"},
 	} {
 		t.Run(name, func(t *testing.T) {

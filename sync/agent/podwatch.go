@@ -17,8 +17,6 @@ const (
 	// podCheckInterval is the shortest time between two checks. The agent wakes up for it only while a Pod has a problem,
 	// or was just repaired.
 	podCheckInterval = 15 * time.Second
-	// regressionWindow is how long after a change a new failure makes its revision suspect.
-	regressionWindow = time.Hour
 )
 
 // podWatch holds the state of the checks between changes.
@@ -27,8 +25,8 @@ type podWatch struct {
 	// clock is the clock of the node's facts when the tracker was created. It advances whenever a change ends.
 	clock     state.Tick
 	checkedAt time.Time
-	// isContinuous is true if the agent keeps running between syncs.
-	isContinuous bool
+	// since is when the agent began to run between syncs. It is zero if it only syncs once.
+	since time.Time
 }
 
 // nextPodCheck returns when the agent must wake up to check its Pods, or zero if the next round of tasks is early enough.
@@ -58,7 +56,7 @@ func (a *Agent) checkPods(ctx context.Context) bool {
 		return a.savePodHealth(previous, state.PodHealth{}) // Health checks may have been turned off.
 	}
 	if stored.Facts.Clock != a.pods.clock { // The restarts of a change are no crashes.
-		a.pods = podWatch{clock: stored.Facts.Clock, isContinuous: a.pods.isContinuous}
+		a.pods = podWatch{clock: stored.Facts.Clock, since: a.pods.since}
 	}
 	if time.Since(a.pods.checkedAt) < podCheckInterval || ctx.Err() != nil {
 		return false
@@ -68,7 +66,7 @@ func (a *Agent) checkPods(ctx context.Context) bool {
 		a.pods.tracker = podTracker{}
 		return false
 	}
-	installed, err := a.Rollout.InstalledPods()
+	installed, editedFiles, err := a.Rollout.InstalledPods()
 	if err != nil {
 		return false // The next sync reports the error.
 	}
@@ -81,28 +79,41 @@ func (a *Agent) checkPods(ctx context.Context) bool {
 		a.pods.tracker.observe(installed, observations, time.Now())
 	}
 
-	next := state.PodHealth{Failing: a.pods.tracker.dropRecovered(previous.Failing, installed, time.Now()), RecoveredAt: previous.RecoveredAt}
-	for _, failure := range a.pods.tracker.findNewFailures(next.Failing, installed, time.Now()) {
-		if update := stored.CurrentUpdate(); update != nil && a.isRegression(ctx, failure, *update) {
-			failure.Update = update.Tick
+	for _, manifest := range installed {
+		if slices.Contains(a.drift.volumePods, manifest.String()) {
+			editedFiles = append(editedFiles, manifest.File)
 		}
+	}
+	suspicion := suspicion{stored: stored, installed: installed, editedFiles: editedFiles, node: a.Poller.Node.Name}
+	next := state.PodHealth{RecoveredAt: previous.RecoveredAt}
+	for _, pod := range previous.Failing {
+		if suspicion.isHiddenByEdit(pod) {
+			next.Failing = append(next.Failing, pod)
+		} else {
+			next.Failing = append(next.Failing, a.pods.tracker.dropRecovered([]state.FailingPod{pod}, installed, time.Now())...)
+		}
+	}
+	for _, failure := range a.pods.tracker.findNewFailures(next.Failing, installed, time.Now()) {
+		failure.Update = suspicion.findUpdate(failure, func(update state.Update) bool { return a.isInSoak(ctx, failure, update) })
 		next.Failing = append(next.Failing, failure.FailingPod)
+	}
+	for i, pod := range next.Failing {
+		if pod.LastSeen == 0 || a.pods.tracker.isDisturbed(pod.File) || suspicion.isHiddenByEdit(pod) {
+			next.Failing[i].LastSeen = stored.Facts.Clock
+		}
 	}
 	if stored.FindRegression(previous.Failing) != nil && stored.FindRegression(next.Failing) == nil {
 		next.RecoveredAt = now()
 	}
-	return a.savePodHealth(previous, next)
+	isPending := func(health state.PodHealth) bool {
+		regression := stored.FindRegression(health.Failing)
+		return regression != nil && regression.IsPending
+	}
+	return a.savePodHealth(previous, next) || isPending(previous) != isPending(next)
 }
 
-// isRegression reports whether a new failure counts against the node's last update.
-func (a *Agent) isRegression(ctx context.Context, failure newFailure, update state.Update) bool {
-	hasManualEdits := len(a.drift.all()) > 0
-	if hasManualEdits || slices.Contains(update.Unhealthy, failure.File) || failure.isExplained(update.ConfirmedAt) {
-		return false
-	}
-	if failure.Since.Sub(update.ConfirmedAt) <= regressionWindow {
-		return true
-	}
+// isInSoak reports whether the node's group was still soaking an update when a failure began.
+func (a *Agent) isInSoak(ctx context.Context, failure newFailure, update state.Update) bool {
 	// A later commit that changes nothing here has a soak too, which says nothing about a change from long ago.
 	current := a.Status()
 	if a.Fleet == nil || current.Place == nil || current.Place.Group.Soak.Duration == 0 || current.Confirmed.Commit != update.Commit {
@@ -130,13 +141,13 @@ func (a *Agent) savePodHealth(previous, next state.PodHealth) (hasNews bool) {
 
 // podWarnings returns a warning for each failing Pod.
 func (a *Agent) podWarnings() (warnings []state.Warning) {
-	update := a.Store.State().CurrentUpdate()
+	stored := a.Store.State()
 	for _, pod := range a.Store.LastSync().Pods.Failing {
 		advice := lifecycle.Advice{
 			Problem: fmt.Sprintf("Pod %s is failing: %s", pod.Pod, pod.Reason),
 			Fix:     "for details, run `crictl ps -a` and `crictl logs CONTAINER` on the node",
 		}
-		if update != nil && pod.Update == update.Tick {
+		if update := stored.FindSuspectUpdate(pod); update != nil {
 			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s: %s", pod.Pod, update.Commit, pod.Reason)
 			advice.Fix = a.adviseOnRegression(*update)
 		}

@@ -19,7 +19,10 @@ const (
 // Run reconciles the node until ctx is done: at startup, on the schedule, on request, when a result asks for a requeue,
 // and when the manifest directory changes. Errors are logged and recorded, and none of them ends the loop.
 func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-chan struct{}) {
-	a.pods.isContinuous = a.ObservePods != nil
+	if a.ObservePods != nil {
+		a.pods.since = now()
+		defer a.reportShutdown(ctx)
+	}
 	watcher := a.watchManifestDir(ctx)
 	defer watcher.stop()
 	events := &eventQueue{syncRequests: syncRequests, dirChanges: watcher.changed}

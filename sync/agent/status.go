@@ -13,7 +13,7 @@ func (a *Agent) Status() status.Node {
 	current.Backups = a.data.Backups
 	current.Etcd = a.data.Etcd
 	current.Place = a.record.place
-	current.WatchesPods = a.pods.isContinuous
+	current.WatchingSince = a.pods.since
 	current.UpdateHealth(a.ChecksHealth)
 	return current
 }

@@ -23,10 +23,14 @@ func (a *Agent) newUpgradeWatch() func() {
 	return a.Rollout.UpgradeRepairer().RepairConcurrently
 }
 
-// undoCrashingRepairs puts back the tool's manifest for each repaired Pod that crashes, and reports whether there was one.
+// undoCrashingRepairs puts back the tool's manifest for each repaired Pod that crashes and has never worked, and reports
+// whether there was one.
 func (a *Agent) undoCrashingRepairs(context.Context) (hasUndone bool) {
 	if a.ReportDrift {
 		return false
+	}
+	for _, manifest := range a.pods.tracker.findSteadyPods(a.pods.checkedAt) {
+		a.Rollout.UpgradeRepairer().ConfirmRepair(manifest)
 	}
 	for _, manifest := range a.pods.tracker.findCrashingPods() {
 		hasUndone = a.Rollout.UpgradeRepairer().UndoRepair(manifest) || hasUndone

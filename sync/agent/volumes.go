@@ -25,8 +25,10 @@ func (a *Agent) restoreVolumes(ctx context.Context) {
 func (a *Agent) repairVolumes(force bool) error {
 	var kept []string
 	var err error
+	a.drift.volumePods = nil
 	for _, drift := range a.Rollout.VolumeManager().RepairVolumes(force) {
 		kept = append(kept, drift.String())
+		a.drift.volumePods = append(a.drift.volumePods, drift.Pods...)
 		if !slices.Contains(a.drift.volumes, drift.String()) {
 			a.Log.WithField("drift", drift.String()).Warn("drift in mounted files is left in place because " + drift.KeepReason)
 		}

@@ -210,6 +210,9 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		h.Node = &hold
 	}, fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until you run `perch release`", target.Short(), target.ShortCommit()))
 	result.Target = &target
+	if regression := n.findRegression(stored); regression != nil && regression.Digest != target.Digest {
+		result.Message += fmt.Sprintf("; commit %s is suspect, so the rollback blocks it until you push a fix or run `perch retry`", stored.Confirmed.ShortCommit())
+	}
 	return result, err
 }
 

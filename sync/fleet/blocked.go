@@ -32,10 +32,11 @@ func newestBlock(node status.Node) *rule.Block {
 	var newest state.Tick
 	for _, revision := range node.Facts.Revisions {
 		change := revision.LastChange
-		if change.Tick <= newest || change.Outcome == lifecycle.Confirmed {
+		if change.Tick <= newest {
 			continue
 		}
-		if r := node.FindRejection(revision.Digest); r != nil {
+		// A revision that was confirmed is blocked if an operator has rolled it back while it was suspect.
+		if r := node.FindRejection(revision.Digest); r != nil && (change.Outcome != lifecycle.Confirmed || r.Until.IsZero()) {
 			newest = change.Tick
 			block = blockForRejection(change.Commit, *r)
 			block.Replaced = node.Facts.LastConfirmed.Tick > change.Tick || isReverted(change, node.Confirmed, node.Desired)

@@ -115,7 +115,11 @@ type Member struct {
 	HasPath bool
 	// WatchesPods is false if the agent does not check its Pods between changes, as released agents do not.
 	WatchesPods bool
-	FailingPods []FailingPod
+	// WatchingSince is when the agent last started, or zero if that is unknown.
+	WatchingSince time.Time
+	// IsAgentStopped is true if an agent that watched its Pods has been shut down.
+	IsAgentStopped bool
+	FailingPods    []FailingPod
 }
 
 // listNodes returns the Nodes that match a label selector.
@@ -208,7 +212,7 @@ func parseMember(n *corev1.Node) Member {
 		_ = json.Unmarshal([]byte(annotations[AnnotationBlocked]), m.Blocked)
 		m.Blocked.Commit = n.Labels[LabelBlocked]
 	}
-	m.parsePodHealth(annotations[AnnotationHealth])
+	m.parsePodHealth(annotations)
 	m.Refused = parseRefusals(annotations[AnnotationRefused])
 	for _, condition := range n.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {

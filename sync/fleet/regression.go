@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
@@ -19,6 +18,9 @@ const (
 	// LabelSuspect holds the commit after which a Pod on the node began to fail.
 	LabelSuspect = "perch/suspect"
 
+	// AnnotationStopped holds the time at which an agent that watched its Pods was shut down.
+	AnnotationStopped = "perch/stopped"
+
 	maxFailingPods = 5
 )
 
@@ -33,8 +35,10 @@ type FailingPod struct {
 type podHealth struct {
 	// Agent repeats AnnotationAgentVersion. A released agent leaves this annotation outdated after a downgrade, which is how
 	// that is detected.
-	Agent      string           `json:"agent"`
-	IsWatching bool             `json:"watching,omitempty"`
+	Agent      string `json:"agent"`
+	IsWatching bool   `json:"watching,omitempty"`
+	// Since is when the agent began to watch. Release 0.5.0 does not publish it.
+	Since      time.Time        `json:"since,omitzero"`
 	Failing    []FailingPod     `json:"failing,omitempty"`
 	Regression *rule.Regression `json:"regression,omitempty"`
 }
@@ -58,9 +62,8 @@ func newRegression(node status.Node, isBlocking bool) *rule.Regression {
 	if node.IsDesiredConfirmed() {
 		newest = node.Desired.Commit
 	}
-	reason := fmt.Sprintf("Pod %s began to fail after commit %.12s: %s", r.Pod, r.Commit, r.Reason)
-	block := truncateReason(rule.Block{Commit: newest, Digest: r.Digest, Reason: reason, Time: r.ReportedAt, Suspect: true})
-	return &rule.Regression{Block: block, Origin: r.Commit, Previous: r.Previous, IsBlocking: isBlocking}
+	block := truncateReason(rule.Block{Commit: newest, Digest: r.Digest, Reason: r.String(), Time: r.ReportedAt, Suspect: true})
+	return &rule.Regression{Block: block, Origin: r.Commit, Previous: r.Previous, IsBlocking: isBlocking, IsPending: r.IsPending}
 }
 
 func listFailingPods(pods []state.FailingPod) (failing []FailingPod) {
@@ -75,9 +78,16 @@ func listFailingPods(pods []state.FailingPod) (failing []FailingPod) {
 func (c *Cluster) addPodHealth(node status.Node, labels, annotations map[string]string) {
 	regression := newRegression(node, !c.regression.isBelowLimit)
 	annotations[AnnotationHealth] = ""
+	annotations[AnnotationStopped] = ""
 	labels[LabelSuspect] = ""
-	if node.WatchesPods || len(node.FailingPods) > 0 {
-		annotations[AnnotationHealth] = toJSON(podHealth{Agent: c.config.Version, IsWatching: node.WatchesPods, Failing: listFailingPods(node.FailingPods), Regression: regression})
+	if isWatching := !node.WatchingSince.IsZero(); isWatching || len(node.FailingPods) > 0 {
+		annotations[AnnotationHealth] = toJSON(podHealth{
+			Agent:      c.config.Version,
+			IsWatching: isWatching,
+			Since:      node.WatchingSince,
+			Failing:    listFailingPods(node.FailingPods),
+			Regression: regression,
+		})
 	}
 	if regression == nil {
 		return
@@ -89,16 +99,34 @@ func (c *Cluster) addPodHealth(node status.Node, labels, annotations map[string]
 	}
 }
 
+// ReportShutdown publishes that the agent no longer watches its Pods. It ignores a backoff, because there is no later attempt.
+func (c *Cluster) ReportShutdown(ctx context.Context) error {
+	if err := c.lock(ctx); err != nil {
+		return err
+	}
+	defer c.unlock()
+	defer c.connection.close()
+	client, err := c.connection.getClient(c.config, c.timeouts.request)
+	if err != nil {
+		return err
+	}
+	return c.patchNode(ctx, client, nodeMetadata{"annotations": {AnnotationStopped: time.Now().UTC().Format(time.RFC3339)}})
+}
+
 // parsePodHealth adds the content of AnnotationHealth to a member, unless it is malformed or outdated.
-func (m *Member) parsePodHealth(annotation string) {
+func (m *Member) parsePodHealth(annotations map[string]string) {
 	if m.Blocked != nil && m.Blocked.Suspect {
 		m.Blocked = nil
 	}
 	var health podHealth
-	if json.Unmarshal([]byte(annotation), &health) != nil || m.runsOlderAgent() || health.Agent != m.AgentVersion {
+	if json.Unmarshal([]byte(annotations[AnnotationHealth]), &health) != nil || m.runsOlderAgent() || health.Agent != m.AgentVersion {
 		return
 	}
 	m.WatchesPods = health.IsWatching
+	m.WatchingSince = health.Since
+	// The report of a shutdown may arrive after the next agent has started, and an older release does not remove it.
+	stoppedAt, err := time.Parse(time.RFC3339, annotations[AnnotationStopped])
+	m.IsAgentStopped = err == nil && !health.Since.IsZero() && !stoppedAt.Before(health.Since)
 	m.FailingPods = health.Failing[:min(len(health.Failing), maxFailingPods)]
 	m.Regression = health.Regression
 }

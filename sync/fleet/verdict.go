@@ -30,6 +30,8 @@ type Verdict struct {
 	Steps []string `json:"steps,omitempty"`
 	// Failing lists the nodes with a failing Pod, sorted by name, whether or not the commit is suspect.
 	Failing []string `json:"failing,omitempty"`
+	// Recovering lists the nodes on which the commit may have fixed such a Pod, sorted by name. They keep the outcome Held.
+	Recovering []string `json:"recovering,omitempty"`
 	// Failure is the first failure of the commit, or nil.
 	Failure *Failure `json:"failure,omitempty"`
 	// Remaining lists the nodes that run neither the commit nor a descendant, sorted by name.
@@ -83,14 +85,14 @@ func JudgeCommit(f Fleet, commit string, isDescendant func(other string) bool) V
 		failures = listStepFailures(f, commit, v.Remaining, isDescendant)
 	}
 	if len(failures) == 0 {
-		failures = listRegressions(f, commit, isDescendant)
+		failures, v.Recovering = listRegressions(f, commit, isDescendant)
 	}
 	if len(failures) > 0 {
 		first := slices.MinFunc(failures, compareFailures)
 		first.Reason = sanitize.Message(first.Reason, maxMessageBytes)
 		v.Failure = &first
 		v.Outcome = first.outcome
-	} else if v.Nodes > 0 && v.Running == v.Nodes {
+	} else if v.Nodes > 0 && v.Running == v.Nodes && len(v.Recovering) == 0 {
 		v.Outcome = lifecycle.Confirmed
 	}
 	return v
@@ -118,8 +120,9 @@ func listStepFailures(f Fleet, commit string, remaining []Member, isDescendant f
 }
 
 // listRegressions returns the regressions that stand against a commit: those of the nodes that run it, and those that keep a
-// node at a step on the way to it. A node that ran the commit well before it moved on does not count.
-func listRegressions(f Fleet, commit string, isDescendant func(other string) bool) (failures []Failure) {
+// node at a step on the way to it. A node that ran the commit well before it moved on does not count. The nodes with a
+// pending regression are returned separately.
+func listRegressions(f Fleet, commit string, isDescendant func(other string) bool) (failures []Failure, pending []string) {
 	includesCommit := func(other string) bool { return other == commit || (other != "" && isDescendant(other)) }
 	for _, m := range f.Members {
 		r := m.Regression
@@ -130,11 +133,16 @@ func listRegressions(f Fleet, commit string, isDescendant func(other string) boo
 		isStuckAtStep := r.IsBlocking && slices.ContainsFunc(f.Members, func(other Member) bool {
 			return other.Newest == commit && other.DesiredCommit == r.Commit && other.Commit != r.Commit
 		})
-		if isRunning || isStuckAtStep {
+		switch {
+		case !isRunning && !isStuckAtStep:
+		case r.IsPending:
+			pending = append(pending, m.Name)
+		default:
 			failures = append(failures, Failure{Node: m.Name, Reason: r.Reason, Time: r.Time, Suspect: r.Origin, outcome: lifecycle.Degraded})
 		}
 	}
-	return failures
+	slices.SortFunc(pending, rule.CompareNames)
+	return failures, pending
 }
 
 // compareFailures puts degraded nodes first, and then the earliest failure, so that all readers name the same node.

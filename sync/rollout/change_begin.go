@@ -213,6 +213,7 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 		}
 		if next.Source == state.SourceOperator {
 			record.Kind = state.KindRollback
+			stored.UndoUpdates(next.Digest, r.Store.LastSync().Pods.Failing, now())
 		}
 		if confirmed != nil && len(p.adopted) == 0 { // A rollback to the previous revision would remove adopted Pods.
 			record.From = confirmed.Digest

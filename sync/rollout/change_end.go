@@ -19,6 +19,10 @@ func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
 	stored := r.Store.State()
 	ownership := r.Store.Ownership()
 	previous := stored.Confirmed
+	failing := r.Store.LastSync().Pods.Failing
+	if t.isOperatorRollback() {
+		stored.UndoUpdates(t.To.Digest, failing, now())
+	}
 	// A drift repair may cover only a part of the confirmed revision, so it must not replace that revision.
 	isRepairOnly := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0
 	if !isRepairOnly || stored.Confirmed == nil {
@@ -30,9 +34,7 @@ func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
 	stored.Unblock(t.To.Digest)
 	blockRevisions(&stored, t.PendingBlocks)
 	stored.AddRecord(t.newRecord(lifecycle.Confirmed))
-	if !t.Kind.IsRestore() {
-		stored.LastUpdate = t.newUpdate(stored.Facts.Clock, previous)
-	}
+	t.recordUpdate(&stored, previous, failing)
 	if err := r.ledger().closeChange(stored, ownership); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)
 	}

@@ -20,7 +20,13 @@ const (
 	defaultGracePeriod = 30 * time.Second
 	// maxGracePeriod limits how much a Pod's grace period extends a timeout, so that it cannot delay a fix for a day.
 	maxGracePeriod = 15 * time.Minute
+	// maxFollowedRewrites limits how often one health check starts again. Each start renews the deadline, so a tool that keeps
+	// replacing a manifest could otherwise postpone a rollback forever.
+	maxFollowedRewrites = 8
 )
+
+// errManifestRewritten ends a health check that is waiting for a Pod that the kubelet no longer has.
+var errManifestRewritten = errors.New("a manifest was written again during the health check")
 
 // healthChecker runs the health checks of an installation.
 type healthChecker struct {
@@ -31,6 +37,8 @@ type healthChecker struct {
 	ledger ledger
 	waiter waiter
 	etcd   etcdManager
+
+	repairer UpgradeRepairer
 	// readLease and timeout are Rollout.ReadLease and Rollout.HealthTimeout.
 	readLease func(context.Context, render.Manifest) (health.Lease, error)
 	timeout   time.Duration
@@ -41,7 +49,7 @@ type healthChecker struct {
 }
 
 func (r *Rollout) newHealthChecker(in installation) *healthChecker {
-	return &healthChecker{in: in, dir: r.Dir, log: r.Log, node: r.Node, ledger: r.ledger(), waiter: r.waiter(), etcd: r.etcd(),
+	return &healthChecker{in: in, dir: r.Dir, log: r.Log, node: r.Node, ledger: r.ledger(), waiter: r.waiter(), etcd: r.etcd(), repairer: r.UpgradeRepairer(),
 		readLease: r.ReadLease, timeout: r.HealthTimeout}
 }
 
@@ -189,11 +197,24 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	return nil
 }
 
-// checkHealth runs one health check, and verifies before and after it that the manifests are unmodified.
+// checkHealth runs a health check. It starts again if a repair or another tool replaces a Pod with one of the same content.
 func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredState) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+	for range maxFollowedRewrites {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := c.checkInstalledPods(ctx, want); !errors.Is(err, errManifestRewritten) {
+			return err
+		}
 	}
+	return fmt.Errorf("another process has replaced a manifest %d times during the change", maxFollowedRewrites)
+}
+
+// checkInstalledPods runs one health check, and verifies before and after it that the manifests are unmodified.
+func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.DesiredState) error {
+	c.in.options.repairUpgrades()
+	waitCtx, cancel := c.repairer.cancelOnRepair(ctx)
+	defer cancel(nil)
 	scan, err := c.dir.Scan()
 	if err != nil {
 		return err
@@ -218,19 +239,25 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 		want.CheckLeaders = c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout))
 		want.MinSoak = c.in.longestProbeDelay(want.Running)
 	}
-	healthErr := c.waiter.waitForHealth(ctx, want)
+	healthErr := c.waiter.waitForHealth(waitCtx, want)
 	if healthErr == nil {
 		healthErr = c.etcd.checkEtcdCluster(ctx, c.in.transaction, want.Running)
 	}
 	if healthErr == nil {
 		c.in.hasTimedOut = false // The node has recovered.
 	}
+	c.in.options.repairUpgrades()
 	if scan, err = c.dir.Scan(); err != nil {
 		return err
 	}
 	// A concurrent edit may have caused the failure, which then must not count against the revision.
-	if _, err := findInstalledManifests(scan, set); err != nil {
+	installed, err := findInstalledManifests(scan, set)
+	if err != nil {
 		return err
+	}
+	hasSameStamps := slices.EqualFunc(installed, want.Running, func(a, b render.Manifest) bool { return a.Stamp == b.Stamp })
+	if !hasSameStamps || errors.Is(context.Cause(waitCtx), errManifestRewritten) {
+		return errManifestRewritten
 	}
 	return healthErr
 }

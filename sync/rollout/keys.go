@@ -24,7 +24,7 @@ type otherAPIServer struct {
 
 // checkKeys delays a commit after which this API server and another one could not read each other's objects or tokens.
 func (s SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Duration) error {
-	running := findAPIServer(p.inPlace)
+	running := p.encryptingAPIServer
 	if p.replaces != nil { // The change that is being replaced has not succeeded, so a fix may undo it.
 		running = findAPIServer(p.from.Manifests)
 	}
@@ -51,6 +51,23 @@ func (s SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Duratio
 		}
 	}
 	return nil
+}
+
+// findEncryptingAPIServer returns the installed API server or, if that has lost its encryption, the confirmed one with the
+// installed version. The stored objects need the confirmed keys, so a commit that restores those introduces no key. It must
+// not wait for other API servers, which may all have lost them.
+func findEncryptingAPIServer(installed, confirmed render.Manifests) *render.Manifest {
+	server := findAPIServer(installed)
+	base := findAPIServer(confirmed)
+	if server == nil || base == nil || !slices.Contains(listLostProtections(*base, *server), encryptionProtection) {
+		return server
+	}
+	restored, err := withVersionsOf(*base, *server)
+	if err != nil {
+		return server
+	}
+	restored.File = server.File
+	return &restored
 }
 
 // listOtherAPIServers combines the Nodes with the members of etcd, which need no access to the Kubernetes API. A cluster

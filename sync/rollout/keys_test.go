@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -161,4 +162,18 @@ func TestRollout_KeyReachesEveryAPIServerFirst(t *testing.T) {
 			wantText(t, m.applyKeys("new-old", lifecycle.Held), "judged by this node's current keys")
 		})
 	})
+}
+
+func TestRollout_RestoresKeysThatEveryAPIServerHasLost(t *testing.T) {
+	loseKeys := func(m keyedMachine) keyedMachine {
+		text := string(m.read("kube-apiserver.yaml").Content())
+		m.write("kube-apiserver.yaml", regexp.MustCompile(`--encryption-provider-config=[^\]\s]*`).ReplaceAllString(text, "--v=1"))
+		return m
+	}
+	m := loseKeys(newKeyedMachine(t, "old"))
+	m.joinCluster(loseKeys(newKeyedMachine(t, "old")).publish)
+	m.LeaveDrift = true
+	m.FindRegression = func(context.Context) (string, error) { return "on node cp-2, a Pod is failing", nil }
+	wantText(t, m.applyKeys("new-old", lifecycle.Held), "the secretbox key new, which the API server of cp-2 does not have")
+	m.applyKeys("old-new", lifecycle.Confirmed)
 }

@@ -35,6 +35,9 @@ type plan struct {
 	restart *restartPlan
 
 	manualUpgrades []manualUpgrade
+	// encryptingAPIServer is the API server that has the cluster's keys. That is the installed one, unless another tool has
+	// dropped its encryption. It is nil if there is none.
+	encryptingAPIServer *render.Manifest
 	// isTargetConfirmed is true if next equals the owned part of the confirmed revision and no change is in progress.
 	isTargetConfirmed bool
 	// err is the error that prevented planning, or nil.
@@ -96,7 +99,9 @@ func (r *Rollout) computeChanges(p *plan) error {
 	}
 	managed = withoutFilesOf(managed, findReusedFiles(scan, withoutFilesOf(managed, p.from.Manifests)))
 	p.isTargetConfirmed = p.replaces == nil && p.from.Digest == p.next.Digest
-	p.manualUpgrades = findManualUpgrades(scan, r.ledger().knownManifestSets()...)
+	known := r.ledger().knownManifestSets()
+	p.manualUpgrades = findManualUpgrades(scan, known...)
+	p.encryptingAPIServer = findEncryptingAPIServer(scan.Pods(), known[0])
 	if len(p.manualUpgrades) > 0 { // Manually upgraded Pods count as adopted rather than owned.
 		managed = withoutUpgrades(managed, p.manualUpgrades)
 		p.from.Manifests = withoutUpgrades(p.from.Manifests, p.manualUpgrades)

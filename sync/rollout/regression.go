@@ -16,27 +16,50 @@ import (
 // regressionRetryInterval is how often a change that waits for a regression to end is checked.
 const regressionRetryInterval = 30 * time.Second
 
-// newUpdate returns the record against which later failures count. It returns nil for the first revision of an empty node,
-// and for one that an operator has selected.
-func (t *transaction) newUpdate(tick state.Tick, previous *state.Origin) *state.Update {
-	if t.Source != state.SourceGit || len(t.from) == 0 {
-		return nil
+// isOperatorRollback reports whether a change leads to a revision that an operator has selected, even if Git has it too.
+func (t *transaction) isOperatorRollback() bool {
+	return t.Source == state.SourceOperator || t.Trigger.Kind == state.TriggerRollback
+}
+
+// recordUpdate records a confirmed change as one that later failures count against. None counts against the first revision of
+// an empty node, or against one that an operator has selected.
+func (t *transaction) recordUpdate(stored *state.State, previous *state.Origin, failing []state.FailingPod) {
+	if t.Source != state.SourceGit || t.isOperatorRollback() || t.Kind.IsRestore() || len(t.from) == 0 {
+		return
 	}
-	update := &state.Update{Tick: tick, Digest: t.To.Digest, Commit: t.To.Commit, ConfirmedAt: now(), Unhealthy: slices.Sorted(maps.Keys(t.Baseline))}
+	update := state.Update{Tick: stored.Facts.Clock, Digest: t.To.Digest, Commit: t.To.Commit, ConfirmedAt: now()}
 	if previous != nil {
 		update.Previous = previous.Commit
 	}
-	return update
+	for _, manifest := range t.to {
+		if containsManifest(t.from, manifest) {
+			update.Unchanged = append(update.Unchanged, manifest.File)
+		}
+	}
+	for _, file := range slices.Sorted(maps.Keys(t.Baseline)) {
+		isSuspect := func(pod state.FailingPod) bool { return pod.File == file && stored.FindSuspectUpdate(pod) != nil }
+		if !slices.ContainsFunc(failing, isSuspect) {
+			update.Unhealthy = append(update.Unhealthy, file)
+		}
+	}
+	stored.AddUpdate(update, failing)
 }
 
-// InstalledPods returns the manifests that perch owns, as they are in the manifest directory.
-func (r *Rollout) InstalledPods() (render.Manifests, error) {
+// InstalledPods returns the manifests that perch owns, as they are in the manifest directory, and the files among those of the
+// confirmed revision that were edited or removed by hand.
+func (r *Rollout) InstalledPods() (installed render.Manifests, editedFiles []string, err error) {
 	owned, err := r.ledger().ownedRevision()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	scan, err := r.Dir.Scan()
-	return scan.Installed(owned.Manifests), err
+	installed = scan.Installed(owned.Manifests)
+	for _, manifest := range activeManifests(scan, owned.Manifests, false) {
+		if !containsManifest(installed, manifest) {
+			editedFiles = append(editedFiles, manifest.File)
+		}
+	}
+	return installed, editedFiles, err
 }
 
 // checkNoRegression delays an update that cannot be undone while a Pod has been failing since an earlier one, on any node.
@@ -45,7 +68,11 @@ func (r *Rollout) checkNoRegression(ctx context.Context, p *plan) error {
 	if p.kind != state.KindUpdate || p.shouldSkipPeers() {
 		return nil
 	}
-	steps := guard.ListIrreversibleSteps(guard.Change{Before: r.Store.WithVolumes(p.inPlace), After: p.resultingManifests(), RunningVersions: r.runningVersions(ctx, p.inPlace)})
+	before := p.inPlace
+	if p.encryptingAPIServer != nil {
+		before = union(render.Manifests{*p.encryptingAPIServer}, before)
+	}
+	steps := guard.ListIrreversibleSteps(guard.Change{Before: r.Store.WithVolumes(before), After: p.resultingManifests(), RunningVersions: r.runningVersions(ctx, p.inPlace)})
 	if len(steps) == 0 {
 		return nil
 	}

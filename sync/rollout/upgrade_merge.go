@@ -11,6 +11,12 @@ import (
 
 const auditPolicyFlag = "audit-policy-file"
 
+// These name the protections of an API server in a message.
+const (
+	encryptionProtection = "encryption at rest"
+	auditProtection      = "audit logging"
+)
+
 // auditBackendFlags are the flags without which an audit policy has no effect.
 var auditBackendFlags = []string{"audit-log-path", "audit-webhook-config-file"}
 
@@ -50,19 +56,25 @@ func isProtected(m render.Manifest) bool {
 	return exists && (server.Get(controlplane.EncryptionConfigFlag) != "" || server.Get(auditPolicyFlag) != "")
 }
 
-// losesProtection reports whether the API server in found lacks the encryption or the audit that it has in base. A flag
-// whose file is no longer mounted counts as missing.
-func losesProtection(base, found render.Manifest) bool {
+// listLostProtections names the encryption and the audit that the API server has in base, and lacks in found. A flag whose
+// file is no longer mounted counts as missing.
+func listLostProtections(base, found render.Manifest) (lost []string) {
 	before, _ := controlplane.Find(base.Pod, controlplane.APIServer)
 	after, exists := controlplane.Find(found.Pod, controlplane.APIServer)
 	if !exists || !isProtected(base) {
-		return false
+		return nil
 	}
 	isDropped := func(flag string) bool { return before.Get(flag) != "" && after.Get(flag) == "" }
 	isLost := func(flag string) bool {
 		return isDropped(flag) || (hasMountedFile(before, flag) && !hasMountedFile(after, flag))
 	}
-	return isLost(controlplane.EncryptionConfigFlag) || isLost(auditPolicyFlag) || slices.ContainsFunc(auditBackendFlags, isDropped)
+	if isLost(controlplane.EncryptionConfigFlag) {
+		lost = append(lost, encryptionProtection)
+	}
+	if isLost(auditPolicyFlag) || slices.ContainsFunc(auditBackendFlags, isDropped) {
+		lost = append(lost, auditProtection)
+	}
+	return lost
 }
 
 // hasOtherEncryption reports whether an API server can encrypt with a configuration that it does not have in base.

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
@@ -22,13 +25,12 @@ import (
 // runs. A repair is therefore a single write outside any change, and waits for nothing.
 //
 // That does not hold for a manifest that is found late, for example after a hold. Its Pod is running, and all nodes might
-// restart theirs at once. It stays until a commit replaces it with all safeguards, unless it is an API server that has lost
-// its encryption or audit.
+// restart theirs at once, with flags that the new version may reject. It stays until a commit replaces it with all safeguards.
 
 const (
 	// maxRepairDelay is how long after a tool's write its Pod is assumed to be restarting anyway.
 	maxRepairDelay = 30 * time.Second
-	// repairWatchDuration is how long after a repair the agent checks the Pods frequently.
+	// repairWatchDuration is how long after a repair the agent checks the Pods frequently, and may undo the repair.
 	repairWatchDuration = 10 * time.Minute
 	// maxRepairWrites is how often a write is attempted. A change that begins meanwhile removes its temporary file.
 	maxRepairWrites = 2
@@ -39,10 +41,14 @@ type upgradeRepairState struct {
 	lock writeLock
 	// seen holds the last control-plane manifest that was found in each file.
 	seen map[string]render.Manifest
+	// merged caches the last result of withVersionsOf for each file, because the warnings need it after every sync.
+	merged map[string]mergedManifest
 	// repairs is nil until it has been read. It may be ahead of the disk.
 	repairs state.UpgradeRepairs
 	// lastError is the last error that was logged.
 	lastError string
+	// cancelCheck ends the most recent health check. Calling it after that check is harmless.
+	cancelCheck context.CancelCauseFunc
 }
 
 // UpgradeRepairer repairs the manifests that a tool such as kubeadm writes during an upgrade.
@@ -60,13 +66,17 @@ func (r *Rollout) UpgradeRepairer() UpgradeRepairer {
 // replacement is a control-plane manifest that another tool may have written.
 type replacement struct {
 	found render.Manifest
-	// previous is the manifest that it has replaced within maxRepairDelay. It is nil if found is older, or may be.
+	// isFresh is true if it is known to have been written within maxRepairDelay.
+	isFresh bool
+	// previous is the manifest that a fresh one has replaced. It is nil if an earlier process has seen that manifest.
 	previous *render.Manifest
 }
 
 // upgradeRepair is the manifest that is to be written instead of a tool's.
 type upgradeRepair struct {
 	repaired render.Manifest
+	// lostProtections names the encryption and the audit that the tool's API server lacks.
+	lostProtections []string
 	// obstacle explains why it is not written. It is empty if it is.
 	obstacle string
 }
@@ -76,7 +86,7 @@ func (u UpgradeRepairer) Repair() {
 	u.acquire()
 	defer u.lock.Unlock()
 	if scan, err := u.ledger.dir.Scan(); err == nil { // The sync reports the error.
-		u.repairAll(scan, u.findReplacements(scan))
+		u.repairAll(scan, u.findFreshReplacements(scan))
 	}
 }
 
@@ -89,7 +99,7 @@ func (u UpgradeRepairer) RepairConcurrently() {
 	if err != nil {
 		return
 	}
-	replacements := slices.DeleteFunc(u.findReplacements(scan), func(r replacement) bool { return r.previous == nil })
+	replacements := u.findFreshReplacements(scan)
 	if len(replacements) == 0 {
 		return
 	}
@@ -109,11 +119,13 @@ func (u UpgradeRepairer) acquire() {
 	if u.repairs == nil {
 		u.repairs = state.ReadUpgradeRepairs(u.ledger.store.Dir())
 		u.seen = map[string]render.Manifest{}
+		u.merged = map[string]mergedManifest{}
 	}
 }
 
-// findReplacements returns the control-plane manifests in a scan, and remembers them for the next one.
-func (u UpgradeRepairer) findReplacements(scan manifestdir.Scan) (replacements []replacement) {
+// findFreshReplacements returns the control-plane manifests that another tool has just written, and remembers the scan for the
+// next call.
+func (u UpgradeRepairer) findFreshReplacements(scan manifestdir.Scan) (replacements []replacement) {
 	for _, found := range scan.Pods() {
 		previous, wasSeen := u.seen[found.File]
 		isChanged := !wasSeen || previous.Digest != found.Digest || previous.Stamp != found.Stamp
@@ -121,15 +133,13 @@ func (u UpgradeRepairer) findReplacements(scan manifestdir.Scan) (replacements [
 			continue
 		}
 		u.seen[found.File] = found
-		r := replacement{found: found}
 		switch {
 		case isWrittenByPerch(found):
 		case wasSeen && isChanged && u.ledger.dir.HasChangedWithin(found.File, maxRepairDelay):
-			r.previous = &previous
+			replacements = append(replacements, replacement{found: found, isFresh: true, previous: &previous})
 		case u.isUnfinished(found):
-			r.previous = &found
+			replacements = append(replacements, replacement{found: found, isFresh: true})
 		}
-		replacements = append(replacements, r)
 	}
 	return replacements
 }
@@ -169,43 +179,73 @@ func (u UpgradeRepairer) planRepair(r replacement) (*upgradeRepair, error) {
 	if base == nil || base.String() != r.found.String() {
 		return nil, nil
 	}
-	repaired, err := withVersionsOf(*base, r.found)
+	// last is the manifest whose Pod is running.
+	last := r.found
+	if r.isFresh {
+		last = *cmp.Or(r.previous, base)
+	}
+	losesData := runsEtcd(last) && runsEtcd(r.found) && u.locateEtcdData(last).IsLostAt(u.locateEtcdData(r.found))
+	if losesData && !u.locateEtcdData(last).IsKeptBy(u.locateEtcdData(*base)) {
+		base = &last // The data was moved or restored, and Git does not have its new place yet.
+	}
+	repaired, err := u.mergeVersions(*base, r.found)
 	if err != nil {
 		return nil, err
 	}
-	isFresh := r.previous != nil
+	repair := &upgradeRepair{repaired: repaired, lostProtections: listLostProtections(*base, r.found)}
 	isUpgrade := repaired.Digest != base.Digest
-	isUnprotected := losesProtection(*base, r.found)
+	isUrgent := r.isFresh && (losesData || len(repair.lostProtections) > 0)
 	// An edit of only the image leaves a stamp that does not match, for which the commit would restart the Pod.
-	needsStamp := isFresh && r.found.Stamp.Digest != ""
+	needsStamp := r.isFresh && r.found.Stamp.Digest != ""
 	isComplete := r.found.Digest == repaired.Digest && !needsStamp
-	isOrdinaryDrift := !isUpgrade && (!isFresh || !isUnprotected)
-	if isComplete || isOrdinaryDrift {
+	if isComplete || (!isUpgrade && !isUrgent) {
 		return nil, nil
 	}
 
-	last := r.found
-	if isFresh {
-		last = *r.previous
-	}
 	objections := guard.RemoveOverridden(guard.CheckUpgradeRepair(*base, last, repaired), owned.Overrides)
 	// A drift repair may return to Git's encryption configuration, but it never drops the only one.
-	mayLoseKeys := hasOtherEncryption(last, repaired) && (!isFresh || locateEncryptionConfig(&repaired) == "")
-	holds := u.ledger.store.Holds()
-	repair := &upgradeRepair{repaired: repaired}
+	mayLoseKeys := hasOtherEncryption(last, repaired) && (!r.isFresh || locateEncryptionConfig(&repaired) == "")
+	// A server that does not start makes kubeadm restore its backup, which is better than one that serves wrongly.
+	mustNotRun := losesData || isProtected(*base)
 	switch previous := u.repairs[r.found.File]; {
 	case previous.HasCrashed && previous.Digest == repaired.Digest:
 		repair.obstacle = "it crashed with them; correct its flags for the new version in the same commit"
 	case mayLoseKeys:
 		repair.obstacle = "it may have stored objects with an encryption configuration that is not the one in Git"
-	case len(objections) > 0 && !isProtected(*base):
+	case len(objections) > 0 && !mustNotRun:
 		repair.obstacle = objections[0].Reason
-	case holds.Node != nil || len(holds.FilterHeld([]string{r.found.String()})) > 0:
+	case u.isHeld(r.found):
 		repair.obstacle = "it is held"
-	case !isFresh && !isUnprotected:
+	case !r.isFresh:
 		repair.obstacle = "they were not restored during the upgrade, and only a commit can now restart the Pod safely"
 	}
 	return repair, nil
+}
+
+// mergedManifest is the result of withVersionsOf for two digests.
+type mergedManifest struct {
+	base, found string
+	result      render.Manifest
+}
+
+func (u UpgradeRepairer) mergeVersions(base, found render.Manifest) (render.Manifest, error) {
+	if last := u.merged[found.File]; last.base == base.Digest && last.found == found.Digest {
+		return last.result, nil
+	}
+	result, err := withVersionsOf(base, found)
+	if err == nil {
+		u.merged[found.File] = mergedManifest{base: base.Digest, found: found.Digest, result: result}
+	}
+	return result, err
+}
+
+func (u UpgradeRepairer) isHeld(m render.Manifest) bool {
+	holds := u.ledger.store.Holds()
+	return holds.Node != nil || len(holds.FilterHeld([]string{m.String()})) > 0
+}
+
+func (u UpgradeRepairer) locateEtcdData(m render.Manifest) etcd.Data {
+	return etcd.LocateData(VolumeManager{store: u.ledger.store}.withVolumes(m))
 }
 
 // findBase returns the manifest whose settings a repair restores, or nil if perch does not manage the file. That is the
@@ -234,12 +274,18 @@ func (u UpgradeRepairer) writeRepair(scan manifestdir.Scan, found, repaired rend
 	if u.isUnfinished(found) {
 		record.Time = u.repairs[found.File].Time
 	}
+	if last := u.repairs[found.File]; last.Digest == repaired.Digest {
+		record.HasWorked = last.HasWorked
+	}
 	u.saveRepair(found.File, record)
 	if err := u.replaceManifest(found, repaired, record.Attempt); err != nil {
 		return err
 	}
 	record.IsWritten = true
 	u.saveRepair(found.File, record)
+	if u.cancelCheck != nil {
+		u.cancelCheck(errManifestRewritten)
+	}
 	u.log.WithField("pod", found.String()).Warn("another tool has replaced the manifest; restored everything but the version")
 	return nil
 }
@@ -299,21 +345,43 @@ func (u UpgradeRepairer) logError(err error) {
 	u.lastError = err.Error()
 }
 
+// cancelOnRepair returns a context that the next repair cancels with errManifestRewritten.
+func (u UpgradeRepairer) cancelOnRepair(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+	u.acquire()
+	defer u.lock.Unlock()
+	ctx, u.cancelCheck = context.WithCancelCause(ctx)
+	return ctx, u.cancelCheck
+}
+
 // HasRecentRepair reports whether a manifest was repaired in the last few minutes.
 func (u UpgradeRepairer) HasRecentRepair() bool {
 	u.acquire()
 	defer u.lock.Unlock()
 	for _, repair := range u.repairs {
-		if time.Since(repair.Time).Abs() < repairWatchDuration {
+		if isRecent(repair) {
 			return true
 		}
 	}
 	return false
 }
 
-// UndoRepair puts the tool's manifest back in place of a repaired controller manager or scheduler that is crashing, and
-// reports whether it did. kubeadm restores its own backup if etcd or the API server does not start, but it takes any other
-// Pod for healthy once that has been created (cmd/kubeadm/app/util/apiclient, WaitForPodsWithLabel).
+func isRecent(repair state.UpgradeRepair) bool {
+	return time.Since(repair.Time).Abs() < repairWatchDuration
+}
+
+// ConfirmRepair records that the Pod of a manifest works. If that manifest is a repair, UndoRepair no longer replaces it.
+func (u UpgradeRepairer) ConfirmRepair(working render.Manifest) {
+	u.acquire()
+	defer u.lock.Unlock()
+	if record := u.repairs[working.File]; record.Digest == working.Digest && !record.HasWorked {
+		record.HasWorked = true
+		u.saveRepair(working.File, record)
+	}
+}
+
+// UndoRepair puts the tool's manifest back in place of a repaired controller manager or scheduler that is crashing and has
+// never worked, and reports whether it did. kubeadm restores its own backup if etcd or the API server does not start, but it
+// takes any other Pod for healthy once that has been created (cmd/kubeadm/app/util/apiclient, WaitForPodsWithLabel).
 func (u UpgradeRepairer) UndoRepair(crashing render.Manifest) bool {
 	u.acquire()
 	defer u.lock.Unlock()
@@ -322,8 +390,8 @@ func (u UpgradeRepairer) UndoRepair(crashing render.Manifest) bool {
 	if !exists || record.Digest != crashing.Digest || !isClient || u.ledger.openChange() != nil {
 		return false
 	}
-	holds := u.ledger.store.Holds()
-	if holds.Node != nil || len(holds.FilterHeld([]string{crashing.String()})) > 0 {
+	mayHaveWorked := record.HasWorked || !isRecent(record) // The agent may have been stopped since.
+	if mayHaveWorked || u.isHeld(crashing) {
 		return false
 	}
 	scan, err := u.ledger.dir.Scan()

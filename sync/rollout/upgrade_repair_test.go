@@ -1,11 +1,16 @@
 package rollout_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
@@ -117,9 +122,13 @@ func TestUpgradeRepairer_RestoresAllButTheVersion(t *testing.T) {
 			pod: scheduler, confirmed: controlPlanePod(scheduler, "v1.36.3", "", "--v=4"), written: controlPlanePod(scheduler, "v1.37.2", ""),
 			isLate: true, warning: "only a commit can now restart the Pod safely",
 		},
-		"an API server that is found late gets its encryption back": {
+		"an API server that is found late keeps running, and the node warns": {
 			pod: server, confirmed: controlPlanePod(server, "v1.36.3", "/a", encryptionFlag), written: controlPlanePod(server, "v1.37.2", ""),
-			isLate: true, want: controlPlanePod(server, "v1.37.2", "/a", encryptionFlag),
+			isLate: true, warning: "the API server runs without encryption at rest, because another tool has replaced its manifest; " +
+				"once all control-plane nodes are upgraded, run `perch upgrade --record --to v1.37.2`",
+		},
+		"an API server that is found late at the confirmed version is left to a drift repair": {
+			pod: server, confirmed: controlPlanePod(server, "v1.37.2", "/a", encryptionFlag), written: controlPlanePod(server, "v1.37.2", ""), isLate: true,
 		},
 		"an API server that is found late keeps the keys with which it has served": {
 			pod: server, confirmed: controlPlanePod(server, "v1.36.3", "/a", encryptionFlag, auditFlag), written: controlPlanePod(server, "v1.37.2", "/b", encryptionFlag),
@@ -217,15 +226,97 @@ func TestRollback_AdoptsTheRepairedManifest(t *testing.T) {
 		return &health.UnhealthyError{Reason: "the API server was replaced"}
 	}
 	m.apply(revisionOfText(t, "c2", server, controlPlanePod(server, "v1.36.3", "/a", auditFlag, "--v=4")), lifecycle.RolledBack)
-	m.wantContent(server, controlPlanePod(server, "v1.37.2", "/a", auditFlag))
+	m.wantContent(server, controlPlanePod(server, "v1.37.2", "/a", auditFlag, "--v=4"))
 }
 
 func TestUpgradeRepairer_NeverUndoesTheRepairOfAnAPIServer(t *testing.T) {
 	const server = "kube-apiserver"
 	m := newMachine(t)
 	m.apply(revisionOfText(t, "c1", server, controlPlanePod(server, "v1.36.3", "/a", auditFlag)), lifecycle.Confirmed)
+	m.UpgradeRepairer().Repair()
 	m.write(server+".yaml", controlPlanePod(server, "v1.37.2", ""))
 	m.UpgradeRepairer().Repair()
 	m.UpgradeRepairer().UndoRepair(m.read(server + ".yaml"))
 	m.wantContent(server, controlPlanePod(server, "v1.37.2", "/a", auditFlag))
+}
+
+// newEtcdDir returns a data directory whose WAL was last written some time ago.
+func newEtcdDir(t *testing.T, age time.Duration) string {
+	t.Helper()
+	dir := t.TempDir()
+	segment := filepath.Join(dir, "member", "wal", "0000000000000000-0000000000000000.wal")
+	writtenAt := time.Now().Add(-age)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(segment), 0o700), os.WriteFile(segment, []byte("log"), 0o600), os.Chtimes(segment, writtenAt, writtenAt)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestUpgradeRepairer_KeepsEtcdOnItsData(t *testing.T) {
+	const version = "3.6.16-0"
+	current := newEtcdDir(t, time.Hour)
+	stale := newEtcdDir(t, 72*time.Hour)
+	newer := newEtcdDir(t, 0)
+	member := func(tag, dir string, flags ...string) string {
+		return controlPlanePod("etcd", tag, dir, append(flags, "--data-dir=/keys")...)
+	}
+	const oldFlag = "--experimental-initial-corrupt-check=true"
+	for name, c := range map[string]struct{ confirmed, edited, written, want string }{
+		"older data":     {confirmed: member(version, current), written: member(version, stale), want: member(version, current)},
+		"an empty place": {confirmed: member(version, current), written: member(version, t.TempDir()), want: member(version, current)},
+		"no volume":      {confirmed: member(version, current), written: member(version, ""), want: member(version, current)},
+		"newer data":     {confirmed: member(version, current), written: member(version, newer), want: member(version, newer)},
+		"an exact copy":  {confirmed: member(version, newer), written: member(version, newEtcdDir(t, 0), "--name=a"), want: ""},
+		"a version that rejects the flags from Git": {
+			confirmed: member(version, current, oldFlag), written: member("3.7.0-0", stale), want: member("3.7.0-0", current, oldFlag),
+		},
+		"a move that Git does not have yet": {
+			confirmed: member(version, current), edited: member(version, newer), written: member(version, current, "--name=a"), want: member(version, newer),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.apply(revisionOfText(t, "c1", "etcd", c.confirmed), lifecycle.Confirmed)
+			m.UpgradeRepairer().Repair()
+			for _, text := range []string{c.edited, c.written} {
+				if text != "" {
+					m.write("etcd.yaml", text)
+					m.UpgradeRepairer().RepairConcurrently()
+				}
+			}
+			m.wantContent("etcd", cmp.Or(c.want, c.written))
+		})
+	}
+}
+
+func TestHealthCheck_StartsAgainAfterARepair(t *testing.T) {
+	const server = "kube-apiserver"
+	for name, c := range map[string]struct {
+		repairs int
+		want    lifecycle.Outcome
+	}{
+		"one repair is followed":                   {1, lifecycle.Confirmed},
+		"endless repairs end the change unblocked": {100, lifecycle.RolledBack},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.RepairUpgrades = m.UpgradeRepairer().Repair
+			m.apply(revisionOfText(t, "c1", server, controlPlanePod(server, "v1.36.3", "/a", auditFlag)), lifecycle.Confirmed)
+			m.judge = func(ctx context.Context, _ health.DesiredState) error {
+				if c.repairs--; c.repairs < 0 || m.ActiveRollback() != nil {
+					return nil
+				}
+				m.write(server+".yaml", controlPlanePod(server, "v1.36.3", ""))
+				m.UpgradeRepairer().RepairConcurrently()
+				if ctx.Err() == nil {
+					t.Error("the health check keeps waiting for a Pod that was replaced")
+				}
+				return &health.UnhealthyError{Reason: "the kubelet still has the previous version"}
+			}
+			m.apply(revisionOfText(t, "c2", server, controlPlanePod(server, "v1.36.3", "/a", auditFlag, "--v=4")), c.want)
+			if blocked := m.Store.State().Rejected; len(blocked) > 0 {
+				t.Errorf("got the blocks %+v, want none", blocked)
+			}
+		})
+	}
 }

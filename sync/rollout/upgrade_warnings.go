@@ -11,8 +11,8 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// upgradeWarnings returns a warning if the node has versions that Git lacks, and one for each upgraded Pod that runs
-// without the settings from Git. next is the newest revision, and may be empty.
+// upgradeWarnings returns a warning if the API server has lost its encryption or audit, one if the node has versions that Git
+// lacks, and one for each upgraded Pod that runs without the settings from Git. next is the newest revision, and may be empty.
 func (u UpgradeRepairer) upgradeWarnings(next state.Revision) []state.Warning {
 	scan, err := u.ledger.dir.Scan()
 	if err != nil {
@@ -23,8 +23,10 @@ func (u UpgradeRepairer) upgradeWarnings(next state.Revision) []state.Warning {
 		return nil
 	}
 	var list []lifecycle.Advice
+	fix := "Git already has this version; if the commit does not arrive, `perch status` on the node shows why"
 	if unrecorded := slices.DeleteFunc(slices.Clone(upgrades), func(m manualUpgrade) bool { return m.isKeptBy(next.Manifests) }); len(unrecorded) > 0 {
 		list = append(list, adviseOnRecording(unrecorded))
+		fix = list[0].Fix
 	}
 	u.acquire()
 	defer u.lock.Unlock()
@@ -33,6 +35,10 @@ func (u UpgradeRepairer) upgradeWarnings(next state.Revision) []state.Warning {
 			continue // The watcher is about to repair it.
 		}
 		if repair, _ := u.planRepair(replacement{found: upgrade.manifest}); repair != nil { // A repair logs the error.
+			if len(repair.lostProtections) > 0 { // This is the most urgent warning.
+				problem := "the API server runs without " + strings.Join(repair.lostProtections, " and ") + ", because another tool has replaced its manifest"
+				list = slices.Insert(list, 0, lifecycle.Advice{Problem: problem, Fix: fix})
+			}
 			obstacle := cmp.Or(repair.obstacle, "the agent has not restored them; see `drift` in its configuration, and its log")
 			list = append(list, lifecycle.Advice{Problem: fmt.Sprintf("Pod %s was upgraded by another tool and lacks its settings from Git: %s", upgrade.manifest, obstacle)})
 		}

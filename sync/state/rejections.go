@@ -82,9 +82,8 @@ func trimRejections(all []Rejection) []Rejection { return all[max(0, len(all)-ma
 // revision, no failing Pod counts against it any longer.
 func (s *State) Retry(digest string, now time.Time) []Origin {
 	var unblocked []Origin
-	if update := s.CurrentUpdate(); update != nil && update.Digest == digest {
+	if s.clearSuspicion(digest) {
 		unblocked = append(unblocked, *s.Confirmed)
-		s.LastUpdate = nil
 	}
 	isSelected := func(r Rejection) bool { return digest == "" || r.Digest == digest }
 	for _, rejection := range s.Rejected {

@@ -95,6 +95,9 @@ type State struct {
 	// LastUpdate is the last confirmed change to a revision from Git, unless an operator has cleared it with a retry. It is
 	// replaced and never modified.
 	LastUpdate *Update `json:"lastUpdate,omitempty"`
+	// EarlierUpdates lists the updates before it that a failure may still count against, oldest first. It is replaced and never
+	// modified.
+	EarlierUpdates []Update `json:"earlierUpdates,omitempty"`
 	// Records is the history, oldest first. It is only used for display.
 	Records []Record `json:"records,omitempty"`
 	// Facts holds the information about past changes that decisions depend on.

@@ -24,6 +24,8 @@ type UpgradeRepair struct {
 	IsWritten bool `json:"written,omitempty"`
 	// HasCrashed is true if the Pod has crashed with the replacement, which is then not written again.
 	HasCrashed bool `json:"crashed,omitempty"`
+	// HasWorked is true if the Pod has run steadily with the replacement, which is then never undone.
+	HasWorked bool `json:"worked,omitempty"`
 }
 
 // UpgradeRepairs holds the last repair of each manifest, keyed by file name.

@@ -77,8 +77,9 @@ type Node struct {
 	Records []state.Record `json:"-"`
 	// Facts holds the facts about past changes that decisions are based on.
 	Facts state.Facts `json:"-"`
-	// WatchesPods is true if the agent checks the Pods between changes, and RecoveredAt is when its last regression ended.
-	WatchesPods bool      `json:"-"`
+	// WatchingSince is when the agent began to check the Pods between changes. It is zero if it does not.
+	WatchingSince time.Time `json:"-"`
+	// RecoveredAt is when the node's last regression ended.
 	RecoveredAt time.Time `json:"-"`
 	// Place is the node's position in the fleet file's rollout, or nil if it is unknown.
 	Place *nodeselect.Place `json:"-"`

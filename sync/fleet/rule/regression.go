@@ -9,11 +9,13 @@ import (
 // commit that renders this revision on the node.
 type Regression struct {
 	Block
-	// Origin is the commit that brought the revision, and Previous is the one that the node ran before.
+	// Origin is the commit after which the Pod began to fail, and Previous is the one that the node ran before.
 	Origin   string `json:"origin"`
 	Previous string `json:"previous,omitempty"`
 	// IsBlocking is true if the node's group has reached maxUnavailable, so that no node of any group may start the commit.
 	IsBlocking bool `json:"blocking,omitempty"`
+	// IsPending is true if the commit may have fixed the Pod, which has neither failed again nor recovered yet.
+	IsPending bool `json:"pending,omitempty"`
 }
 
 // FindRegression returns a node's regression, unless an operator has lifted it or taken the node out of its group.
@@ -65,6 +67,10 @@ func (w Request) newRegressionError(node Node) error {
 	if !r.isSuspect(w.Commit) {
 		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting to be evaluated by node %s, where a Pod has been failing since commit %.12s; "+
 			"run `perch status` on that node for details; to proceed anyway, run %s", w.Commit, node.Name, r.Origin, retryCommand(w.Commit))
+	}
+	if r.IsPending {
+		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting until node %s shows whether it has fixed the Pod that began to fail after commit %.12s",
+			w.Commit, node.Name, r.Origin)
 	}
 	advice := fmt.Sprintf("push a fix or revert commit %.12s or, if it is not the cause, run %s", r.Origin, retryCommand(w.Commit))
 	if len(w.LaterCommits) > 0 {

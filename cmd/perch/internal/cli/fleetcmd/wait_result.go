@@ -66,6 +66,11 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 			}
 		}
 	}
+	for _, m := range f.Members {
+		if slices.Contains(verdict.Recovering, m.Name) && !remaining[m.Name] {
+			changing = append(changing, WaitingNode{Node: m.Name, Running: m.Commit, Reason: "a Pod that was failing has not been ready for long enough yet"})
+		}
+	}
 	return &WaitResult{Verdict: verdict, Cluster: f.Identity, Waiting: append([]WaitingNode{}, slices.Concat(changing, others)...)}
 }
 

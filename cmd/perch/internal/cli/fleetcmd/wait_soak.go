@@ -63,8 +63,11 @@ func (s *soak) apply(f fleet.Fleet, result *WaitResult) {
 // observe returns the reason why the node has not soaked yet, or an empty string.
 func (n *nodeSoak) observe(f fleet.Fleet, m fleet.Member, duration time.Duration) string {
 	// A node restarts its own clock after a regression, and also for a later commit, which must not restart the soak.
-	if m.Commit == n.commit && m.RunningSince.After(n.runningSince) {
+	if m.Commit == n.commit && m.RunningSince.After(n.runningSince) && m.RunningSince.After(n.healthySince) {
 		n.healthySince = m.RunningSince
+	}
+	if m.WatchingSince.After(n.healthySince) {
+		n.healthySince = m.WatchingSince
 	}
 	n.commit = m.Commit
 	n.runningSince = m.RunningSince
@@ -83,6 +86,9 @@ func (n *nodeSoak) observe(f fleet.Fleet, m fleet.Member, duration time.Duration
 func (n *nodeSoak) findProblem(f fleet.Fleet, m fleet.Member) string {
 	if !m.Ready {
 		return "the node is not ready"
+	}
+	if m.IsAgentStopped {
+		return "its agent is stopped, so nothing watches its Pods"
 	}
 	if m.Outcome == lifecycle.Degraded {
 		return "the node is degraded"

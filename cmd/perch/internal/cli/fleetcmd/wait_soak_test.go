@@ -47,6 +47,11 @@ func TestSoak_SucceedsOnlyAfterAnUndisturbedRun(t *testing.T) {
 		"a Pod that failed before is only named": {between(0, 99, func(m *fleet.Member) {
 			m.FailingPods = []fleet.FailingPod{{Pod: "web", Since: minute(-5)}}
 		}), lifecycle.Confirmed, 10, "a Pod is failing on cp-1"},
+		"a stopped agent restarts the soak":  {between(4, 20, func(m *fleet.Member) { m.IsAgentStopped = true }), lifecycle.Confirmed, 29, ""},
+		"so does one that has started again": {between(4, 99, func(m *fleet.Member) { m.WatchingSince = minute(3) }), lifecycle.Confirmed, 13, ""},
+		"a Pod that the commit may have fixed is neither success nor failure": {between(0, 15, func(m *fleet.Member) {
+			m.Regression = &rule.Regression{Block: rule.Block{Commit: "a"}, Origin: "old", IsPending: true}
+		}), lifecycle.Confirmed, 15, ""},
 		"a released agent is named": {between(0, 99, func(m *fleet.Member) { m.WatchesPods = false }), lifecycle.Confirmed, 10, "cannot see the Pods on cp-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
