@@ -124,6 +124,10 @@ func simulatorShards() []Shard {
 		full:  variant{args: today(0) + "-simulate.incidents=4000"},
 		smoke: variant{args: "-simulate.incidents=10"},
 		quick: &variant{args: fixed + "-simulate.incidents=40"},
+	}, Shard{
+		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
+		full:  variant{args: today(0) + "-simulate.late=2000"},
+		smoke: variant{args: "-simulate.late=10"},
 	})
 	return withDefaults(Shard{module: ".", packages: []string{"cmd/perch/internal/simulator"}}, shards...)
 }

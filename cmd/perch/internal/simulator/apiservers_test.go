@@ -93,6 +93,15 @@ func (n *simNode) checkAPIServerRestart(p *process, file string) {
 	}
 }
 
+// checkRepairIsPrompt is called before an agent repairs a tool's manifest. A repair waits for no other node, so it may replace
+// only a Pod that the tool has just restarted.
+func (n *simNode) checkRepairIsPrompt(file string) {
+	writtenAt, _ := n.toolWrites.Load(file)
+	if at, _ := writtenAt.(time.Time); time.Since(at) > restarts+repairDeadline {
+		n.world.fault("available: node %s restarts the Pod of %s without any safeguard, %s after the tool", n.name, file, time.Since(at).Round(time.Second))
+	}
+}
+
 // forgetFinishedRestarts is called before anything can stop an API server. Whatever stops one that is ready again is a new cause.
 func (w *world) forgetFinishedRestarts() {
 	w.restarts.mutex.Lock()

@@ -43,9 +43,9 @@ func (in *incident) listKnownFailures(beginning *simNode) (nodes []*simNode) {
 		if since.IsZero() || time.Since(since) < detectionTime || in.begin.ignoresFailures[n.index] || in.isReleased {
 			continue
 		}
-		// A change that has left the Pod failing has ended the suspicion.
+		// A change interrupts the watch, so the detection starts again after it.
 		stored, err := n.stores()
-		if update := stored.CurrentUpdate(); err == nil && (stored.InProgress == nil || n == beginning) && update != nil && update.ConfirmedAt.Before(since) {
+		if err == nil && (stored.InProgress == nil || n == beginning) && time.Since(stored.Records[len(stored.Records)-1].Ended) >= detectionTime {
 			nodes = append(nodes, n)
 		}
 	}
@@ -60,7 +60,11 @@ func (n *simNode) checkNotSuspect(change state.Transaction) {
 	}
 	in.mutex.Lock()
 	isFailing := !in.failingSince[n].IsZero()
+	rolledBack := in.rolledBack
 	in.mutex.Unlock()
+	if rolledBack != nil && change.To.Commit == in.culprit && !in.begin.wide {
+		in.fault("suspect: node %s begins commit %s, which an operator has rolled back on node %s", n.name, change.To.ShortCommit(), rolledBack.name)
+	}
 	isFinal := in.minorOf(change.To.Commit) > in.minorOf(change.From.Commit) && !in.begin.ignoresFailures[n.index]
 	for _, other := range in.listKnownFailures(n) {
 		theirs, _ := other.stores()
@@ -91,6 +95,22 @@ func (in *incident) awaitFailure() {
 	}
 }
 
+// checkNoSuccess checks for some time that no commit counts as a success while one of the given nodes runs it, because their
+// Pods keep failing.
+func (in *incident) checkNoSuccess(failing []*simNode, duration time.Duration) {
+	for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(time.Minute) {
+		for _, n := range failing {
+			stored, _ := n.stores()
+			if f, err := fleet.Inspect(in.ctx, in.fleet()); err == nil && !slices.ContainsFunc(f.Members, func(m fleet.Member) bool { return m.Name == n.name && m.Regression != nil }) {
+				in.fault("success: a Pod on node %s is still failing, but commit %s is not suspect", n.name, stored.Confirmed.ShortCommit())
+			}
+		}
+		if len(failing) > 0 && in.judge(in.newest).Outcome == lifecycle.Confirmed {
+			in.fault("success: a Pod on node %s is still failing, but the newest commit counts as a success", failing[0].name)
+		}
+	}
+}
+
 // checkLeaderRemains checks that a commit with which no controller manager can lead has left an old one running.
 func (in *incident) checkLeaderRemains() {
 	// The node that replaces the last old instance must check, and the leader must be steady when it begins.
@@ -112,14 +132,8 @@ func (in *incident) checkLeaderRemains() {
 	}
 }
 
-// awaitFix waits until every node runs the newest commit. Unlike arrive, it never retries a commit.
-func (in *incident) awaitFix() {
-	for deadline := time.Now().Add(2 * time.Hour); in.findLaggard() != "" && in.broken() == ""; time.Sleep(10 * time.Second) {
-		if time.Now().After(deadline) {
-			in.fault("fix: node %s does not reach the newest commit", in.findLaggard())
-		}
-	}
-}
+// awaitFix waits until every node runs the newest commit.
+func (in *incident) awaitFix() { in.awaitWithoutRetry(in.newest) }
 
 func (in *incident) findLaggard() string {
 	for _, n := range in.nodes {

@@ -1,21 +1,20 @@
 package simulator
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/fleet"
 )
 
 var simulateIncidents = flag.Int("simulate.incidents", 16, "number of seeds with commits that fail after they are confirmed")
@@ -39,6 +38,8 @@ type incident struct {
 	// failingSince holds when the Pod of each node with a late behavior first crashed.
 	failingSince map[*simNode]time.Time
 	isReleased   bool
+	// rolledBack is the node on which an operator has first rolled back the culprit while it was suspect, or nil.
+	rolledBack *simNode
 }
 
 // incidentScenarios each end with a newest commit that every node must reach without an operator's help.
@@ -51,26 +52,13 @@ var incidentScenarios = []func(*incident){
 	(*incident).failToLead,
 	(*incident).recoverByItself,
 	(*incident).disturbGoodCommit,
+	(*incident).failDuringUnrelatedCommits,
+	(*incident).failDuringUnrelatedCommits,
+	(*incident).rollBackSuspect,
 }
 
 func TestFleet_HoldsBackWhatFailsLater(t *testing.T) {
-	gcPercent := debug.SetGCPercent(800)
-	t.Cleanup(func() { debug.SetGCPercent(gcPercent) })
-	l := newLab(t)
-	seeds := listSeeds(*simulateIncidents, failedIncidentSeeds)
-	var begun atomic.Uint64
-	for range runtime.GOMAXPROCS(0) {
-		t.Run("", func(t *testing.T) {
-			t.Parallel()
-			for i := begun.Add(1) - 1; i < uint64(len(seeds)); i = begun.Add(1) - 1 {
-				var broken, story string
-				synctest.Test(t, func(t *testing.T) { broken, story = playIncident(t, l, seeds[i]) })
-				if broken != "" {
-					t.Errorf("%s\n%sto replay it, add -simulate.from %d -simulate.incidents 1", broken, story, seeds[i])
-				}
-			}
-		})
-	}
+	playSeeds(t, listSeeds(*simulateIncidents, failedIncidentSeeds), "-simulate.incidents", playIncident)
 }
 
 func playIncident(t *testing.T, l *lab, seed uint64) (broken, story string) {
@@ -165,10 +153,80 @@ func (in *incident) failLate() {
 	}
 	in.crashSomeAgents()
 	in.awaitFailure()
-	if in.random.IntN(4) == 0 {
+	switch in.random.IntN(4) {
+	case 0:
 		in.releaseCulprit()
+	case 1:
+		in.repairByHand()
 	}
 	in.pushFix("web", "")
+}
+
+// failDuringUnrelatedCommits changes another Pod before or after the failure is noticed, which must not end the suspicion.
+func (in *incident) failDuringUnrelatedCommits() {
+	in.pushLateFailure()
+	if in.random.IntN(2) == 0 {
+		in.sleepMinutes(0, 30)
+		in.pushVersion("dns", "11", "Add another Pod")
+	}
+	in.awaitFailure()
+	for i := range 1 + in.random.IntN(2) {
+		failing := in.listKnownFailures(nil)
+		in.pushVersion([]string{"dns", "kube-apiserver"}[in.random.IntN(2)], fmt.Sprint(12+i), "Change another Pod")
+		in.crashSomeAgents()
+		in.checkNoSuccess(failing, time.Duration(5+in.random.IntN(20))*time.Minute)
+	}
+	in.pushVersion("web", []string{in.good["web"], "12"}[in.random.IntN(2)], "Fix it")
+}
+
+// rollBackSuspect has an operator roll back the failing nodes, after which the commit must not spread.
+func (in *incident) rollBackSuspect() {
+	in.pushLateFailure()
+	in.awaitFailure()
+	failing := in.listKnownFailures(nil)
+	for _, n := range failing {
+		n.operate(n.steer().Rollback("", "", nil))
+		in.mutex.Lock()
+		in.rolledBack = cmp.Or(in.rolledBack, n)
+		in.mutex.Unlock()
+		in.sleepMinutes(0, 3)
+	}
+	in.crashSomeAgents()
+	release := func() {
+		for _, n := range failing {
+			n.operate(n.steer().Release(""))
+			time.Sleep(apart)
+		}
+	}
+	in.sleepMinutes(10, 15)
+	isReleasedFirst := in.random.IntN(2) == 0
+	if isReleasedFirst {
+		release()
+	}
+	in.sleepMinutes(15, 25)
+	if verdict := in.judge(in.culprit); len(failing) > 0 && verdict.Failure == nil {
+		in.fault("success: an operator has rolled back the suspect commit, but its outcome is %s", verdict.Outcome)
+	}
+	in.pushFix("web", "")
+	if !isReleasedFirst {
+		in.sleepMinutes(0, 15)
+		release()
+	}
+}
+
+// repairByHand has an operator hold the failing nodes and edit their Pods for a while, which does not make the commit good.
+func (in *incident) repairByHand() {
+	failing := in.listKnownFailures(nil)
+	for _, n := range failing {
+		n.operate(n.steer().Hold("", ""))
+		n.edit("web", "hand1")
+		time.Sleep(apart)
+	}
+	in.checkNoSuccess(failing, 15*time.Minute)
+	for _, n := range failing {
+		n.operate(n.steer().Release(""))
+		time.Sleep(apart)
+	}
 }
 
 // releaseCulprit has an operator decide that the commit is not the cause, after which it must reach every node.
@@ -255,4 +313,34 @@ func (in *incident) disturbGoodCommit() {
 			in.fault("false alarm: node %s has sent %v about a Pod", n.name, news)
 		}
 	}
+}
+
+func TestFleet_ReportsAStoppedAgent(t *testing.T) {
+	l := newLab(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, l, start{nodes: 3, found: true, runs: "1", content: content{"etcd": "1", "kube-apiserver": "1"}}, true)
+		defer w.end()
+		w.arrive(w.newest)
+		listStopped := func() (names []string) {
+			time.Sleep(time.Minute)
+			inspected, err := fleet.Inspect(w.ctx, w.fleet())
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range inspected.Members {
+				if m.IsAgentStopped {
+					names = append(names, m.Name)
+				}
+			}
+			return names
+		}
+		w.nodes[1].stop()
+		if got := listStopped(); !slices.Equal(got, []string{"n2"}) {
+			t.Errorf("after a shutdown, got the stopped agents %v, want n2", got)
+		}
+		w.nodes[1].start()
+		if got := listStopped(); len(got) > 0 {
+			t.Errorf("after a start, got the stopped agents %v, want none", got)
+		}
+	})
 }

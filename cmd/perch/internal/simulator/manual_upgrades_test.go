@@ -76,6 +76,47 @@ var manualUpgradeScenarios = map[string]func(*manualUpgrade){
 		time.Sleep(10 * time.Minute)
 		u.wantRepaired(n, "kube-apiserver")
 	},
+	"a health check follows a repair at the confirmed version": func(u *manualUpgrade) {
+		n := u.nodes[0]
+		u.pushVersion("web", "4:slow")
+		for stored := (state.State{}); stored.InProgress == nil; stored, _ = n.stores() {
+			time.Sleep(time.Second)
+		}
+		time.Sleep(15 * time.Second)
+		u.write(n, "kube-apiserver", toolVersion)
+		time.Sleep(2 * time.Minute) // This is the deadline of the check that the repair has interrupted.
+		if stored, _ := n.stores(); n.arrived(u.newest) != "" {
+			u.fault("blamed: node %s has not confirmed a good commit, and is %s", n.name, stored.Phase())
+		}
+		u.arrive(u.newest)
+	},
+	"a controller manager that has worked keeps its repair": func(u *manualUpgrade) {
+		n := u.nodes[0]
+		u.upgradeNode(n)
+		time.Sleep(time.Minute)
+		n.boots(func() {})
+		for range 5 * 60 {
+			n.kubelet.Crash(controllerManager + ".yaml")
+			time.Sleep(time.Second)
+		}
+		u.wantRepaired(n, controllerManager)
+		time.Sleep(20 * time.Minute)
+	},
+	"a controller manager keeps a repair that the agent has not watched": func(u *manualUpgrade) {
+		n := u.nodes[0]
+		u.upgradePod(n, "kube-apiserver")
+		u.install(n, controllerManager)
+		time.Sleep(repairDeadline)
+		n.stop()
+		time.Sleep(time.Hour)
+		n.start()
+		for range 5 * 60 {
+			n.kubelet.Crash(controllerManager + ".yaml")
+			time.Sleep(time.Second)
+		}
+		u.wantRepaired(n, controllerManager)
+		time.Sleep(20 * time.Minute)
+	},
 	"an agent that is killed during a repair finishes it": func(u *manualUpgrade) {
 		for i, n := range u.nodes[:2] { // The first dies before it renames the manifest, and the second just after.
 			for _, pod := range toolOrder {
@@ -91,14 +132,14 @@ var manualUpgradeScenarios = map[string]func(*manualUpgrade){
 			}
 		}
 	},
-	"an agent that misses the writes repairs only the API server": func(u *manualUpgrade) {
+	"an agent that misses the writes restarts nothing": func(u *manualUpgrade) {
 		n := u.nodes[1]
 		n.stop()
 		time.Sleep(time.Second)
 		u.installAll(n)
 		n.start()
 		time.Sleep(repairDeadline)
-		u.wantOnlyAPIServerRepaired(n)
+		u.wantNothingRepaired(n)
 	},
 	"a hold keeps the manifests of the tool": func(u *manualUpgrade) {
 		n := u.nodes[2]
@@ -107,7 +148,7 @@ var manualUpgradeScenarios = map[string]func(*manualUpgrade){
 		u.wantToolManifest(n, "kube-apiserver")
 		n.operate(n.steer().Release(""))
 		time.Sleep(repairDeadline)
-		u.wantOnlyAPIServerRepaired(n)
+		u.wantNothingRepaired(n)
 	},
 	"a waiting commit is neither applied by a repair nor undoes it": func(u *manualUpgrade) {
 		u.steer(fleetcmd.Pause, "")
@@ -195,8 +236,13 @@ func TestFleet_ManualUpgrades(t *testing.T) {
 
 // install writes the tool's manifest of a Pod.
 func (u *manualUpgrade) install(n *simNode, pod string) {
+	u.write(n, pod, toolVersion+"@"+toolReleases[pod])
+}
+
+func (u *manualUpgrade) write(n *simNode, pod, version string) {
 	u.say(n.name, "> the tool replaces %s", pod)
-	n.write(pod+".yaml", manifestOf(pod, toolVersion+"@"+toolReleases[pod]))
+	n.toolWrites.Store(pod+".yaml", time.Now())
+	n.write(pod+".yaml", manifestOf(pod, version))
 	n.touch()
 }
 
@@ -290,12 +336,14 @@ func (u *manualUpgrade) wantRepaired(n *simNode, pod string) {
 
 func (u *manualUpgrade) wantToolManifest(n *simNode, pod string) { u.wantManifest(n, pod, toolVersion) }
 
-func (u *manualUpgrade) wantOnlyAPIServerRepaired(n *simNode) {
-	u.wantRepaired(n, "kube-apiserver")
+func (u *manualUpgrade) wantNothingRepaired(n *simNode) {
 	time.Sleep(30 * time.Minute)
-	u.wantToolManifest(n, "etcd")
-	u.wantToolManifest(n, controllerManager)
+	for _, pod := range toolOrder {
+		u.wantToolManifest(n, pod)
+	}
 	u.wantWarning(n, "Pod kube-system/etcd was upgraded by another tool and lacks its settings from Git")
+	u.wantWarning(n, "the API server runs without audit logging, because another tool has replaced its manifest; "+
+		"once all control-plane nodes are upgraded, run `perch upgrade --record --to v1.38.0 --etcd 3.6.17-0`")
 }
 
 func (u *manualUpgrade) wantWarning(n *simNode, text string) {
@@ -319,5 +367,8 @@ func (n *simNode) isUpgradeRepair(path string) bool {
 	data, _ := os.ReadFile(filepath.Join(n.folder(), file)) // A missing file is no repair.
 	isUndo := repair.HasCrashed && strings.Contains(string(data), repair.Digest)
 	n.isRepairingUpgrade.Store(exists && (isUndo || !repair.IsWritten && repair.Original == string(data)))
+	if n.isRepairingUpgrade.Load() && !isUndo {
+		n.checkRepairIsPrompt(file)
+	}
 	return n.isRepairingUpgrade.Load()
 }

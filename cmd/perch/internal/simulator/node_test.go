@@ -34,6 +34,7 @@ type simNode struct {
 	waitingDigest string // waitingDigest is the desired revision that the node's last restart, repair or rollback left waiting.
 
 	isRepairingUpgrade atomic.Bool // isRepairingUpgrade is true between the two steps of such a write.
+	toolWrites         sync.Map    // toolWrites holds when another tool last replaced each manifest.
 
 	wasWorking bool // wasWorking is true if the Pod of the last write was healthy before it.
 

@@ -2,7 +2,12 @@ package simulator
 
 import (
 	"flag"
+	"runtime"
+	"runtime/debug"
 	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
 )
 
 var simulateFailed = flag.Bool("simulate.failed", false, "also play the seeds that have failed before")
@@ -18,8 +23,9 @@ var (
 		50435528, 50439495, 50485650, 50504609, 50532494, 50552216, 50578859, 50635399, 50674958, 50698823,
 		1192168207379, 2090922355043,
 	}
-	failedWorkflowSeeds = []uint64{60, 132, 664, 848, 1017, 1022, 1125, 2340, 100076, 100245, 100513, 101042, 101118, 300778, 300924, 312974, 313455, 400067, 410040}
-	failedIncidentSeeds = []uint64{19, 60000018, 60000032, 60000090, 60000099, 60000131, 60000136, 60000137, 60000160, 60000282, 60000299}
+	failedWorkflowSeeds    = []uint64{60, 132, 664, 848, 1017, 1022, 1125, 2340, 100076, 100245, 100513, 101042, 101118, 300778, 300924, 312974, 313455, 400067, 410040}
+	failedLateUpgradeSeeds []uint64
+	failedIncidentSeeds    = []uint64{19, 60000018, 60000032, 60000090, 60000099, 60000131, 60000136, 60000137, 60000160, 60000282, 60000299}
 )
 
 // listSeeds returns count consecutive seeds from -simulate.from. With -simulate.failed, the given failed seeds come first.
@@ -34,4 +40,25 @@ func listSeeds(count int, failed []uint64) []uint64 {
 		}
 	}
 	return seeds
+}
+
+// playSeeds plays seeds on all processors. countFlag is the flag that sets their number. play returns the first violation of an
+// invariant, and the story that has led to it.
+func playSeeds(t *testing.T, seeds []uint64, countFlag string, play func(*testing.T, *lab, uint64) (broken, story string)) {
+	gcPercent := debug.SetGCPercent(800)
+	t.Cleanup(func() { debug.SetGCPercent(gcPercent) })
+	l := newLab(t)
+	var begun atomic.Uint64
+	for range runtime.GOMAXPROCS(0) {
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			for i := begun.Add(1) - 1; i < uint64(len(seeds)); i = begun.Add(1) - 1 {
+				var broken, story string
+				synctest.Test(t, func(t *testing.T) { broken, story = play(t, l, seeds[i]) })
+				if broken != "" {
+					t.Errorf("%s\n%sto replay it, add -simulate.from %d %s 1", broken, story, seeds[i], countFlag)
+				}
+			}
+		})
+	}
 }

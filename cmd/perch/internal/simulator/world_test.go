@@ -105,6 +105,8 @@ type start struct {
 	path              string  // This is the directory of the cluster in a monorepo, or empty.
 	plansOnAllCommits [3]bool // This is true for the nodes whose agents do not reduce the history, like released ones.
 
+	isEncrypted bool // This is true if the API server of another tool serves requests, but lacks the key that it needs to be ready.
+
 	usesSlotsAlone bool // This is true if even a single node uses rollout slots.
 
 	isTraced          bool
@@ -322,7 +324,10 @@ func (w *world) names(commit string) content {
 
 // answers reports whether some API server does.
 func (w *world) answers() bool {
-	return slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.kubelet.CheckHealth("kube-apiserver.yaml") == nil })
+	return slices.ContainsFunc(w.nodes, func(n *simNode) bool {
+		err := n.kubelet.CheckHealth("kube-apiserver.yaml")
+		return err == nil || errors.Is(err, errNoKey)
+	})
 }
 
 // needs is what a Pod of the control plane needs to be healthy.
@@ -331,8 +336,13 @@ func (w *world) needs(m render.Manifest) error {
 	if m.Name == "kube-apiserver" && here && !w.etcd.HasLeader() {
 		return errors.New("etcd has no leader")
 	}
+	if m.Name == "kube-apiserver" && w.begin.isEncrypted && versionOf(m) == toolVersion {
+		return errNoKey
+	}
 	return nil
 }
+
+var errNoKey = errors.New("the stored Secrets cannot be decrypted")
 
 // worlds are those that are played now, by the name of their folder.
 var worlds sync.Map
