@@ -47,12 +47,12 @@ func TestPlainKubeadmUpgrade_WithoutAgent(t *testing.T) {
 			u.Errorf("observed %s, want evidence of every kind", result)
 		}
 	})
-	u.step("the agent restores encryption and audit when it starts", func(u *upgraded) {
+	u.step("the agent warns when it starts, and the commit restores encryption and audit", func(u *upgraded) {
 		u.startAgent()
-		u.awaitFlag("kube-apiserver", "--encryption-provider-config=")
+		u.awaitWarning(unprotectedWarning)
+		u.confirms(u.recordVersions("--to " + node.KubernetesVersion))
 		u.runs(node.KubernetesVersion)
 		u.assertProtected(u.observe(u.n), 1)
-		u.confirms(u.recordVersions("--to " + node.KubernetesVersion))
 	})
 }
 

@@ -118,21 +118,9 @@ func TestPlainKubeadmUpgrade_OnThreeNodes(t *testing.T) {
 	}
 	first.addFlag("etcd", etcdFlag)
 	first.addFlag("kube-scheduler", schedulerFlag)
-	first.commitEncryptionAndAudit()
-	for _, u := range members {
-		u.startAgent()
-		// No Secret is written until all nodes have the key, so one commit may both add and use it.
-		u.until(time.Minute, "the agent proceeds alone", func() error {
-			_, err := u.n.Do(t.Context(), u.binary(), "sync", "--alone", "--config", u.config)
-			return err
-		})
-		u.confirms(first.git.Head())
-	}
-	first.createCanary()
-	first.must(first.n.APICreate(t.Context(), "/api/v1/namespaces", map[string]any{"metadata": map[string]string{"name": "perch-system"}}))
+	startEncryptedFleet(members)
 	var observers []*observer
 	for _, u := range members {
-		u.restartWithDefaults(fmt.Sprintf("kubernetes: {kubeconfig: %q}\n", u.n.Kubeconfig))
 		observers = append(observers, first.observe(u.n))
 		u.traceRepairs()
 	}
@@ -152,13 +140,8 @@ func TestPlainKubeadmUpgrade_OnThreeNodes(t *testing.T) {
 		u.awaitHealthy()
 		before = append(before, u.containers())
 	}
-	first.until(2*time.Minute, "perch fleet status prints the command", func() error {
-		output := strings.Join(strings.Fields(first.types("perch fleet status --kubeconfig "+first.n.Kubeconfig+" || true")), " ")
-		if !strings.Contains(output, "cp-1, cp-2, cp-3: the node is ahead of Git") || !strings.Contains(output, "--record "+recordArguments) {
-			return errors.New(output)
-		}
-		return nil
-	})
+	first.awaitFleetStatus("cp-1, cp-2, cp-3: the node is ahead of Git")
+	first.awaitFleetStatus("--record " + recordArguments)
 	commit := first.recordVersions(recordArguments)
 	for _, u := range members {
 		u.perch(0, "sync")
@@ -166,6 +149,28 @@ func TestPlainKubeadmUpgrade_OnThreeNodes(t *testing.T) {
 	}
 	for i, u := range members {
 		u.restartsNothing(before[i])
+	}
+}
+
+// startEncryptedFleet rolls out encryption and audit together with any other edits, and creates the canary Secret. It leaves the
+// agents running with their defaults, and with rollout slots.
+func startEncryptedFleet(members []*upgraded) {
+	first := members[0]
+	first.Helper()
+	first.commitEncryptionAndAudit()
+	for _, u := range members {
+		u.startAgent()
+		// No Secret is written until all nodes have the key, so one commit may both add and use it.
+		u.until(time.Minute, "the agent proceeds alone", func() error {
+			_, err := u.n.Do(u.Context(), u.binary(), "sync", "--alone", "--config", u.config)
+			return err
+		})
+		u.confirms(first.git.Head())
+	}
+	first.createCanary()
+	first.must(first.n.APICreate(first.Context(), "/api/v1/namespaces", map[string]any{"metadata": map[string]string{"name": "perch-system"}}))
+	for _, u := range members {
+		u.restartWithDefaults(fmt.Sprintf("kubernetes: {kubeconfig: %q}\n", u.n.Kubeconfig))
 	}
 }
 

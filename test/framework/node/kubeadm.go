@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	_ "embed"
 	"errors"
@@ -198,5 +199,20 @@ func (n *Node) KubeadmUpgrade(ctx context.Context, log string) error {
 // KubeadmUpgradeNode is like KubeadmUpgrade, for the control-plane nodes after the first.
 func (n *Node) KubeadmUpgradeNode(ctx context.Context, log string) error {
 	_, err := n.DoInto(ctx, log, n.programs.kubeadm(), "upgrade", "node", "--skip-phases=preflight,addon", "--kubeconfig="+n.Kubeconfig)
+	return err
+}
+
+// WriteUpgradedManifests writes kubeadm's manifests of the API server and its clients for KubernetesVersion, as KubeadmUpgrade
+// does, but without waiting for them.
+func (n *Node) WriteUpgradedManifests(ctx context.Context) error {
+	text, err := os.ReadFile(n.kubeadmConfig())
+	if err != nil {
+		return err
+	}
+	config := filepath.Join(n.Dir, "kubeadm-upgraded.yaml")
+	if err := os.WriteFile(config, bytes.ReplaceAll(text, []byte(Kubernetes36), []byte(KubernetesVersion)), 0o600); err != nil {
+		return err
+	}
+	_, err = n.Do(ctx, n.programs.kubeadm(), "init", "phase", "control-plane", "all", "--config="+config)
 	return err
 }

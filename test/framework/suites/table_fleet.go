@@ -77,6 +77,11 @@ func kubeadmShards() []Shard {
 			smoke: variant{nodes: maxNodes, args: "-short"},
 		},
 		Shard{
+			Name: "kubeadm-held", tests: []string{"TestPlainKubeadmUpgrade_OnHeldNodes"},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, args: "-short"},
+		},
+		Shard{
 			Name: "kubeadm-recipes", tests: []string{"TestAnUpgradeAndAJoinAsTheyAreWritten"},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, args: "-short"},
