@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -28,6 +29,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -42,6 +44,8 @@ type site struct {
 	cluster *fakes.Cluster
 	config  string // the agent's configuration file
 	checked bool   // health is checked
+	// becomesHealthy, if not nil, delays each successful health check until it is closed.
+	becomesHealthy <-chan struct{}
 
 	node   *assembly.Node
 	counts *metrics.Metrics
@@ -105,18 +109,10 @@ func (s *site) start(source, drift string) {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	if s.node, err = assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: log}); err != nil {
+	if s.node, err = assembly.Assemble(c, assembly.Options{Version: cli.Version, Log: log, Dependencies: assembly.Dependencies{Adjust: s.adjust}}); err != nil {
 		s.t.Fatal(err)
 	}
-	a, r := s.node.Agent, s.node.Agent.Rollout
-	r.Node = assembly.HealthCheckNode{Node: r.Node, Check: func(_ context.Context, want health.DesiredState) error {
-		if strings.Contains(want.Running[0].Pod.Spec.Containers[0].Image, "3.6.666") {
-			return &health.UnhealthyError{Reason: "it crashes"}
-		}
-		return nil
-	}}
 	if s.checked {
-		a.ChecksHealth, r.Node = true, examined{r.Node}
 		s.node.Report = func(_ context.Context, set render.Manifests) (health.Report, error) {
 			now := health.Report{Evidence: "kubelet Pods API"}
 			for _, manifest := range set {
@@ -136,10 +132,34 @@ func (s *site) start(source, drift string) {
 	}
 }
 
+// adjust gives the agent a health check that fails for one image.
+func (s *site) adjust(r *rollout.Dependencies, a *agent.Dependencies) {
+	r.Node = assembly.HealthCheckNode{Node: r.Node, Check: func(_ context.Context, want health.DesiredState) error {
+		if strings.Contains(want.Running[0].Pod.Spec.Containers[0].Image, "3.6.666") {
+			return &health.UnhealthyError{Reason: "it crashes"}
+		}
+		if s.becomesHealthy != nil {
+			<-s.becomesHealthy
+		}
+		return nil
+	}}
+	if s.checked {
+		r.Node, a.Node = examined{r.Node}, examined{}
+	}
+}
+
 // examined is a node with health checks.
 type examined struct{ rollout.Node }
 
 func (examined) Evidence() string { return "kubelet Pods API" }
+
+func (examined) ObservePods(context.Context, render.Manifests) ([]health.PodObservation, error) {
+	return nil, errors.ErrUnsupported
+}
+func (examined) StartTimes(context.Context, render.Manifests) (map[string]time.Time, error) {
+	return nil, nil
+}
+func (examined) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) { return "", nil }
 
 func (s *site) push(image string) {
 	s.repo.Write("etcd.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: etcd, namespace: kube-system}\nspec: {hostNetwork: true, containers: [{name: etcd, command: [etcd], image: \""+image+"\"}]}\n")

@@ -2,18 +2,14 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/health"
 )
 
 // A node reports a rollback while it is in progress. If it abandoned that request, a slow API server could apply it after
@@ -43,14 +39,7 @@ func TestRollback_DoesNotAbandonItsReport(t *testing.T) {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		s.cluster.ServeHTTP(w, r)
 	})))
-	rollout := s.node.Agent.Rollout
-	rollout.Node = assembly.HealthCheckNode{Node: rollout.Node, Check: func(_ context.Context, want health.DesiredState) error {
-		if strings.Contains(want.Running[0].Pod.Spec.Containers[0].Image, "3.6.666") {
-			return &health.UnhealthyError{Reason: "it crashes"}
-		}
-		<-hasArrived // The rollback ends while its report is under way.
-		return nil
-	}}
+	s.becomesHealthy = hasArrived // The rollback ends while its report is under way.
 
 	s.push(fmt.Sprintf(versionOfEtcd, "666"))
 	s.sync()

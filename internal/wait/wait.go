@@ -4,6 +4,7 @@ package wait
 import (
 	"context"
 	"math/rand/v2"
+	"sync"
 	"time"
 )
 
@@ -43,4 +44,15 @@ func Jitter(random *rand.Rand, maxDelay time.Duration) time.Duration {
 		return time.Duration(random.Int64N(int64(maxDelay)))
 	}
 	return rand.N(maxDelay) //nolint:gosec // Jitter is not security-sensitive.
+}
+
+// Go runs work in the background. The returned function cancels its context, and waits for it.
+func Go(ctx context.Context, work func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { work(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }

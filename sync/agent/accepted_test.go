@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/sirupsen/logrus"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // A poll during a rollback prepares a commit, and does not accept it. Were it applied so, a server could rewind the node to the commit before.
@@ -69,6 +71,16 @@ func following(t *testing.T, url string) *Agent {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	return &Agent{Poller: &Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log}, Store: store, Log: log,
-		Rollout: &rollout.Rollout{Dir: manifestdir.New(t.TempDir()), Store: store, Log: log, Node: rollout.UncheckedNode{}}}
+	dir := t.TempDir()
+	return New(Dependencies{
+		Poller:     &Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log},
+		Rollout:    rollout.New(rollout.WithoutChecks(manifestdir.New(dir), volumes.New(t.TempDir()), store, log), rollout.Settings{}),
+		Store:      store,
+		Log:        log,
+		Fleet:      NoFleet,
+		Node:       Unobserved,
+		Data:       NoData,
+		DirWatcher: &Inotify{Path: dir, Log: log},
+		Heartbeat:  func(time.Duration) {},
+	}, Settings{})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/required"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -21,56 +22,93 @@ import (
 // Agent reconciles one node. The methods of Requests may be called from any goroutine; all other methods must be
 // called from a single one.
 type Agent struct {
+	// These come from Dependencies, and must not be replaced.
 	Poller  *Poller
 	Rollout *rollout.Rollout
 	Store   *state.Store
 	Log     logrus.FieldLogger
-	// Fleet coordinates this node with the others. If it is nil, the node changes without a rollout slot.
-	Fleet Fleet
-	// PodStartTimes returns when Pods started; see health.Node.StartTimes. If it is nil, Pods with outdated certificates
-	// are not detected.
-	PodStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
-	// ObservePods returns the state of Pods; see health.Node.ObservePods. If it is nil, they are not checked between changes.
-	ObservePods func(context.Context, render.Manifests) ([]health.PodObservation, error)
-	// ReadDataStatus, if not nil, returns the state of etcd's database and its backups. It must not block.
-	ReadDataStatus func() DataStatus
-	// ReadKubeadmVersion returns the version that kubeadm has recorded; see health.Node. If it is nil, that is not checked.
-	ReadKubeadmVersion func(context.Context, render.Manifests) (string, error)
 
-	Settings
-	Hooks
-
+	// RollbackPollInterval is how often Git is polled for a fix during a rollback. Only the daemon sets it.
+	RollbackPollInterval time.Duration
 	// Requests receives operator commands.
 	Requests Requests
 
-	record    syncRecord
-	freshness freshness
-	drift     driftState
-	fix       fixAttempt
-	logged    logState
-	barrier   barrierState
-	merged    mergedSteps
-	pods      podWatch
-	// stepNameCheckedAt is when isStepRenamed last asked the other nodes.
-	stepNameCheckedAt time.Time
+	settings   Settings
+	node       Node
+	dataSource DataSource
+	dirWatcher DirWatcher
+	heartbeat  func(within time.Duration)
 
-	restart      restartState
-	certificates certificateState
-	kubeadm      kubeadmState
-	data         DataStatus
+	fleet        *fleetLink
+	barriers     *barrierGate
+	outage       *outageWatch
+	drift        *driftKeeper
+	freshness    *freshness
+	pods         *podWatch
+	standIns     *standInWatch
+	certificates *certificateWatch
+	kubeadm      *kubeadmWatch
 
-	ignoredFailure   ignoredFailure
-	hasNextStep      bool      // hasNextStep is true if the last sync has reached a step before the newest commit.
-	outageFix        string    // outageFix is the last commit that arrived while the only API server was down.
-	handledRetries   []string  // handledRetries are retried digests that could not be removed from retries.json.
-	nextFleetReport  time.Time // nextFleetReport is zero if the fleet has the current status.
-	nextStandInCheck time.Time // nextStandInCheck is zero if the node has no stand-ins.
+	statusSubscribers []func(current status.Node, synced bool)
+	startSubscribers  []func()
+
+	record  syncRecord
+	fix     fixAttempt
+	logged  logState
+	restart restartState
+	data    DataStatus
+
+	ignoredFailure ignoredFailure
+	hasNextStep    bool     // hasNextStep is true if the last sync has reached a step before the newest commit.
+	handledRetries []string // handledRetries are retried digests that could not be removed from retries.json.
+}
+
+// Dependencies holds what an Agent uses. Every field is required. A safeguard is turned off by the value that its comment names.
+type Dependencies struct {
+	Poller  *Poller
+	Rollout *rollout.Rollout
+	Store   *state.Store
+	Log     logrus.FieldLogger
+	// Fleet may be NoFleet, with which the node changes without a rollout slot.
+	Fleet Fleet
+	// Node may be Unobserved, with which nothing is checked between changes.
+	Node Node
+	// Data may be NoData.
+	Data       DataSource
+	DirWatcher DirWatcher
+	// Heartbeat feeds the watchdog with the longest time until the next call. Zero selects the default.
+	Heartbeat func(within time.Duration)
+}
+
+// Node observes the Pods and the cluster between changes; see health.Node.
+type Node interface {
+	ObservePods(ctx context.Context, installed render.Manifests) ([]health.PodObservation, error)
+	StartTimes(ctx context.Context, installed render.Manifests) (map[string]time.Time, error)
+	ReadKubeadmVersion(ctx context.Context, installed render.Manifests) (string, error)
+}
+
+// Unobserved is the Node of an agent without health checks. The observers recognize it, and never call it.
+var Unobserved Node = struct{ Node }{}
+
+// New returns an Agent. It panics if a dependency is missing, because that would turn a safeguard off.
+func New(d Dependencies, s Settings) *Agent {
+	required.Fields(d)
+	r := d.Rollout
+	a := &Agent{Poller: d.Poller, Rollout: r, Store: d.Store, Log: d.Log, settings: s, node: d.Node, dataSource: d.Data, dirWatcher: d.DirWatcher, heartbeat: d.Heartbeat}
+	a.fleet = &fleetLink{Fleet: d.Fleet, status: a.Status, poller: d.Poller, dir: r.Dir(), skew: r.Skew(), log: d.Log}
+	a.barriers = &barrierGate{neighbors: d.Fleet, isEnabled: a.fleet.isEnabled(), store: d.Store}
+	a.outage = &outageWatch{fleet: a.fleet, peers: r.Cluster().Peers, dir: r.Dir(), store: d.Store, log: d.Log}
+	a.drift = &driftKeeper{rollout: r, log: d.Log, isOnlyReported: s.ReportDrift}
+	a.freshness = &freshness{alarms: s.Alarms, store: d.Store, log: d.Log}
+	a.pods = &podWatch{node: d.Node, nodeName: d.Poller.Node.Name, rollout: r, drift: a.drift, fleet: a.fleet, store: d.Store, log: d.Log}
+	a.standIns = &standInWatch{manager: r.StandIns(), store: d.Store, log: d.Log, onChange: a.PublishProgress}
+	a.certificates = &certificateWatch{node: d.Node, rollout: r, stateDir: d.Store.Dir(), log: d.Log, restarts: s.RestartAfterRenewal, renewalDir: s.RenewalDir}
+	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log}
+	return a
 }
 
 // Settings configure an Agent.
 type Settings struct {
-	// RollbackPollInterval is how often Git is polled for a fix during a rollback. Zero disables these polls.
-	RollbackPollInterval time.Duration
 	// MaxPollDuration is the time that the watchdog allows for fetching and rendering a commit.
 	MaxPollDuration time.Duration
 	// ReportDrift leaves drift in place until there is a new revision.
@@ -79,28 +117,8 @@ type Settings struct {
 	RestartAfterRenewal bool
 	// RenewalDir is where perch renew-certificates stores its problems. If it is empty, they are not reported.
 	RenewalDir string
-	// ChecksHealth is false if health.mode is none.
-	ChecksHealth bool
 	// Alarms are the limits beyond which the newest commit counts as stale.
 	Alarms Alarms
-}
-
-// Hooks connect an Agent to its process. Each of them may be nil.
-type Hooks struct {
-	// OnSyncStart is called whenever a sync starts or restarts.
-	OnSyncStart func()
-	// Publish receives the node's status whenever it may have changed. synced is true at the end of a sync.
-	Publish func(current status.Node, synced bool)
-	// Heartbeat feeds the watchdog with the longest time until the next call. Zero selects the default.
-	Heartbeat func(within time.Duration)
-	// Watch replaces the inotify watch of the manifest directory. It calls onChange after each change, until ctx is done.
-	Watch func(ctx context.Context, onChange func())
-}
-
-func (h Hooks) feedWatchdog(within time.Duration) {
-	if h.Heartbeat != nil {
-		h.Heartbeat(within)
-	}
 }
 
 // now returns the current time with the precision of stored timestamps.

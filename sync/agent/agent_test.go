@@ -14,12 +14,9 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -52,7 +49,7 @@ type site struct {
 	log   logBuffer
 	judge func(health.DesiredState) error
 	node  node
-	*agent.Agent
+	wiring
 }
 
 // node answers a rollout as a test wants it.
@@ -60,6 +57,14 @@ type node struct {
 	rollout.UncheckedNode
 	answers, pull func(context.Context, render.Manifests) error
 	wait          func(context.Context, health.DesiredState) error
+	volumesInUse  func() ([]string, error)
+}
+
+func (n *node) VolumesInUse(ctx context.Context) ([]string, error) {
+	if n.volumesInUse == nil {
+		return n.UncheckedNode.VolumesInUse(ctx)
+	}
+	return n.volumesInUse()
 }
 
 func (n *node) CheckReachable(ctx context.Context, set render.Manifests) error {
@@ -94,8 +99,9 @@ func newSite(t *testing.T) *site {
 	s.dir = manifests
 	fine := func(context.Context, render.Manifests) error { return nil }
 	s.node = node{answers: fine, pull: fine, wait: func(_ context.Context, want health.DesiredState) error { return s.judge(want) }}
-	s.Agent = &agent.Agent{Poller: &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: manifests}, Store: store, Log: log,
-		Rollout: &rollout.Rollout{Dir: manifestdir.New(manifests), Store: store, Log: log, Node: &s.node}}
+	s.wiring = newWiring(t, manifests, source, store, log)
+	s.forRollout.Node = &s.node
+	s.rebuild()
 	return s
 }
 

@@ -28,6 +28,18 @@ const (
 	barrierWarningTTL = time.Hour
 )
 
+// barrierGate asks the other nodes whether a step of the route may begin.
+type barrierGate struct {
+	neighbors Neighbors
+	isEnabled bool // isEnabled is false on a node without rollout slots.
+	store     *state.Store
+
+	last   barrierState
+	merged mergedSteps
+	// stepNameCheckedAt is when isStepRenamed last asked the other nodes.
+	stepNameCheckedAt time.Time
+}
+
 // barrierState holds what the agent remembers about the last barriers that it has checked.
 type barrierState struct {
 	commit         string
@@ -44,21 +56,21 @@ func (a *Agent) currentPosition(req *request) position {
 	stored := a.Store.State()
 	at := a.Poller.readPosition(stored)
 	at.mustProceed = req.skipSlot
-	if a.Fleet != nil && stored.InProgress == nil {
-		at.cluster = a.Fleet
+	if a.fleet.isEnabled() && stored.InProgress == nil {
+		at.cluster = a.fleet
 	}
 	return at
 }
 
 // applyStep applies the revision of a poll, unless a barrier delays it.
 func (a *Agent) applyStep(ctx context.Context, req *request, commit PollResult) Result {
-	if a.isStepRenamed(ctx, req, commit, openBarrierTTL) {
+	if a.barriers.isStepRenamed(ctx, req, commit, openBarrierTTL) {
 		return Result{Outcome: lifecycle.Interrupted, Err: errSuperseded}
 	}
-	if err := a.checkStep(ctx, req, commit, openBarrierTTL); err != nil {
+	if err := a.barriers.checkStep(ctx, req, commit, openBarrierTTL); err != nil {
 		return a.fallBackToConfirmed(ctx, req, Result{Outcome: lifecycle.Held, Err: err})
 	}
-	a.merged.add(commit.Warnings())
+	a.barriers.merged.add(commit.Warnings())
 	before := newPosition(a.Store.State()).running
 	result := a.applyCommit(ctx, req, commit)
 	if len(commit.step.Steps) == 0 {
@@ -83,62 +95,62 @@ func (a *Agent) applyStep(ctx context.Context, req *request, commit PollResult) 
 // checkStep returns a *rollout.PreflightError if the revision of a poll must wait because of a barrier. It trusts an
 // earlier check that found the barriers open within maxAge. Nodes without rollout slots cannot see each other, so they
 // apply the steps in order without waiting.
-func (a *Agent) checkStep(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) error {
+func (g *barrierGate) checkStep(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) error {
 	barriers := commit.step.Barriers
 	switch {
 	case commit.step.undecided != nil:
 		return newUndecidedError(commit.Revision, commit.step.undecided)
-	case len(barriers) == 0, a.Fleet == nil, req.skipSlot:
+	case len(barriers) == 0, !g.isEnabled, req.skipSlot:
 		return nil
-	case a.barrier.commit != barriers[len(barriers)-1].Commit:
-		a.barrier = barrierState{commit: barriers[len(barriers)-1].Commit, firstCheckedAt: time.Now()}
+	case g.last.commit != barriers[len(barriers)-1].Commit:
+		g.last = barrierState{commit: barriers[len(barriers)-1].Commit, firstCheckedAt: time.Now()}
 	}
-	if age := time.Since(a.barrier.openAt); age >= 0 && age < maxAge {
+	if age := time.Since(g.last.openAt); age >= 0 && age < maxAge {
 		return nil
 	}
-	a.barrier.openAt = time.Time{}
+	g.last.openAt = time.Time{}
 	var allIgnored []string
 	for _, barrier := range barriers {
-		holder, ignored, err := a.Fleet.CheckBarrier(ctx, barrier)
+		holder, ignored, err := g.neighbors.CheckBarrier(ctx, barrier)
 		if err != nil {
 			return newUndecidedError(commit.Revision, &unreachableError{err})
 		}
 		if holder != nil {
-			interval := min(max(time.Since(a.barrier.firstCheckedAt)/4, minBarrierInterval), maxBarrierInterval)
+			interval := min(max(time.Since(g.last.firstCheckedAt)/4, minBarrierInterval), maxBarrierInterval)
 			reason := barrier.DescribeWait(commit.Revision.Commit, *holder)
 			return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckBarrier, Reason: reason, RetryAt: time.Now().Add(interval)}}
 		}
 		allIgnored = append(allIgnored, slices.DeleteFunc(ignored, containedIn(allIgnored))...)
 	}
-	a.barrier.openAt = time.Now()
-	a.barrier.ignored = allIgnored
+	g.last.openAt = time.Now()
+	g.last.ignored = allIgnored
 	return nil
 }
 
 // isStepRenamed reports whether other nodes now wait for this one to run a step by its alias, so that the route must be
 // planned again. It asks them at most once within maxAge.
-func (a *Agent) isStepRenamed(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) bool {
-	isAlone := req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil
+func (g *barrierGate) isStepRenamed(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) bool {
+	isAlone := req.skipSlot || !g.isEnabled || g.store.State().InProgress != nil
 	if isAlone || len(commit.step.UnusedAliases) == 0 || commit.step.undecided != nil {
 		return false
 	}
-	if age := time.Since(a.stepNameCheckedAt); age >= 0 && age < maxAge {
+	if age := time.Since(g.stepNameCheckedAt); age >= 0 && age < maxAge {
 		return false
 	}
-	a.stepNameCheckedAt = time.Now()
-	peers, err := a.Fleet.ListNodesDesiring(ctx, commit.step.UnusedAliases)
+	g.stepNameCheckedAt = time.Now()
+	peers, err := g.neighbors.ListNodesDesiring(ctx, commit.step.UnusedAliases)
 	return err == nil && commit.step.IsRenamed(peers)
 }
 
 // checkRouteIsCurrent returns errSuperseded if the other nodes have changed the route of a poll while it was waiting.
-func (a *Agent) checkRouteIsCurrent(ctx context.Context, req *request, commit PollResult) error {
-	if len(commit.step.Steps) > 0 && a.isStepRenamed(ctx, req, commit, 0) { // They may have blocked it under that name.
+func (g *barrierGate) checkRouteIsCurrent(ctx context.Context, req *request, commit PollResult) error {
+	if len(commit.step.Steps) > 0 && g.isStepRenamed(ctx, req, commit, 0) { // They may have blocked it under that name.
 		return errSuperseded
 	}
-	if !commit.step.DependsOnPeers() || req.skipSlot || a.Fleet == nil || a.Store.State().InProgress != nil {
+	if !commit.step.DependsOnPeers() || req.skipSlot || !g.isEnabled || g.store.State().InProgress != nil {
 		return nil
 	}
-	peers, err := a.Fleet.SamplePeers(ctx, commit.step.contested)
+	peers, err := g.neighbors.SamplePeers(ctx, commit.step.contested)
 	if err == nil && commit.step.IsOutdated(peers) {
 		return errSuperseded
 	}
@@ -170,15 +182,15 @@ func (m *mergedSteps) add(warnings []state.Warning) {
 	}
 }
 
-// barrierWarnings warns about merged steps, and about the nodes that a barrier has not waited for.
-func (a *Agent) barrierWarnings() (warnings []state.Warning) {
-	if time.Since(a.merged.addedAt) <= barrierWarningTTL {
-		warnings = slices.Clone(a.merged.warnings)
+// warnings warns about merged steps, and about the nodes that a barrier has not waited for.
+func (g *barrierGate) warnings() (warnings []state.Warning) {
+	if time.Since(g.merged.addedAt) <= barrierWarningTTL {
+		warnings = slices.Clone(g.merged.warnings)
 	}
-	if len(a.barrier.ignored) == 0 || time.Since(a.barrier.openAt) > barrierWarningTTL {
+	if len(g.last.ignored) == 0 || time.Since(g.last.openAt) > barrierWarningTTL {
 		return warnings
 	}
-	problem := fmt.Sprintf("the barrier %.12s does not wait for nodes whose perch does not recognize it, such as %s", a.barrier.commit, strings.Join(a.barrier.ignored, ", "))
+	problem := fmt.Sprintf("the barrier %.12s does not wait for nodes whose perch does not recognize it, such as %s", g.last.commit, strings.Join(g.last.ignored, ", "))
 	return append(warnings, state.NewWarnings(state.WarningCoordination, lifecycle.Advice{Problem: problem, Fix: "upgrade perch on them"})...)
 }
 

@@ -7,51 +7,60 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // certificateCheckInterval is the minimum time between two comparisons of the Pods with their certificates.
 const certificateCheckInterval = 50 * time.Second
 
-// certificateState tracks the Pods that started before their certificates were replaced.
-type certificateState struct {
+// certificateWatch tracks the Pods that started before their certificates were replaced.
+type certificateWatch struct {
+	node       Node
+	rollout    *rollout.Rollout
+	stateDir   string
+	renewalDir string
+	restarts   bool // restarts is true if those Pods are restarted automatically.
+	log        logrus.FieldLogger
+
 	usage     certificates.Usage
 	outdated  []certificates.OutdatedPod
 	checkedAt time.Time
 }
 
-// checkCertificates updates the outdated Pods. Unless force is true, it does nothing if it has done so recently. It
+// check updates the outdated Pods. Unless force is true, it does nothing if it has done so recently. It
 // reports whether the result has changed.
-func (a *Agent) checkCertificates(ctx context.Context, force bool) bool {
-	c := &a.certificates
+func (c *certificateWatch) check(ctx context.Context, force bool) bool {
 	isRecent := time.Since(c.checkedAt).Abs() < certificateCheckInterval
-	if a.PodStartTimes == nil || (isRecent && !force) {
+	if c.node == Unobserved || (isRecent && !force) {
 		return false
 	}
 	if c.checkedAt.IsZero() {
-		c.usage = certificates.ReadUsage(a.Store.Dir())
+		c.usage = certificates.ReadUsage(c.stateDir)
 	}
 	c.checkedAt = time.Now()
 	previous := c.outdated
 	c.outdated = nil
-	scan, err := a.Rollout.Dir.Scan()
+	scan, err := c.rollout.Dir().Scan()
 	if err != nil {
 		return len(previous) > 0 // The sync reports this error.
 	}
 	pods := slices.DeleteFunc(scan.Pods(), func(m render.Manifest) bool { return len(certificates.Find(render.Manifests{m})) == 0 })
 	var startTimes map[string]time.Time
 	if len(pods) > 0 {
-		if startTimes, err = a.PodStartTimes(ctx, pods); err != nil {
-			a.Log.WithError(err).Debug("failed to determine which certificates the Pods have started with")
+		if startTimes, err = c.node.StartTimes(ctx, pods); err != nil {
+			c.log.WithError(err).Debug("failed to determine which certificates the Pods have started with")
 			return len(previous) > 0
 		}
 	}
 	c.usage, c.outdated = c.usage.Observe(pods, startTimes, time.Now())
-	if err := c.usage.Save(a.Store.Dir()); err != nil {
-		a.Log.WithError(err).Debug("failed to record which certificates the Pods have started with")
+	if err := c.usage.Save(c.stateDir); err != nil {
+		c.log.WithError(err).Debug("failed to record which certificates the Pods have started with")
 	}
 	return !slices.EqualFunc(previous, c.outdated, func(a, b certificates.OutdatedPod) bool {
 		return a.Pod == b.Pod && a.Obstacle == b.Obstacle && slices.Equal(a.Files, b.Files)
@@ -60,9 +69,9 @@ func (a *Agent) checkCertificates(ctx context.Context, force bool) bool {
 
 // findRenewedPods returns the Pods that are to be restarted automatically. If one of them cannot be restarted yet, all
 // wait, so that a renewal causes one restart of the node rather than several.
-func (a *Agent) findRenewedPods() (pods []string, obstacle string) {
-	for _, outdated := range a.certificates.outdated {
-		if !a.restartsAutomatically(outdated.Pod) {
+func (c *certificateWatch) findRenewedPods() (pods []string, obstacle string) {
+	for _, outdated := range c.outdated {
+		if !c.restartsAutomatically(outdated.Pod) {
 			continue
 		}
 		pods = append(pods, outdated.Pod)
@@ -73,22 +82,22 @@ func (a *Agent) findRenewedPods() (pods []string, obstacle string) {
 	return pods, obstacle
 }
 
-func (a *Agent) restartsAutomatically(pod string) bool {
-	return a.RestartAfterRenewal && a.Rollout.OwnsPod(pod)
+func (c *certificateWatch) restartsAutomatically(pod string) bool {
+	return c.restarts && c.rollout.OwnsPod(pod)
 }
 
-// certificateWarnings returns the problems of recent renewals, and a warning for each outdated Pod that only an operator will
+// warnings returns the problems of recent renewals, and a warning for each outdated Pod that only an operator will
 // restart.
-func (a *Agent) certificateWarnings() (warnings []state.Warning) {
-	if a.RenewalDir != "" {
-		warnings = state.NewWarnings(state.WarningCertificates, certificates.ReadRenewalProblems(a.RenewalDir, time.Now()).Advice()...)
+func (c *certificateWatch) warnings() (warnings []state.Warning) {
+	if c.renewalDir != "" {
+		warnings = state.NewWarnings(state.WarningCertificates, certificates.ReadRenewalProblems(c.renewalDir, time.Now()).Advice()...)
 	}
-	for _, outdated := range a.certificates.outdated {
-		if a.restartsAutomatically(outdated.Pod) {
+	for _, outdated := range c.outdated {
+		if c.restartsAutomatically(outdated.Pod) {
 			continue
 		}
 		remedy := "restart it"
-		if a.Rollout.OwnsPod(outdated.Pod) {
+		if c.rollout.OwnsPod(outdated.Pod) {
 			remedy = "run `perch restart --pod " + outdated.Pod + "`, or set certificates.restart in the agent configuration"
 		}
 		problem := fmt.Sprintf("Pod %s started with an older version of %s", outdated.Pod, strings.Join(outdated.Files, ", "))

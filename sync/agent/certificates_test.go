@@ -12,6 +12,7 @@ import (
 func TestAgent_WarnsAboutRenewalProblems(t *testing.T) {
 	s := newSite(t)
 	s.RenewalDir = t.TempDir()
+	s.rebuild()
 	s.push("etcd:3.6.8")
 	s.sync(lifecycle.Confirmed)
 	syncWith := func(problems ...certificates.RenewalProblem) []state.Warning {

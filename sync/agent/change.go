@@ -46,7 +46,7 @@ func (a *Agent) resumeChange(ctx context.Context, req *request) Result {
 		_, err := a.Rollout.RollBack(fmt.Sprintf("an operator requested revision %s", pinned.Short()))
 		a.logged.rollback.logResult(ctx, a.Log, Result{Outcome: lifecycle.Failed, Err: err})
 	}
-	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Resume(ctx, a.rolloutOptions(req)) })
+	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Resume(ctx, a.rolloutOptions(req, nil)) })
 	a.logged.resume.logResult(ctx, a.Log, result)
 	return result
 }

@@ -22,7 +22,7 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 		a.record.fetch = commit.fetch
 	}
 	if commit.Revision.Commit != "" {
-		a.Rollout.ImageManager().SetDesired(commit.Revision)
+		a.Rollout.Images().SetDesired(commit.Revision)
 	}
 	// The block must end before the commit is recorded as desired. Otherwise a crash would publish that commit as blocked.
 	if commit.Err == nil {
@@ -30,7 +30,7 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 			return commit
 		}
 	}
-	a.noteOutageFix(ctx, a.record.last.Newest, commit)
+	a.outage.noteFix(ctx, a.record.last.Newest, commit)
 	a.recordCommit(ctx, commit)
 	commit.Err = errors.Join(commit.Err, a.Poller.accept(commit.fetch))
 	return commit
@@ -42,17 +42,17 @@ func (a *Agent) verifyCommitIsCurrent(ctx context.Context, req *request, commit 
 	if revision.Source != state.SourceGit { // This is a drift repair while the commit is waiting.
 		return nil
 	}
-	if err := a.checkStep(ctx, req, commit, minBarrierInterval); err != nil { // Another node may have been rolled back.
+	if err := a.barriers.checkStep(ctx, req, commit, minBarrierInterval); err != nil { // Another node may have been rolled back.
 		return err
 	}
-	if err := a.checkRouteIsCurrent(ctx, req, commit); err != nil {
+	if err := a.barriers.checkRouteIsCurrent(ctx, req, commit); err != nil {
 		return err
 	}
 	if last := a.record.fetch; last.commit != nil && time.Since(last.fetchedAt) < maxPollAge {
 		return nil
 	}
-	a.feedWatchdog(a.MaxPollDuration)
-	defer a.feedWatchdog(0)
+	a.heartbeat(a.settings.MaxPollDuration)
+	defer a.heartbeat(0)
 	fetch, err := a.Poller.fetchHead(ctx)
 	a.record.fetch = fetch
 	switch {

@@ -15,18 +15,29 @@ type DataStatus struct {
 	Warnings []state.Warning
 	// PodToDefragment is the etcd Pod that should be restarted so that it defragments its database, or empty.
 	PodToDefragment string
-	// RecordDefragmentation is called once the restart of PodToDefragment has started.
-	RecordDefragmentation func() error
 }
+
+// DataSource reports on etcd's database and its backups.
+type DataSource interface {
+	// ReadDataStatus must not block.
+	ReadDataStatus() DataStatus
+	// RecordDefragmentation is called once the restart of PodToDefragment has started.
+	RecordDefragmentation() error
+}
+
+// NoData is the DataSource of a node on which perch does not connect to etcd.
+var NoData DataSource = noData{}
+
+type noData struct{}
+
+func (noData) ReadDataStatus() DataStatus   { return DataStatus{} }
+func (noData) RecordDefragmentation() error { return nil }
 
 // refreshDataStatus reads the DataStatus, and reports whether it has news for the notifications or for other nodes. The
 // next poll may be a day away. A sync must follow, because only its end sends the news.
 func (a *Agent) refreshDataStatus() bool {
-	if a.ReadDataStatus == nil {
-		return false
-	}
 	previous := a.data
-	a.data = a.ReadDataStatus()
+	a.data = a.dataSource.ReadDataStatus()
 	isSame := func(a, b state.Warning) bool { return normalizeMessage(a.Message) == normalizeMessage(b.Message) }
 	needsRestart := a.data.PodToDefragment != previous.PodToDefragment
 	return needsRestart || a.data.Backups.Times() != previous.Backups.Times() || !slices.EqualFunc(a.data.Warnings, previous.Warnings, isSame)
@@ -35,10 +46,7 @@ func (a *Agent) refreshDataStatus() bool {
 // planDefragmentation returns the restart that defragments etcd, or nil. It is never urgent, so it does not follow a change
 // in the same sync, and leaves an unhealthy node alone.
 func (a *Agent) planDefragmentation(synced Result) *rollout.Restart {
-	if a.ReadDataStatus == nil {
-		return nil
-	}
-	data := a.ReadDataStatus()
+	data := a.dataSource.ReadDataStatus()
 	if data.PodToDefragment == "" || !a.Rollout.OwnsPod(data.PodToDefragment) || a.Store.State().InProgress != nil {
 		return nil
 	}
@@ -51,7 +59,7 @@ func (a *Agent) planDefragmentation(synced Result) *rollout.Restart {
 		Trigger: state.Trigger{Kind: state.TriggerDefragmentation},
 		Windows: a.restart.windows,
 		OnStart: func() {
-			if err := data.RecordDefragmentation(); err != nil {
+			if err := a.dataSource.RecordDefragmentation(); err != nil {
 				a.Log.WithError(err).Warn("failed to record the defragmentation")
 			}
 		},

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
+	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 )
 
 // Another tool may keep changing a manifest, and each repair restarts the Pod. The first repair therefore starts
@@ -21,8 +23,13 @@ const (
 	repairBackoffResetDelay = time.Hour
 )
 
-// driftState tracks manual edits of manifests and mounted files.
-type driftState struct {
+// driftKeeper tracks manual edits of manifests and mounted files, and decides when they are repaired.
+type driftKeeper struct {
+	rollout        *rollout.Rollout
+	log            logrus.FieldLogger
+	isOnlyReported bool
+
+	pruneError string            // pruneError is the last error of a prune that was logged.
 	manifests  []string          // manifests describes each difference from the confirmed revision.
 	volumes    []string          // volumes describes each edited volume that is left in place.
 	volumePods []string          // volumePods lists the Pods that mount those volumes.
@@ -34,13 +41,13 @@ type driftState struct {
 }
 
 // all returns the drift in manifests and volumes, as the status shows it.
-func (d *driftState) all() []string { return slices.Concat(d.manifests, d.volumes) }
+func (d *driftKeeper) all() []string { return slices.Concat(d.manifests, d.volumes) }
 
-func (d *driftState) isRepairDue() bool { return len(d.all()) > 0 && time.Now().After(d.nextRepair) }
+func (d *driftKeeper) isRepairDue() bool { return len(d.all()) > 0 && time.Now().After(d.nextRepair) }
 
 // repairBackoffEnd returns when a repair that is waiting for its backoff becomes due, or zero if there is none.
-func (a *Agent) repairBackoffEnd() time.Time {
-	if d := &a.drift; !a.ReportDrift && len(d.manifests) > 0 && d.nextRepair.After(d.checkedAt) {
+func (d *driftKeeper) repairBackoffEnd() time.Time {
+	if !d.isOnlyReported && len(d.manifests) > 0 && d.nextRepair.After(d.checkedAt) {
 		return d.nextRepair
 	}
 	return time.Time{}
@@ -52,9 +59,9 @@ func (a *Agent) reconcileDrift(ctx context.Context) Result {
 	repairCtx, supersede := a.Requests.withCancel(ctx)
 	defer supersede(nil)
 	a.Rollout.RemoveRehearsalLeftovers()
-	a.restoreVolumes(repairCtx)
-	a.repairUpgrades()
-	a.repairVolumes(false) //nolint:errcheck // Only a forced repair can fail.
+	a.drift.restoreVolumes(repairCtx)
+	a.Rollout.Repairer().Repair()
+	a.drift.repairVolumes(false) //nolint:errcheck // Only a forced repair can fail.
 	result := a.repairManifests(repairCtx, &request{trigger: TriggerDrift, supersede: supersede})
 	if result.isSuperseded() {
 		result.Outcome = lifecycle.Interrupted
@@ -75,51 +82,50 @@ func (a *Agent) fallBackToConfirmed(ctx context.Context, req *request, failure R
 
 // repairManifests restores the manifests of the confirmed revision, unless drift is to be left in place.
 func (a *Agent) repairManifests(ctx context.Context, req *request) Result {
-	a.detectDrift(ctx)
-	if len(a.drift.manifests) == 0 || a.shouldLeaveDrift(req) {
+	a.drift.detect(ctx)
+	if len(a.drift.manifests) == 0 || a.drift.shouldLeave(req) {
 		return unchanged
 	}
-	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.RepairDrift(ctx, a.rolloutOptions(req)) })
+	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.RepairDrift(ctx, a.rolloutOptions(req, nil)) })
 	a.logged.repair.logResult(ctx, a.Log, result)
-	a.recordRepairAttempt(ctx, result)
+	a.drift.recordRepairAttempt(ctx, result)
 	return result
 }
 
-// detectDrift scans the manifest directory, and logs edits that were not there at the last scan.
-func (a *Agent) detectDrift(ctx context.Context) {
-	found, err := a.Rollout.DetectDrift(ctx)
+// detect scans the manifest directory, and logs edits that were not there at the last scan.
+func (d *driftKeeper) detect(ctx context.Context) {
+	found, err := d.rollout.DetectDrift(ctx)
 	if err != nil {
 		return // The next change reports the error.
 	}
-	a.logUnmanagedFiles(found.Unmanaged)
+	d.logUnmanagedFiles(found.Unmanaged)
 	for _, change := range found.Changes {
 		switch {
-		case slices.Contains(a.drift.manifests, change):
+		case slices.Contains(d.manifests, change):
 		case slices.Contains(found.Versions, change):
-			a.Log.WithField("drift", change).Warn("a control-plane version was changed outside of perch, and the node keeps it; " + rollout.ManualUpgradeAdvice)
+			d.log.WithField("drift", change).Warn("a control-plane version was changed outside of perch, and the node keeps it; " + upgraderepair.Advice)
 		default:
-			a.Log.WithField("drift", change).Warn("detected drift in a manifest")
+			d.log.WithField("drift", change).Warn("detected drift in a manifest")
 		}
 	}
-	if len(found.Changes) == 0 && len(a.drift.manifests) > 0 {
-		a.Log.Info("the manifests match the confirmed revision again")
+	if len(found.Changes) == 0 && len(d.manifests) > 0 {
+		d.log.Info("the manifests match the confirmed revision again")
 	}
-	a.drift.manifests = found.Changes
+	d.manifests = found.Changes
 }
 
-// shouldLeaveDrift reports whether drift stays in place, because of the backoff or because it is only reported.
-func (a *Agent) shouldLeaveDrift(req *request) bool {
-	return !req.forceRepair && (a.ReportDrift || time.Now().Before(a.drift.nextRepair))
+// shouldLeave reports whether drift stays in place, because of the backoff or because it is only reported.
+func (d *driftKeeper) shouldLeave(req *request) bool {
+	return !req.forceRepair && (d.isOnlyReported || time.Now().Before(d.nextRepair))
 }
 
 // recordRepairAttempt extends the backoff after a change that started while the manifests had drifted.
-func (a *Agent) recordRepairAttempt(ctx context.Context, result Result) {
-	d := &a.drift
+func (d *driftKeeper) recordRepairAttempt(ctx context.Context, result Result) {
 	if len(d.manifests) == 0 || !result.hasChangedNode() {
 		return
 	}
 	d.manifests = nil
-	if remaining, err := a.Rollout.DetectDrift(ctx); err == nil {
+	if remaining, err := d.rollout.DetectDrift(ctx); err == nil {
 		d.manifests = remaining.Versions
 	}
 	if d.backoff == nil || time.Since(d.nextRepair) > repairBackoffResetDelay {
@@ -129,11 +135,11 @@ func (a *Agent) recordRepairAttempt(ctx context.Context, result Result) {
 }
 
 // logUnmanagedFiles logs the unmanaged files that have appeared since the last scan.
-func (a *Agent) logUnmanagedFiles(current map[string]string) {
+func (d *driftKeeper) logUnmanagedFiles(current map[string]string) {
 	for _, file := range slices.Sorted(maps.Keys(current)) {
-		if a.drift.unmanaged != nil && a.drift.unmanaged[file] != current[file] {
-			a.Log.WithField("file", file).Warnf("ignoring an unmanaged file in staticPodPath: it %s", current[file])
+		if d.unmanaged != nil && d.unmanaged[file] != current[file] {
+			d.log.WithField("file", file).Warnf("ignoring an unmanaged file in staticPodPath: it %s", current[file])
 		}
 	}
-	a.drift.unmanaged = current
+	d.unmanaged = current
 }

@@ -109,6 +109,7 @@ func (s *site) lastSync() state.LastSync {
 func TestDriftThatIsOnlyToBeReportedStaysUntilThereIsANewRevision(t *testing.T) {
 	s := newSite(t)
 	s.ReportDrift = true
+	s.rebuild()
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.edit("etcd.yaml", "broken: [")

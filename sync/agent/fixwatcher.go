@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -25,16 +24,16 @@ type fixWatcher struct {
 	poller   *Poller
 	rollout  *rollout.Rollout
 	store    *state.Store
-	fleet    Fleet // fleet is nil if other nodes cannot object to a fix.
+	fleet    Fleet // fleet is NoFleet if other nodes cannot object to a fix.
 	log      logrus.FieldLogger
 	interval time.Duration
 	attempt  *fixAttempt // attempt belongs to the watcher until it is stopped.
 }
 
 func (a *Agent) newFixWatcher(req *request) *fixWatcher {
-	w := &fixWatcher{poller: a.Poller, rollout: a.Rollout, store: a.Store, log: a.Log, interval: a.RollbackPollInterval, attempt: &a.fix}
+	w := &fixWatcher{poller: a.Poller, rollout: a.Rollout, store: a.Store, fleet: NoFleet, log: a.Log, interval: a.RollbackPollInterval, attempt: &a.fix}
 	if !req.skipSlot {
-		w.fleet = a.Fleet
+		w.fleet = a.fleet.Fleet
 	}
 	return w
 }
@@ -45,9 +44,7 @@ func (w *fixWatcher) start(ctx context.Context, supersede context.CancelCauseFun
 	if w.interval == 0 {
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
+	return wait.Go(ctx, func(ctx context.Context) {
 		for wait.Sleep(ctx, w.interval) {
 			if fix, ok := w.findFix(ctx); ok {
 				w.attempt.isUsed = true
@@ -58,10 +55,6 @@ func (w *fixWatcher) start(ctx context.Context, supersede context.CancelCauseFun
 			}
 		}
 	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }
 
 // findFix returns a revision that is ready to replace the rollback in progress, if there is one.
@@ -75,7 +68,7 @@ func (w *fixWatcher) findFix(ctx context.Context) (state.Revision, bool) {
 		return state.Revision{}, false
 	}
 	// The images are pulled while the rollback continues, so that a slow pull does not prolong the outage.
-	if w.rollout.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(fix.Manifests), failing.HasManifest)) != nil {
+	if w.rollout.Images().PullConcurrently(ctx, slices.DeleteFunc(slices.Clone(fix.Manifests), failing.HasManifest)) != nil {
 		return state.Revision{}, false
 	}
 	return fix, !w.isOpposedByFleet(ctx, fix)
@@ -96,7 +89,7 @@ func (w *fixWatcher) loadCandidate(ctx context.Context, failing *rollout.Rollbac
 // isOpposedByFleet reports whether another node has blocked a commit or is backing off from it. A backoff is enough
 // here, because the rollback will probably succeed. Other nodes cannot object to a pinned revision.
 func (w *fixWatcher) isOpposedByFleet(ctx context.Context, fix state.Revision) bool {
-	if w.fleet == nil || fix.Source != state.SourceGit {
+	if w.fleet == NoFleet || fix.Source != state.SourceGit {
 		return false
 	}
 	return w.fleet.CheckFix(ctx, status.Node{Desired: &fix.Origin, Place: &fix.Place}) != nil

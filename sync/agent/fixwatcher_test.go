@@ -73,7 +73,7 @@ func TestAWayBackIsNotLeftForACommitThatCannotBeTried(t *testing.T) {
 		"a guard refuses it":                func(s *site) { s.push("registry.k8s.io/etcd:3.6.16-0") },
 		"it is the one that is rolled back": func(s *site) { s.push("etcd:bad") },
 		"another node has blocked it": func(s *site) {
-			s.Fleet.(*others).objects(&rule.RefusedError{Reason: "node b has blocked it"})
+			s.forAgent.Fleet.(*others).objects(&rule.RefusedError{Reason: "node b has blocked it"})
 			s.push("etcd:bad-too")
 		},
 	} {

@@ -3,12 +3,15 @@ package agent
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
+
+	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -28,9 +31,26 @@ type Fleet interface {
 	MayHoldSlot() bool
 }
 
+// NoFleet is the Fleet of a node without rollout slots. The agent recognizes it, and never calls it.
+var NoFleet Fleet = struct{ Fleet }{}
+
+// fleetLink speaks for this node in the fleet.
+type fleetLink struct {
+	Fleet
+	status func() status.Node
+	poller *Poller
+	dir    *manifestdir.Dir
+	skew   *rollout.SkewChecker
+	log    logrus.FieldLogger
+
+	nextReport time.Time // nextReport is zero if the fleet has the current status.
+}
+
+func (f *fleetLink) isEnabled() bool { return f.Fleet != NoFleet }
+
 // statusWithDesired returns the node's status with a desired revision that may not be recorded yet.
-func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
-	current := a.fleetStatus()
+func (f *fleetLink) statusWithDesired(desired state.Revision) status.Node {
+	current := f.statusWithVersions()
 	current.Desired = &desired.Origin
 	current.Place = &desired.Place
 	current.LaterCommits = desired.LaterCommits
@@ -39,23 +59,12 @@ func (a *Agent) statusWithDesired(desired state.Revision) status.Node {
 	return current
 }
 
-// acquireSlot requests a rollout slot for a revision.
-func (a *Agent) acquireSlot(ctx context.Context, desired state.Revision, changesEtcd bool) error {
-	current := a.statusWithDesired(desired)
-	current.Wait = &state.Wait{Check: lifecycle.CheckSlot}
-	err := a.Fleet.Acquire(ctx, current, changesEtcd)
-	if retry, ok := errors.AsType[*rule.RetryAfterError](err); ok {
-		return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
-	}
-	return err
-}
-
-// checkBlockedByFleet returns an error if another node has blocked a revision that is meant to fix this node. A
+// checkBlocked returns an error if another node has blocked a revision that is meant to fix this node. A
 // backoff on another node does not count, because this node is already down.
-func (a *Agent) checkBlockedByFleet(ctx context.Context, desired state.Revision) error {
-	err := a.Fleet.CheckFix(ctx, a.statusWithDesired(desired))
-	if !a.nextFleetReport.IsZero() { // The fix takes minutes, and later groups wait only for nodes that have reported.
-		a.reportToFleet(ctx)
+func (f *fleetLink) checkBlocked(ctx context.Context, desired state.Revision) error {
+	err := f.CheckFix(ctx, f.statusWithDesired(desired))
+	if !f.nextReport.IsZero() { // The fix takes minutes, and later groups wait only for nodes that have reported.
+		f.report(ctx)
 	}
 	if errors.As(err, new(*rule.RetryAfterError)) {
 		return nil
@@ -63,38 +72,38 @@ func (a *Agent) checkBlockedByFleet(ctx context.Context, desired state.Revision)
 	return err
 }
 
-// reportToFleet publishes the node's status to the fleet, and releases its slot if the change has finished.
-func (a *Agent) reportToFleet(ctx context.Context) {
-	if a.Fleet == nil || ctx.Err() != nil {
+// report publishes the node's status to the fleet, and releases its slot if the change has finished.
+func (f *fleetLink) report(ctx context.Context) {
+	if !f.isEnabled() || ctx.Err() != nil {
 		return
 	}
-	a.nextFleetReport = time.Time{}
-	if retryAfter := a.Fleet.SyncStatus(ctx, a.fleetStatus()); retryAfter > 0 {
-		a.nextFleetReport = time.Now().Add(retryAfter)
+	f.nextReport = time.Time{}
+	if retryAfter := f.SyncStatus(ctx, f.statusWithVersions()); retryAfter > 0 {
+		f.nextReport = time.Now().Add(retryAfter)
 	}
 }
 
 // reportShutdown tells the fleet that the Pods are no longer watched, so that the agent's silence is not taken for health.
-func (a *Agent) reportShutdown(ctx context.Context) {
-	if a.Fleet == nil {
+func (f *fleetLink) reportShutdown(ctx context.Context) {
+	if !f.isEnabled() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownReportTimeout)
 	defer cancel()
-	if err := a.Fleet.ReportShutdown(ctx); err != nil {
-		a.Log.WithError(err).Debug("failed to report the shutdown to the cluster")
+	if err := f.ReportShutdown(ctx); err != nil {
+		f.log.WithError(err).Debug("failed to report the shutdown to the cluster")
 	}
 }
 
-// retryFleetReport repeats a report that has failed, once that is due.
-func (a *Agent) retryFleetReport(ctx context.Context) {
-	dueAt := a.nextFleetReport
+// retryReport repeats a report that has failed, once that is due.
+func (f *fleetLink) retryReport(ctx context.Context) {
+	dueAt := f.nextReport
 	if !isDue(dueAt) {
 		return
 	}
-	a.reportToFleet(ctx)
+	f.report(ctx)
 	if ctx.Err() != nil {
-		a.nextFleetReport = dueAt
+		f.nextReport = dueAt
 	}
 }
 
@@ -102,36 +111,45 @@ func (a *Agent) retryFleetReport(ctx context.Context) {
 // and other nodes may be about to begin the same revision.
 //
 // stop lets a request finish, because the API server could apply an abandoned one after the report of the result.
-func (a *Agent) publishRollback(ctx context.Context) (stop func()) {
-	fleet, current := a.Fleet, a.fleetStatus()
-	retryCtx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
+func (f *fleetLink) publishRollback(ctx context.Context) (stop func()) {
+	if !f.isEnabled() {
+		return func() {}
+	}
+	fleet, current := f.Fleet, f.statusWithVersions()
+	return wait.Go(ctx, func(retryCtx context.Context) {
 		for retryAfter := fleet.SyncStatus(ctx, current); retryAfter > 0 && wait.Sleep(retryCtx, retryAfter); {
 			retryAfter = fleet.SyncStatus(ctx, current)
 		}
 	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }
 
 // FlushStatus retries an unsent report until the fleet has it or ctx is done, and reports whether it succeeded.
 // `perch once` calls it before it exits, because other nodes may be waiting for this node's status or slot.
 func (a *Agent) FlushStatus(ctx context.Context, outcome lifecycle.Outcome) bool {
-	if a.nextFleetReport.IsZero() {
+	if a.fleet.nextReport.IsZero() {
 		return true
 	}
-	if result := (Result{Outcome: outcome}); !result.isFinished() && !a.Fleet.MayHoldSlot() {
+	if result := (Result{Outcome: outcome}); !result.isFinished() && !a.fleet.MayHoldSlot() {
 		return true
 	}
 	a.Log.Info("reporting the result to the cluster before exiting")
-	for !a.nextFleetReport.IsZero() {
-		if !wait.Sleep(ctx, time.Until(a.nextFleetReport)) {
+	for !a.fleet.nextReport.IsZero() {
+		if !wait.Sleep(ctx, time.Until(a.fleet.nextReport)) {
 			return false
 		}
-		a.reportToFleet(ctx)
+		a.fleet.report(ctx)
 	}
 	return true
+}
+
+// statusWithVersions returns the node's status with the versions that other nodes need. They come from the manifest directory,
+// which includes manual upgrades and unmanaged Pods.
+func (f *fleetLink) statusWithVersions() status.Node {
+	current := f.status()
+	if scan, err := f.dir.Scan(); err == nil {
+		current.Kubernetes = guard.DescribeKubernetes(scan.Pods())
+		commit, _ := f.poller.latest()
+		current.Versions = f.skew.PublishedVersions(scan.Pods(), commit.Revision.Manifests)
+	}
+	return current
 }

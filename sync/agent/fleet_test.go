@@ -38,7 +38,8 @@ func (o *others) MayHoldSlot() bool { return o.holds }
 
 func (s *site) others() *others {
 	o := &others{again: func() time.Duration { return 0 }}
-	s.Fleet = o
+	s.forAgent.Fleet = o
+	s.rebuild()
 	return o
 }
 

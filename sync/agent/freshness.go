@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -17,57 +19,61 @@ type Alarms struct {
 	Age time.Duration
 }
 
-// freshness holds what the alarms need to remember between syncs.
+// freshness raises the alarms.
 type freshness struct {
+	alarms Alarms
+	store  *state.Store
+	log    logrus.FieldLogger
+
 	newest      *commitInfo // newest is the last commit that this process has accepted.
 	loggedAlarm string
 }
 
-// updateFreshness records when source.url last offered an acceptable commit, and raises the alarm if that was too long
+// update records when source.url last offered an acceptable commit, and raises the alarm if that was too long
 // ago. A commit from a mirror is applied, but only source.url can show that no newer one exists.
-func (a *Agent) updateFreshness() {
-	last, fetch := &a.record.last, a.record.fetch
+func (f *freshness) update(record *syncRecord) {
+	last, fetch := &record.last, record.fetch
 	var fallback error
-	if a.freshness.newest != nil {
-		fallback = a.freshness.newest.fallback
+	if f.newest != nil {
+		fallback = f.newest.fallback
 	}
-	last.VerifiedAt = a.record.verifiedAt
+	last.VerifiedAt = record.verifiedAt
 	if fetch.commit != nil {
-		a.logFallback(fallback, fetch.commit.fallback)
+		f.logFallback(fallback, fetch.commit.fallback)
 		fallback = fetch.commit.fallback
 		if fallback == nil {
 			last.VerifiedAt = now()
 		}
-		a.freshness.newest = fetch.commit
+		f.newest = fetch.commit
 	}
-	if newest := a.freshness.newest; newest != nil && newest.lastChange == last.Commit {
+	if newest := f.newest; newest != nil && newest.lastChange == last.Commit {
 		last.Signer = newest.signer
 	}
-	last.MissedPolls = countMissedPolls(a.Store.LastSync().MissedPolls, fetch)
+	last.MissedPolls = countMissedPolls(f.store.LastSync().MissedPolls, fetch)
 	if fetch.commit != nil || !fetch.isComplete { // Otherwise the mirrors failed too, and the sync's error reports that.
 		last.Fallback = errorText(fallback)
 		last.FallbackRefusal = refusalOfError(fallback)
 	}
-	last.Alarm = a.alarmMessage()
+	last.Alarm = f.alarmMessage(*last)
 	switch {
-	case last.Alarm != "" && last.Alarm != a.freshness.loggedAlarm:
-		a.Log.Error(last.Alarm)
-	case last.Alarm == "" && a.freshness.loggedAlarm != "":
-		a.Log.Info("the source is up to date again")
+	case last.Alarm != "" && last.Alarm != f.loggedAlarm:
+		f.log.Error(last.Alarm)
+	case last.Alarm == "" && f.loggedAlarm != "":
+		f.log.Info("the source is up to date again")
 	}
-	a.freshness.loggedAlarm = last.Alarm
+	f.loggedAlarm = last.Alarm
 }
 
 // logFallback logs when the agent switches to a mirror, and when it switches back.
-func (a *Agent) logFallback(previous, current error) {
+func (f *freshness) logFallback(previous, current error) {
 	switch {
 	case normalizeMessage(errorText(current)) == normalizeMessage(errorText(previous)):
 	case current == nil:
-		a.Log.Info("switched back from a mirror to source.url")
+		f.log.Info("switched back from a mirror to source.url")
 	case isRefusedBySource(current):
-		a.Log.Errorf("using a mirror because the commit from source.url was refused: %v", current)
+		f.log.Errorf("using a mirror because the commit from source.url was refused: %v", current)
 	default:
-		a.Log.Warnf("using a mirror because fetching from source.url failed: %v", current)
+		f.log.Warnf("using a mirror because fetching from source.url failed: %v", current)
 	}
 }
 
@@ -84,9 +90,9 @@ func countMissedPolls(previous int, fetch fetchResult) int {
 }
 
 // alarmMessage returns the message of the active alarm, or an empty string. The message is the same at each poll.
-func (a *Agent) alarmMessage() string {
-	last, newest := a.record.last, a.freshness.newest
-	isUnverified := a.Alarms.Unverified > 0 && !last.VerifiedAt.IsZero() && time.Since(last.VerifiedAt) > a.Alarms.Unverified
+func (f *freshness) alarmMessage(last state.LastSync) string {
+	newest := f.newest
+	isUnverified := f.alarms.Unverified > 0 && !last.VerifiedAt.IsZero() && time.Since(last.VerifiedAt) > f.alarms.Unverified
 	// A node that was powered off for days gets a second poll, because its network may not be up for the first.
 	if isUnverified && last.MissedPolls > 1 {
 		problem := "no acceptable commit has been fetched"
@@ -96,17 +102,17 @@ func (a *Agent) alarmMessage() string {
 			details = "the reason for using the mirror"
 		}
 		return fmt.Sprintf("%s since %s, more than %s ago (source.alarms.unverified); this node may be missing fixes; see %s in `perch status`",
-			problem, last.VerifiedAt.Format(time.RFC3339), a.Alarms.Unverified, details)
+			problem, last.VerifiedAt.Format(time.RFC3339), f.alarms.Unverified, details)
 	}
 	switch {
-	case a.Alarms.Age == 0:
+	case f.alarms.Age == 0:
 		return ""
 	case newest == nil: // The commit that an earlier process fetched may still be the newest.
-		return a.Store.LastSync().Alarm
-	case time.Since(newest.time) > a.Alarms.Age:
+		return f.store.LastSync().Alarm
+	case time.Since(newest.time) > f.alarms.Age:
 		return fmt.Sprintf("the newest commit, %s, dates from %s and is older than %s (source.alarms.age); "+
 			"newer commits may be withheld from this node; compare it with the repository, or push a commit",
-			state.Origin{Commit: newest.hash}.ShortCommit(), newest.time.UTC().Format(time.RFC3339), a.Alarms.Age)
+			state.Origin{Commit: newest.hash}.ShortCommit(), newest.time.UTC().Format(time.RFC3339), f.alarms.Age)
 	default:
 		return ""
 	}

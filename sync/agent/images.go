@@ -4,20 +4,19 @@ import (
 	"context"
 	"slices"
 
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // maintainImages keeps the images of the stand-ins on the node, and publishes changes of the image warnings without
 // waiting for the next sync.
 func (a *Agent) maintainImages(ctx context.Context) {
-	if hasPulled := a.Rollout.ImageManager().MaintainImages(ctx, rollout.Options{CheckStandIns: a.checkStandIns}); hasPulled {
+	if hasPulled := a.Rollout.MaintainImages(ctx, caller{agent: a, isAlone: func() bool { return false }}); hasPulled {
 		a.clearProgress()
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	current := a.Rollout.ImageManager().ImageWarnings()
+	current := a.Rollout.Images().Warnings()
 	warnings := slices.DeleteFunc(slices.Clone(a.record.last.Warnings), isImageWarning)
 	warnings = append(warnings, current...)
 	if slices.Equal(warnings, a.record.last.Warnings) {

@@ -24,7 +24,8 @@ func (unverifiedImageNode) FindMissingImages(_ context.Context, set render.Manif
 
 func TestAgent_ReportsImageWarningOnce(t *testing.T) {
 	s := newSite(t)
-	s.Rollout.Node = unverifiedImageNode{}
+	s.forRollout.Node = unverifiedImageNode{}
+	s.rebuild()
 	var published []state.Warning
 	s.Publish = func(current status.Node, _ bool) {
 		if current.LastSync != nil {

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -24,24 +26,28 @@ const (
 	kubeadmRecheckInterval = 5 * time.Minute
 )
 
-// kubeadmState holds the result of the last comparison of kubeadm's recorded version with the API server.
-type kubeadmState struct {
+// kubeadmWatch compares kubeadm's recorded version with the API server.
+type kubeadmWatch struct {
+	node  Node
+	dir   *manifestdir.Dir
+	store *state.Store
+	log   logrus.FieldLogger
+
 	checkedAt time.Time
 	warnings  []state.Warning
 }
 
-// checkKubeadm compares the versions if that is due, and reports whether a warning was added or removed.
-func (a *Agent) checkKubeadm(ctx context.Context) bool {
-	k := &a.kubeadm
+// check compares the versions if that is due, and reports whether a warning was added or removed.
+func (k *kubeadmWatch) check(ctx context.Context) bool {
 	interval := kubeadmCheckInterval
 	if len(k.warnings) > 0 {
 		interval = kubeadmRecheckInterval
 	}
 	isRecent := time.Since(k.checkedAt).Abs() < interval
-	if a.ReadKubeadmVersion == nil || isRecent || ctx.Err() != nil || a.Store.State().InProgress != nil {
+	if k.node == Unobserved || isRecent || ctx.Err() != nil || k.store.State().InProgress != nil {
 		return false
 	}
-	scan, err := a.Rollout.Dir.Scan()
+	scan, err := k.dir.Scan()
 	if err != nil {
 		return false // The sync reports the error.
 	}
@@ -52,7 +58,7 @@ func (a *Agent) checkKubeadm(ctx context.Context) bool {
 	if server == nil {
 		return hadWarning
 	}
-	lag := a.updateKubeadmLag(ctx, scan.Pods(), server.EffectiveVersion())
+	lag := k.updateLag(ctx, scan.Pods(), server.EffectiveVersion())
 	if lag.Recorded != "" && time.Since(lag.Since) >= kubeadmLagTimeout {
 		k.warnings = state.NewWarnings(state.WarningUpgrade, adviseOnKubeadmLag(lag.Recorded, *server))
 	}
@@ -68,12 +74,12 @@ func findVersionedAPIServer(installed render.Manifests) *controlplane.Component 
 	return nil
 }
 
-// updateKubeadmLag returns the current lag, or the zero value. If kubeadm's version cannot be read, the stored one applies.
-func (a *Agent) updateKubeadmLag(ctx context.Context, installed render.Manifests, effective *version.Version) state.KubeadmLag {
-	stored := state.ReadKubeadmLag(a.Store.Dir())
-	recorded, err := a.ReadKubeadmVersion(ctx, installed)
+// updateLag returns the current lag, or the zero value. If kubeadm's version cannot be read, the stored one applies.
+func (k *kubeadmWatch) updateLag(ctx context.Context, installed render.Manifests, effective *version.Version) state.KubeadmLag {
+	stored := state.ReadKubeadmLag(k.store.Dir())
+	recorded, err := k.node.ReadKubeadmVersion(ctx, installed)
 	if err != nil {
-		a.Log.WithError(err).Debug("failed to read kubeadm's version")
+		k.log.WithError(err).Debug("failed to read kubeadm's version")
 		recorded = stored.Recorded
 	}
 	var lag state.KubeadmLag
@@ -83,8 +89,8 @@ func (a *Agent) updateKubeadmLag(ctx context.Context, installed render.Manifests
 	if lag.Recorded == stored.Recorded && !stored.Since.After(time.Now()) { // The clock may have been set back.
 		return stored
 	}
-	if err := state.SaveKubeadmLag(a.Store.Dir(), lag); err != nil {
-		a.Log.WithError(err).Debug("failed to record kubeadm's version")
+	if err := state.SaveKubeadmLag(k.store.Dir(), lag); err != nil {
+		k.log.WithError(err).Debug("failed to record kubeadm's version")
 	}
 	return lag
 }

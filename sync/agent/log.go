@@ -18,11 +18,9 @@ const waitLogInterval = 10 * time.Minute
 
 // logState remembers what has been logged, so that a lasting problem is not logged again at every poll.
 type logState struct {
-	outageFix                             string // outageFix is the last commit that was allowed to proceed without a slot.
 	rollback, resume, pin, commit, repair resultLogger
 
 	warnings      []state.Warning
-	pruneError    string
 	isDegraded    bool
 	hasSaveFailed bool
 }

@@ -55,7 +55,8 @@ func TestAnUrgentCommitPassesAWindowIfItsFleetFileAllowsIt(t *testing.T) {
 func TestAWindowIsNotMissedForAGitServerThatIsDownAsItOpens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.Watch = func(ctx context.Context, _ func()) { <-ctx.Done() }
+		s.forAgent.DirWatcher = neverChanges
+		s.rebuild()
 		s.push("etcd:1")
 		s.sync(lifecycle.Confirmed)
 		s.fleet("")

@@ -27,11 +27,12 @@ func (m slowMirrors) Find(ctx context.Context, _ render.Manifest) (uid, digest s
 
 func TestARollbackDoesNotWaitForMirrorPods(t *testing.T) {
 	s, stopped := newSite(t), false
-	s.Rollout.Node = updating{s.Rollout.Node}
-	s.Rollout.Mirrors = slowMirrors{meanwhile: func(ctx context.Context) {
+	s.forRollout.Node = updating{s.forRollout.Node}
+	s.forRollout.Mirrors = slowMirrors{meanwhile: func(ctx context.Context) {
 		s.Requests.RecheckHolds()
 		stopped = ctx.Err() != nil
 	}}
+	s.rebuild()
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	s.push("etcd:2")

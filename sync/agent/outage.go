@@ -4,6 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -14,53 +18,64 @@ import (
 // minOutageDuration is how long the API server must have been down. A reboot or a restart takes less.
 const minOutageDuration = 2 * time.Minute
 
-// observeOutage reports whether this node has the only API server of its cluster, and that server is down.
-func (a *Agent) observeOutage(ctx context.Context) (downFor time.Duration, isDown bool) {
-	peers := a.Rollout.Cluster.Peers
-	if a.Fleet == nil || peers == nil {
+// outageWatch recognizes the commit that may repair the only API server of a cluster.
+type outageWatch struct {
+	fleet *fleetLink
+	peers *peers.Tracker
+	dir   *manifestdir.Dir
+	store *state.Store
+	log   logrus.FieldLogger
+
+	fix       string // fix is the last commit that arrived while that server was down.
+	loggedFix string // loggedFix is the last commit that was allowed to proceed without a slot.
+}
+
+// observe reports whether this node has the only API server of its cluster, and that server is down.
+func (o *outageWatch) observe(ctx context.Context) (downFor time.Duration, isDown bool) {
+	if !o.fleet.isEnabled() || o.peers == nil {
 		return 0, false
 	}
-	scan, err := a.Rollout.Dir.Scan()
+	scan, err := o.dir.Scan()
 	if err != nil {
 		return 0, false
 	}
-	return peers.ObserveSoleAPIServer(ctx, scan.Pods().ListPods())
+	return o.peers.ObserveSoleAPIServer(ctx, scan.Pods().ListPods())
 }
 
-// noteOutageFix remembers the newest commit if it differs from the previous one, and arrives during an outage.
-func (a *Agent) noteOutageFix(ctx context.Context, previous *state.NewestCommit, commit PollResult) {
+// noteFix remembers the newest commit if it differs from the previous one, and arrives during an outage.
+func (o *outageWatch) noteFix(ctx context.Context, previous *state.NewestCommit, commit PollResult) {
 	if commit.Err != nil || previous == nil || previous.Commit == commit.newest.Commit {
 		return
 	}
-	if _, isDown := a.observeOutage(ctx); isDown {
-		a.outageFix = commit.newest.Commit
+	if _, isDown := o.observe(ctx); isDown {
+		o.fix = commit.newest.Commit
 	}
 }
 
-// canFixOutage reports whether a commit may be applied without a rollout slot. Barriers, and a pause in the fleet file,
+// canFix reports whether a commit may be applied without a rollout slot. Barriers, and a pause in the fleet file,
 // still delay it.
-func (a *Agent) canFixOutage(ctx context.Context, commit PollResult) bool {
+func (o *outageWatch) canFix(ctx context.Context, commit PollResult) bool {
 	isDelayed := commit.step.mayWait() || len(commit.step.Steps) > 0 || commit.Revision.Place.Group.Pause
-	if a.outageFix != commit.Revision.Commit || isDelayed {
+	if o.fix != commit.Revision.Commit || isDelayed {
 		return false
 	}
-	downFor, isDown := a.observeOutage(ctx)
+	downFor, isDown := o.observe(ctx)
 	if !isDown && ctx.Err() == nil {
-		a.outageFix = ""
+		o.fix = ""
 	}
 	if downFor < minOutageDuration {
 		return false
 	}
-	if confirmed := a.Store.State().Confirmed; confirmed != nil && confirmed.Digest == commit.Revision.Digest {
+	if confirmed := o.store.State().Confirmed; confirmed != nil && confirmed.Digest == commit.Revision.Digest {
 		return false
 	}
 	// An API server without an etcd member of its own may still serve the cluster.
-	if _, err := a.Fleet.ReadVersions(ctx, 0); err == nil {
+	if _, err := o.fleet.ReadVersions(ctx, 0); err == nil {
 		return false
 	}
-	if a.logged.outageFix != a.outageFix {
-		a.logged.outageFix = a.outageFix
-		a.Log.WithField("commit", commit.Revision.ShortCommit()).Warn("the only API server of the cluster is down; proceeding without a rollout slot")
+	if o.loggedFix != o.fix {
+		o.loggedFix = o.fix
+		o.log.WithField("commit", commit.Revision.ShortCommit()).Warn("the only API server of the cluster is down; proceeding without a rollout slot")
 	}
 	return true
 }

@@ -26,8 +26,7 @@ func (a *Agent) applyPinnedRevision(ctx context.Context, req *request) (result R
 	}
 	revision.Overrides = holds.Node.Overrides
 	a.record.last.Commit = revision.Commit
-	options := a.rolloutOptions(req)
-	options.CheckCurrent = a.verifyPinIsCurrent
+	options := a.rolloutOptions(req, a.verifyPinIsCurrent)
 	return a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Apply(ctx, revision, options) })
 }
 

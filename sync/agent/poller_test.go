@@ -103,7 +103,8 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
-	s.Alarms = agent.Alarms{Unverified: time.Nanosecond}
+	s.Alarms = agent.Alarms{Unverified: time.Nanosecond, Age: time.Hour}
+	s.rebuild()
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
 	time.Sleep(time.Second) // what is recorded has whole seconds
 	if log := s.sync(lifecycle.Failed); strings.Contains(log, "source.alarms") {
@@ -119,12 +120,12 @@ func TestSilenceRaisesTheAlarmOnce(t *testing.T) {
 	if last, err := state.ReadLastSync(stateDir); err != nil || last.Alarm == "" || last.VerifiedAt.IsZero() {
 		t.Errorf("recorded is %+v, %v", last, err)
 	}
-	s.Alarms = agent.Alarms{Unverified: time.Hour, Age: time.Hour}
 	s.git(s.tree, "push", "-q", "origin", "HEAD:main")
 	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "the source is up to date again") {
 		t.Errorf("log: %s", log)
 	}
 	s.Alarms.Age = time.Nanosecond // somebody holds back newer commits
+	s.rebuild()
 	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "newer commits may be withheld") {
 		t.Errorf("log: %s", log)
 	}
@@ -218,6 +219,7 @@ func TestAMirrorHidesNothingThatTheFirstPlaceSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Alarms = agent.Alarms{Unverified: time.Nanosecond}
+	s.rebuild()
 	time.Sleep(time.Second) // what is recorded has whole seconds
 	if log := s.sync(lifecycle.Unchanged); !strings.Contains(log, "fetching from source.url failed") || !strings.Contains(log, "only from a mirror") {
 		t.Errorf("log: %s", log)

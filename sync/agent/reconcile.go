@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -63,8 +62,8 @@ func (a *Agent) reconcileStep(ctx context.Context, req *request) Result {
 func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result) {
 	a.startAttempt(req)
 	a.Rollout.RemoveRehearsalLeftovers()
-	a.restoreVolumes(ctx)
-	a.repairUpgrades()
+	a.drift.restoreVolumes(ctx)
+	a.Rollout.Repairer().Repair()
 	ctx, req.supersede = a.Requests.withCancel(ctx)
 	defer func() { result = a.finishAttempt(ctx, req, result) }()
 
@@ -91,7 +90,7 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 	if result, ok := resultWithoutPoll(req, pin != "", resumed, pinned); ok {
 		return result
 	}
-	a.detectDrift(ctx)
+	a.drift.detect(ctx)
 	commit := a.pollCommit(ctx, req)
 
 	var result Result
@@ -103,7 +102,7 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 		return pinned
 	case targetCommit:
 		stepRequest := *req
-		stepRequest.skipSlot = req.skipSlot || a.canFixOutage(ctx, commit)
+		stepRequest.skipSlot = req.skipSlot || a.outage.canFix(ctx, commit)
 		result = a.applyStep(ctx, &stepRequest, commit)
 	case targetConfirmed:
 		result = Result{Outcome: OutcomeOf(commit.Err), Err: commit.Err}
@@ -140,8 +139,8 @@ func (a *Agent) SyncPinned(ctx context.Context) Result {
 
 // startAttempt merges the pending operator requests into req.
 func (a *Agent) startAttempt(req *request) {
-	if a.OnSyncStart != nil {
-		a.OnSyncStart()
+	for _, subscriber := range a.startSubscribers {
+		subscriber()
 	}
 	if targetChanged := a.Requests.take(req); targetChanged {
 		a.fix = fixAttempt{}
@@ -160,7 +159,7 @@ func (a *Agent) finishAttempt(ctx context.Context, req *request, result Result) 
 		}
 		return result
 	}
-	err := a.repairVolumes(req.forceRepair)
+	err := a.drift.repairVolumes(req.forceRepair)
 	if err != nil && result.Outcome == lifecycle.Unchanged && result.Err == nil {
 		return Result{Outcome: lifecycle.Held, Err: err}
 	}
@@ -171,14 +170,13 @@ func (a *Agent) finishAttempt(ctx context.Context, req *request, result Result) 
 // edits a manifest and then pushes the same fix does not see the edit reverted first.
 func (a *Agent) applyCommit(ctx context.Context, req *request, commit PollResult) Result {
 	revision := commit.Revision
-	options := a.rolloutOptions(req)
-	options.CheckCurrent = func(ctx context.Context, next state.Revision) error {
+	options := a.rolloutOptions(req, func(ctx context.Context, next state.Revision) error {
 		return a.verifyCommitIsCurrent(ctx, req, commit, next)
-	}
+	})
 	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Apply(ctx, revision, options) })
-	a.recordRepairAttempt(ctx, result)
+	a.drift.recordRepairAttempt(ctx, result)
 	if result.Outcome == lifecycle.Unchanged && len(a.drift.manifests) > 0 {
-		a.detectDrift(ctx) // The commit may have recorded the drift.
+		a.drift.detect(ctx) // The commit may have recorded the drift.
 	}
 	return result
 }
@@ -189,25 +187,4 @@ func (a *Agent) runChange(ctx context.Context, req *request, change func() (life
 	defer stop()
 	outcome, err := change()
 	return Result{Outcome: outcome, Err: err}
-}
-
-// rolloutOptions translates a request into the options of a change.
-func (a *Agent) rolloutOptions(req *request) rollout.Options {
-	options := rollout.Options{
-		ForceRepair:    req.forceRepair,
-		LeaveDrift:     a.shouldLeaveDrift(req),
-		IsAlone:        func() bool { return req.skipSlot || a.Requests.isSkipSlotPending() },
-		CheckStandIns:  a.checkStandIns,
-		RepairUpgrades: a.repairUpgrades,
-	}
-	if a.Fleet != nil {
-		options.OnRollback = a.publishRollback
-		if !req.skipSlot {
-			options.AcquireSlot = a.acquireSlot
-			options.CheckFix = a.checkBlockedByFleet
-			options.ReadVersions = a.Fleet.ReadVersions
-			options.FindRegression = a.Fleet.FindRegression
-		}
-	}
-	return options
 }

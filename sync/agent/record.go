@@ -87,7 +87,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	if result.Outcome != lifecycle.Interrupted {
 		a.logDegraded(result)
 	}
-	a.updateFreshness()
+	a.freshness.update(&a.record)
 	last := &a.record.last
 	last.Time = now()
 	last.Outcome = result.Outcome
@@ -101,8 +101,8 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 		last.RefusalCause = describeRefusalCause(result.Err)
 	}
 	a.refreshDataStatus()
-	a.checkKubeadm(ctx)
-	a.checkPods(ctx)
+	a.kubeadm.check(ctx)
+	a.pods.check(ctx)
 	last.Pods = a.Store.LastSync().Pods
 	a.updateWarnings(ctx)
 
@@ -112,7 +112,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	}
 	a.saveRecord()
 	a.publishStatus(&published)
-	a.reportToFleet(ctx)
+	a.fleet.report(ctx)
 	return result
 }
 
@@ -145,7 +145,7 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	a.publishStatus(published)
 	// The fleet must not wait for the next sync, which may be a day away.
 	if result.Outcome == lifecycle.Degraded || !slices.Equal(upgradeWarnings, filterUpgradeWarnings(last.Warnings)) {
-		a.reportToFleet(ctx)
+		a.fleet.report(ctx)
 	}
 }
 
@@ -180,4 +180,9 @@ func (f fetchResult) summary() string {
 	default:
 		return polledUnchanged
 	}
+}
+
+// filterUpgradeWarnings returns the warnings that the fleet shows about upgrades.
+func filterUpgradeWarnings(warnings []state.Warning) []state.Warning {
+	return slices.DeleteFunc(slices.Clone(warnings), func(w state.Warning) bool { return w.Kind != state.WarningUpgrade })
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/nodeselect/window"
-	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -35,9 +34,9 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 	}
 	a.restart.retryAt = time.Time{}
 	a.record.last.Restart = nil
-	a.checkCertificates(ctx, synced.hasChangedNode() || len(a.certificates.outdated) > 0)
+	a.certificates.check(ctx, synced.hasChangedNode() || len(a.certificates.outdated) > 0)
 	requested := a.pendingRestartRequest()
-	renewedPods, obstacle := a.findRenewedPods()
+	renewedPods, obstacle := a.certificates.findRenewedPods()
 	var result Result
 	switch {
 	case requested != nil:
@@ -60,7 +59,7 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 	if !result.hasChangedNode() {
 		return synced
 	}
-	a.checkCertificates(ctx, true)
+	a.certificates.check(ctx, true)
 	isSyncMoreImportant := synced.Outcome != lifecycle.Unchanged && synced.Outcome != lifecycle.Degraded
 	if result.Outcome == lifecycle.Confirmed && isSyncMoreImportant {
 		return synced
@@ -101,16 +100,9 @@ func (a *Agent) restartOnRequest(ctx context.Context, req *request, requested st
 // runRestart makes one attempt at a restart, and schedules the next one if it has to wait.
 func (a *Agent) runRestart(ctx context.Context, req *request, restart rollout.Restart, isAlone bool) Result {
 	isAutomatic := restart.Trigger.Kind != state.TriggerRestart
-	options := a.rolloutOptions(req)
-	options.IsAlone = func() bool { return isAlone }
-	options.AcquireSlot = nil
-	if a.Fleet != nil && !isAlone {
-		options.AcquireSlot = func(ctx context.Context, _ state.Revision, restartsEtcd bool) error {
-			return a.acquireRestartSlot(ctx, restartsEtcd, isAutomatic)
-		}
-	}
+	options := a.restartOptions(req, isAlone, isAutomatic)
 	isRepeated := a.Store.State().InProgress != nil
-	needsFleetFile := isAutomatic || (options.AcquireSlot != nil && !isRepeated)
+	needsFleetFile := isAutomatic || (options.Fleet.HasSlots() && !isRepeated)
 	if needsFleetFile && a.record.place == nil {
 		return a.delayRestart(restart.Pods, state.Wait{Reason: "the restart is waiting for a usable commit, which defines this node's rollout group and " +
 			"maintenance windows; run `perch restart --alone` to proceed anyway"})
@@ -140,17 +132,9 @@ func (a *Agent) delayRestart(pods []string, wait state.Wait) Result {
 	return Result{Outcome: lifecycle.Held}
 }
 
-func (a *Agent) acquireRestartSlot(ctx context.Context, restartsEtcd, honorsPause bool) error {
-	err := a.Fleet.AcquireForRestart(ctx, a.Status(), restartsEtcd, honorsPause)
-	if retry, ok := errors.AsType[*rule.RetryAfterError](err); ok {
-		return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
-	}
-	return err
-}
-
 // isRestartDue reports whether a sync should run for the sake of a restart or of the warnings about certificates.
 func (a *Agent) isRestartDue(ctx context.Context) bool {
-	haveCertificatesChanged := a.checkCertificates(ctx, false)
+	haveCertificatesChanged := a.certificates.check(ctx, false)
 	isNewRequest := a.restart.retryAt.IsZero() && a.pendingRestartRequest() != nil
 	return haveCertificatesChanged || isNewRequest || isDue(a.restart.retryAt)
 }

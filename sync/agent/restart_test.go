@@ -18,7 +18,7 @@ import (
 
 // startsLate has a new agent run that polls Git for the first time after an hour, or nearly.
 func (s *site) startsLate() {
-	again := &agent.Agent{Poller: &agent.Poller{Node: s.Poller.Node, Source: s.Poller.Source, Store: s.Store, Log: s.Log, ManifestDir: s.dir}, Store: s.Store, Log: s.Log, Rollout: s.Rollout}
+	again := s.newProcess()
 	ctx, cancel := context.WithCancel(s.t.Context())
 	ended := make(chan struct{})
 	go func() {

@@ -1,7 +1,6 @@
 package agent_test
 
 import (
-	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -14,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -43,10 +41,9 @@ func TestAgent_UrgentCommitOpensNoWindowForCertificateRestarts(t *testing.T) {
 	pki := t.TempDir()
 	writeCertificate(t, filepath.Join(pki, "server.crt"))
 	s.RestartAfterRenewal = true
-	startedAt := time.Now().Add(-time.Hour)
-	s.PodStartTimes = func(context.Context, render.Manifests) (map[string]time.Time, error) {
-		return map[string]time.Time{"etcd.yaml": startedAt}, nil
-	}
+	node := &observedNode{startTimes: map[string]time.Time{"etcd.yaml": time.Now().Add(-time.Hour)}}
+	s.forAgent.Node = node
+	s.rebuild()
 	s.fleet("allowUrgent: true\n")
 	s.put("pods/etcd.yaml", fmt.Sprintf(`apiVersion: v1
 kind: Pod

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -19,13 +20,17 @@ const (
 // Run reconciles the node until ctx is done: at startup, on the schedule, on request, when a result asks for a requeue,
 // and when the manifest directory changes. Errors are logged and recorded, and none of them ends the loop.
 func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-chan struct{}) {
-	if a.ObservePods != nil {
+	if a.node != Unobserved {
 		a.pods.since = now()
-		defer a.reportShutdown(ctx)
+		defer a.fleet.reportShutdown(ctx)
 	}
-	watcher := a.watchManifestDir(ctx)
-	defer watcher.stop()
-	events := &eventQueue{syncRequests: syncRequests, dirChanges: watcher.changed}
+	dirChanges := make(chan struct{}, 1)
+	stopWatching := a.dirWatcher.Start(ctx, func() {
+		a.Rollout.Repairer().RepairConcurrently() // The loop may be blocked for minutes.
+		wait.Wake(dirChanges)
+	})
+	defer stopWatching()
+	events := &eventQueue{syncRequests: syncRequests, dirChanges: dirChanges}
 	a.startUp(ctx, events, &schedule)
 	for {
 		trigger, ok := a.nextTrigger(ctx, events)
@@ -34,7 +39,7 @@ func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-c
 		}
 		events.requeue(a.Reconcile(ctx, trigger).RequeueAfter)
 		if trigger == TriggerPoll {
-			watcher.renew() // The directory may have been mounted or recreated.
+			a.dirWatcher.Renew() // The directory may have been mounted or recreated.
 			events.schedulePoll(schedule.next(time.Now(), a.record.fetch.isUnreachable))
 		}
 	}
@@ -52,7 +57,7 @@ func (a *Agent) startUp(ctx context.Context, events *eventQueue, schedule *PollS
 		return
 	}
 	events.requeue(a.Reconcile(ctx, TriggerDrift).RequeueAfter)
-	a.reportToFleet(ctx) // The previous process may have left a slot that other nodes are waiting for.
+	a.fleet.report(ctx) // The previous process may have left a slot that other nodes are waiting for.
 	events.schedulePoll(time.Now().Add(schedule.jitter()))
 }
 
@@ -137,7 +142,7 @@ func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, b
 		if events.isPollDue() {
 			return TriggerPoll, true
 		}
-		a.feedWatchdog(0)
+		a.heartbeat(0)
 		a.runTasks(ctx, events, true)
 		if !events.hasSyncRequest && !events.hasDirChange && len(events.syncRequests) == 0 {
 			a.sleep(ctx, events, min(time.Until(events.pollAt), a.timeUntilNextTask(events)))
@@ -164,7 +169,7 @@ func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, b
 // because one may be ready for less than a round of tasks before it restarts again.
 func (a *Agent) sleep(ctx context.Context, events *eventQueue, duration time.Duration) {
 	for end := time.Now().Add(duration); ; {
-		delay, hasUnreadyPeer := a.Rollout.Cluster.RecoveryProbeDelay()
+		delay, hasUnreadyPeer := a.Rollout.Cluster().RecoveryProbeDelay()
 		isProbeNext := hasUnreadyPeer && delay < time.Until(end)
 		if !isProbeNext {
 			delay = time.Until(end)
@@ -173,7 +178,7 @@ func (a *Agent) sleep(ctx context.Context, events *eventQueue, duration time.Dur
 		if !isProbeNext || events.hasEvent() || ctx.Err() != nil {
 			return
 		}
-		a.Rollout.Cluster.Peers.DetectRecoveries(ctx)
+		a.Rollout.Cluster().Peers.DetectRecoveries(ctx)
 	}
 }
 

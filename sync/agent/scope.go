@@ -32,7 +32,7 @@ func (p *Poller) skipUnrelatedCommits(ctx context.Context, head *gitsrc.Commit, 
 // scopeWarnings warns if other nodes may know the same files by another commit, and wait for this node to run that one.
 func (a *Agent) scopeWarnings() []state.Warning {
 	newest := a.freshness.newest
-	if a.Fleet == nil || newest == nil || !newest.accepted.Change.IsEstimate {
+	if !a.fleet.isEnabled() || newest == nil || !newest.accepted.Change.IsEstimate {
 		return nil
 	}
 	return state.NewWarnings(state.WarningCoordination, lifecycle.Advice{

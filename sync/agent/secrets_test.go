@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -22,7 +21,8 @@ type sealed struct {
 func newSealed(t *testing.T) *sealed {
 	t.Helper()
 	s := &sealed{newAudited(t), filepath.Join(t.TempDir(), "age.txt")}
-	s.Rollout.Volumes.Dir = volumes.New(s.root, s.identity)
+	s.forRollout.Volumes = volumes.New(s.root, s.identity)
+	s.rebuild()
 	return s
 }
 
@@ -243,7 +243,7 @@ func TestSecrets_WarnsWhenUpdatekeysDropsTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if preview, err := s.Rollout.Preview(t.Context(), next, rollout.Options{}); err != nil || len(preview.Warnings) != 1 {
+	if preview, err := s.Rollout.Preview(t.Context(), next, false); err != nil || len(preview.Warnings) != 1 {
 		t.Errorf("warnings of the preview = %q, %v; want one", preview.Warnings, err)
 	}
 	s.sync(lifecycle.Unchanged)
@@ -274,7 +274,8 @@ func TestSecrets_WarnsWhenFilesAndKeyAreLost(t *testing.T) {
 func TestSecrets_MissingIdentityOnlyWarns(t *testing.T) {
 	s := newSealed(t)
 	deleted := filepath.Join(t.TempDir(), "old.txt")
-	s.Rollout.Volumes.Dir = volumes.New(s.root, deleted, s.identity)
+	s.forRollout.Volumes = volumes.New(s.root, deleted, s.identity)
+	s.rebuild()
 	s.key("age.txt")
 	s.push("etcd:3.6.1", s.sops("encrypted/encryption.yaml"))
 	s.sync(lifecycle.Confirmed)
@@ -286,6 +287,7 @@ func TestSecrets_MissingIdentityOnlyWarns(t *testing.T) {
 func TestSecrets_PodIsNotRestartedWithoutItsFiles(t *testing.T) {
 	s := newRunningSealed(t, "age.txt")
 	s.ReportDrift = true
+	s.rebuild()
 	s.key("")
 	if err := os.Remove(filepath.Join(s.mounted(), "policy")); err != nil {
 		t.Fatal(err)

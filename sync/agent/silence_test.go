@@ -20,6 +20,7 @@ func TestAServerThatStopsAnsweringDoesNotEndTheAlarm(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.Alarms = agent.Alarms{Age: time.Nanosecond, Unverified: time.Hour}
+	s.rebuild()
 	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "newer commits may be withheld") {
 		t.Errorf("log: %s", log)
 	}
@@ -28,7 +29,7 @@ func TestAServerThatStopsAnsweringDoesNotEndTheAlarm(t *testing.T) {
 		t.Errorf("nothing came in: %s", log)
 	}
 	// Nor does it if the agent starts anew meanwhile.
-	s.Agent = &agent.Agent{Poller: &agent.Poller{Node: s.Poller.Node, Source: s.Poller.Source, Store: s.Store, Log: s.Log, ManifestDir: s.dir}, Store: s.Store, Log: s.Log, Rollout: s.Rollout, Settings: s.Settings}
+	s.Agent = s.newProcess()
 	s.sync(lifecycle.Failed)
 	if alarm := s.Store.LastSync().Alarm; !strings.Contains(alarm, "newer commits may be withheld") {
 		t.Errorf("the alarm after a restart is %q", alarm)
@@ -46,7 +47,7 @@ func TestHealingAtTheStartKeepsWhenACommitWasVerified(t *testing.T) {
 	}
 	s.git(s.bare, "update-ref", "-d", "refs/heads/main")
 	// The agent starts anew, and somebody changes a manifest before its first poll of Git.
-	again := &agent.Agent{Poller: &agent.Poller{Node: s.Poller.Node, Source: s.Poller.Source, Store: s.Store, Log: s.Log, ManifestDir: s.dir}, Store: s.Store, Log: s.Log, Rollout: s.Rollout}
+	again := s.newProcess()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {

@@ -44,7 +44,8 @@ func (f *sampledFleet) ReadVersions(context.Context, time.Duration) ([]guard.Clu
 
 func (s *site) joinFleet(commit string) *sampledFleet {
 	fleet := &sampledFleet{others: s.others(), commit: commit}
-	s.Fleet = fleet
+	s.forAgent.Fleet = fleet
+	s.rebuild()
 	return fleet
 }
 

@@ -5,32 +5,45 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/sync/rollout/standins"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // standInInterval is how often stand-ins are checked.
 const standInInterval = 10 * time.Second
 
-// checkStandIns starts and stops stand-ins if a check is due. It returns the time of the next check, which is zero on
-// a node without stand-ins.
-func (a *Agent) checkStandIns(ctx context.Context) time.Time {
-	if time.Now().Before(a.nextStandInCheck) || ctx.Err() != nil {
-		return a.nextStandInCheck
-	}
-	standIns := a.Rollout.StandInManager().SyncStandIns(ctx)
-	a.nextStandInCheck = time.Time{}
-	if len(standIns) > 0 {
-		a.nextStandInCheck = time.Now().Add(standInInterval)
-	}
-	if ctx.Err() == nil {
-		a.recordStandIns(standIns)
-	}
-	return a.nextStandInCheck
+// standInWatch starts and stops stand-ins at regular intervals, and records their state.
+type standInWatch struct {
+	manager  *standins.Manager
+	store    *state.Store
+	log      logrus.FieldLogger
+	onChange func()
+
+	nextCheck time.Time // nextCheck is zero if the node has no stand-ins.
 }
 
-// recordStandIns saves and publishes the state of the stand-ins if it has changed, and logs new problems.
-func (a *Agent) recordStandIns(standIns []state.StandIn) {
-	last := a.Store.LastSync()
+// check starts and stops stand-ins if a check is due. It returns the time of the next check, which is zero on
+// a node without stand-ins.
+func (s *standInWatch) check(ctx context.Context) time.Time {
+	if time.Now().Before(s.nextCheck) || ctx.Err() != nil {
+		return s.nextCheck
+	}
+	standIns := s.manager.Sync(ctx)
+	s.nextCheck = time.Time{}
+	if len(standIns) > 0 {
+		s.nextCheck = time.Now().Add(standInInterval)
+	}
+	if ctx.Err() == nil {
+		s.record(standIns)
+	}
+	return s.nextCheck
+}
+
+// record saves and publishes the state of the stand-ins if it has changed, and logs new problems.
+func (s *standInWatch) record(standIns []state.StandIn) {
+	last := s.store.LastSync()
 	if slices.Equal(standIns, last.StandIns) {
 		return
 	}
@@ -39,24 +52,24 @@ func (a *Agent) recordStandIns(standIns []state.StandIn) {
 			return previous.Pod == current.Pod && normalizeMessage(previous.Problem) == normalizeMessage(current.Problem)
 		}
 		if current.Problem != "" && !slices.ContainsFunc(last.StandIns, hasSameProblem) {
-			a.Log.WithField("pod", current.Pod).Warn("stand-in may be unavailable when it is needed: " + current.Problem)
+			s.log.WithField("pod", current.Pod).Warn("stand-in may be unavailable when it is needed: " + current.Problem)
 		}
 	}
 	last.StandIns = standIns
-	a.Store.SaveLastSync(last) //nolint:errcheck // saveRecord reports the error at the end of the next sync.
-	a.publishStatus(nil)
+	s.store.SaveLastSync(last) //nolint:errcheck // saveRecord reports the error at the end of the next sync.
+	s.onChange()
 }
 
 // pollWithStandIns runs poll, and keeps checking the stand-ins meanwhile, because Git may be down together with the
 // API server. On a node with stand-ins, poll runs on another goroutine and must use nothing but the Poller. A poll
 // that renders several commits calls extendDeadline for each of them.
 func (a *Agent) pollWithStandIns(ctx context.Context, poll func(extendDeadline func())) {
-	nextCheck := a.checkStandIns(ctx)
-	deadline := time.Now().Add(a.MaxPollDuration)
-	a.feedWatchdog(a.MaxPollDuration)
-	defer a.feedWatchdog(0)
+	nextCheck := a.standIns.check(ctx)
+	deadline := time.Now().Add(a.settings.MaxPollDuration)
+	a.heartbeat(a.settings.MaxPollDuration)
+	defer a.heartbeat(0)
 	if nextCheck.IsZero() {
-		poll(func() { a.feedWatchdog(a.MaxPollDuration) })
+		poll(func() { a.heartbeat(a.settings.MaxPollDuration) })
 		return
 	}
 	done := make(chan struct{})
@@ -71,13 +84,13 @@ func (a *Agent) pollWithStandIns(ctx context.Context, poll func(extendDeadline f
 		case <-done:
 			return
 		case <-extended:
-			deadline = time.Now().Add(a.MaxPollDuration)
-			a.feedWatchdog(a.MaxPollDuration)
+			deadline = time.Now().Add(a.settings.MaxPollDuration)
+			a.heartbeat(a.settings.MaxPollDuration)
 		case <-checkDue:
-			nextCheck = a.checkStandIns(ctx)
+			nextCheck = a.standIns.check(ctx)
 			checkDue = time.After(max(time.Until(nextCheck), time.Second))
 			if remaining := time.Until(deadline); remaining > 0 { // An image pull resets the watchdog's timeout.
-				a.feedWatchdog(remaining)
+				a.heartbeat(remaining)
 			}
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
@@ -132,18 +131,21 @@ func TestStandIn_StartsAndStopsDuringAChange(t *testing.T) {
 				defer store.Close() //nolint:errcheck // the test is over
 				log := logrus.New()
 				log.SetOutput(io.Discard)
-				newRollout := func(n rollout.Node) *rollout.Rollout {
-					return &rollout.Rollout{Dir: manifestdir.New(node.dir), Store: store, Log: log, Node: n, NormalPods: node.normalPods}
+				newAgent := func(n rollout.Node) *agent.Agent {
+					w := newWiring(t, node.dir, silentGit{}, store, log)
+					w.forRollout.Node, w.forRollout.NormalPods, w.forAgent.DirWatcher = n, normalPodsFunc(node.normalPods), neverChanges
+					w.rebuild()
+					return w.Agent
 				}
-				if outcome, err := newRollout(rollout.UncheckedNode{}).Apply(t.Context(), revisionWithStandIn(t, "a", "app:1"), rollout.Options{}); outcome != lifecycle.Confirmed {
+				if outcome, err := newAgent(rollout.UncheckedNode{}).Rollout.Apply(t.Context(), revisionWithStandIn(t, "a", "app:1"), rollout.Standalone()); outcome != lifecycle.Confirmed {
 					t.Fatal(outcome, err)
 				}
 				ctx, cut := context.WithCancel(t.Context())
-				if outcome, err := newRollout(interruptedNode{cut: cut}).Apply(ctx, revisionWithStandIn(t, "b", test.image), rollout.Options{}); outcome != lifecycle.Interrupted {
+				if outcome, err := newAgent(interruptedNode{cut: cut}).Rollout.Apply(ctx, revisionWithStandIn(t, "b", test.image), rollout.Standalone()); outcome != lifecycle.Interrupted {
 					t.Fatal(outcome, err)
 				}
 
-				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: newRollout(node), Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ func()) { <-ctx.Done() }}}
+				a := newAgent(node)
 				ctx, stop := context.WithCancel(t.Context())
 				go a.Run(ctx, agent.PollSchedule{Schedule: cron.Every(30 * time.Second)}, nil)
 				time.Sleep(standin.StartDelay + 11*time.Second)

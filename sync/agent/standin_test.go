@@ -17,7 +17,6 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
@@ -52,20 +51,21 @@ func TestAStandInDoesNotWaitForGit(t *testing.T) {
 				defer store.Close() //nolint:errcheck // the test is over
 				log, looks := logrus.New(), 0
 				log.SetOutput(io.Discard)
-				r := &rollout.Rollout{Dir: manifestdir.New(dir), Store: store, Log: log, Node: rollout.UncheckedNode{}}
-				r.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) {
+				a := newWiring(t, dir, silentGit{}, store, log)
+				a.forAgent.DirWatcher = neverChanges
+				a.forRollout.NormalPods = normalPodsFunc(func(context.Context, standin.Rule, bool) (standin.Observation, error) {
 					looks++
 					return standin.Observation{APIServerDown: true}, nil
-				}
+				})
+				a.rebuild()
 				manifest, err := render.Parse("dns.yaml", []byte("apiVersion: v1\nkind: Pod\nmetadata: {"+c.annotations+"name: dns, namespace: kube-system}\nspec: {containers: [{name: c, image: \"dns:1\"}]}\n"))
 				if err != nil {
 					t.Fatal(err)
 				}
 				set := render.Manifests{manifest}
-				if outcome, err := r.Apply(t.Context(), state.Revision{Source: state.SourceGit, Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}, rollout.Options{}); outcome != lifecycle.Confirmed {
+				if outcome, err := a.Rollout.Apply(t.Context(), state.Revision{Source: state.SourceGit, Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}, rollout.Standalone()); outcome != lifecycle.Confirmed {
 					t.Fatal(outcome, err)
 				}
-				a := &agent.Agent{Poller: &agent.Poller{Source: silentGit{}, Store: store, Log: log}, Rollout: r, Store: store, Log: log, Hooks: agent.Hooks{Watch: func(ctx context.Context, _ func()) { <-ctx.Done() }}}
 				ctx, cancel := context.WithCancel(t.Context())
 				ended := make(chan struct{})
 				go func() {

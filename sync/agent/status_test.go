@@ -55,6 +55,7 @@ func (s *site) latest() *latest {
 func TestAChangeByHandThatIsLeftIsPublishedAtOnce(t *testing.T) {
 	s := newSite(t)
 	s.ReportDrift = true
+	s.rebuild()
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	published := s.latest()

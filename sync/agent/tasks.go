@@ -34,27 +34,27 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		return func(context.Context) bool { return isNeeded() }
 	}
 	return []task{
-		{run: do(func(ctx context.Context) { a.checkStandIns(ctx) }), dueAt: func() time.Time { return a.nextStandInCheck }, runsBeforeSleep: true},
+		{run: do(func(ctx context.Context) { a.standIns.check(ctx) }), dueAt: func() time.Time { return a.standIns.nextCheck }, runsBeforeSleep: true},
 		{run: do(a.renewMirrorPods), runsBeforeSleep: true, isSlow: true},
 		{run: do(a.maintainImages), runsBeforeSleep: true, isSlow: true},
 
 		// These must not wait for the schedule, which may poll only once a day.
 		{run: when(func() bool { return a.Rollout.HasPendingWork() || len(a.pendingRetries()) > 0 }), trigger: TriggerPoll},
-		{run: when(func() bool { return isDue(a.repairBackoffEnd()) }), trigger: TriggerDrift, dueAt: a.repairBackoffEnd},
+		{run: when(func() bool { return isDue(a.drift.repairBackoffEnd()) }), trigger: TriggerDrift, dueAt: a.drift.repairBackoffEnd},
 		{run: do(a.Rollout.ObservePeers)},
-		{run: a.watchPods, trigger: TriggerRequeue, dueAt: a.nextPodCheck},
-		{run: a.undoCrashingRepairs, trigger: TriggerRequeue},
-		{run: a.checkKubeadm, trigger: TriggerRequeue},
+		{run: a.watchPods, trigger: TriggerRequeue, dueAt: a.pods.nextCheck},
+		{run: a.pods.undoCrashingRepairs, trigger: TriggerRequeue},
+		{run: a.kubeadm.check, trigger: TriggerRequeue},
 		{run: when(func() bool { return isDue(events.requeueAt) || a.hasWaitExpired() }), trigger: TriggerRequeue, dueAt: func() time.Time { return events.requeueAt }},
 		{run: a.isRestartDue, trigger: TriggerRequeue, dueAt: func() time.Time { return a.restart.retryAt }},
 		{run: when(a.refreshDataStatus), trigger: TriggerRequeue},
-		{run: do(a.retryFleetReport), dueAt: func() time.Time { return a.nextFleetReport }, isSlow: true},
+		{run: do(a.fleet.retryReport), dueAt: func() time.Time { return a.fleet.nextReport }, isSlow: true},
 		// This retries a repair that is held. It comes last, because it may be due in every round.
-		{run: when(func() bool { return !a.ReportDrift && a.drift.isRepairDue() }), trigger: TriggerDrift},
+		{run: when(func() bool { return !a.settings.ReportDrift && a.drift.isRepairDue() }), trigger: TriggerDrift},
 	}
 }
 
-func (a *Agent) renewMirrorPods(ctx context.Context) { a.Rollout.MirrorRenewer().RenewMirrors(ctx) }
+func (a *Agent) renewMirrorPods(ctx context.Context) { a.Rollout.Mirrors().RenewMirrors(ctx) }
 
 // runTasks runs the tasks that come before a sleep, or those that come after it. It stops at the first task that needs a
 // reconciliation.
@@ -84,7 +84,7 @@ func (a *Agent) timeUntilNextTask(events *eventQueue) time.Duration {
 
 // runSlowTask runs a task until it ends or more urgent work arrives. A canceled task continues in a later round.
 func (a *Agent) runSlowTask(ctx context.Context, events *eventQueue, t task) {
-	repairAt := a.repairBackoffEnd()
+	repairAt := a.drift.repairBackoffEnd()
 	if events.hasEvent() || isDue(repairAt) {
 		return
 	}
@@ -93,12 +93,12 @@ func (a *Agent) runSlowTask(ctx context.Context, events *eventQueue, t task) {
 	if !repairAt.IsZero() {
 		repairDue = time.After(time.Until(repairAt))
 	}
-	before := digestManifests(a.Rollout.Dir)
+	before := digestManifests(a.Rollout.Dir())
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		defer cancel(nil)
 		// A task may rewrite a manifest without changing it. A Dir is not safe for concurrent use, so this opens its own.
-		events.awaitUrgentEvent(ctx, repairDue, func() bool { return digestManifests(manifestdir.New(a.Rollout.Dir.Path())) != before })
+		events.awaitUrgentEvent(ctx, repairDue, func() bool { return digestManifests(manifestdir.New(a.Rollout.Dir().Path())) != before })
 	})
 	t.run(ctx)
 	cancel(nil)

@@ -20,7 +20,6 @@ import (
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
@@ -70,10 +69,11 @@ func startPullingAgent(t *testing.T) pullingAgent {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	r := &rollout.Rollout{Dir: manifestdir.New(t.TempDir()), Store: store, Log: log, Node: rollout.UncheckedNode{}}
-	r.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) {
+	w := newWiring(t, t.TempDir(), unreachableGit{}, store, log)
+	w.forRollout.NormalPods = normalPodsFunc(func(context.Context, standin.Rule, bool) (standin.Observation, error) {
 		return standin.Observation{}, nil
-	}
+	})
+	w.rebuild()
 	var set render.Manifests
 	for name, annotations := range map[string]string{"dns": "perch/stands-in-for: app=dns", "web": ""} {
 		text := "apiVersion: v1\nkind: Pod\nmetadata: {name: " + name + ", namespace: kube-system, annotations: {" + annotations + "}}\nspec: {containers: [{name: c, image: '" + name + ":1'}]}\n"
@@ -85,13 +85,12 @@ func startPullingAgent(t *testing.T) pullingAgent {
 	}
 	set.Sort()
 	revision := state.Revision{Source: state.SourceGit, Manifests: set, Origin: state.Origin{Digest: set.Digest(), Commit: strings.Repeat("c", 40)}}
-	if outcome, err := r.Apply(t.Context(), revision, rollout.Options{}); outcome != lifecycle.Confirmed {
+	if outcome, err := w.Rollout.Apply(t.Context(), revision, rollout.Standalone()); outcome != lifecycle.Confirmed {
 		t.Fatal(outcome, err)
 	}
-	a := pullingAgent{webFile: filepath.Join(r.Dir.Path(), "web.yaml"), pulls: make(chan context.Context, 100), syncRequests: make(chan struct{}, 1), dirChanges: make(chan struct{})}
-	r.Node = hangingRegistry{pulls: a.pulls}
-	a.Agent = &agent.Agent{Poller: &agent.Poller{Source: unreachableGit{}, Store: store, Log: log}, Rollout: r, Store: store, Log: log}
-	a.Watch = func(ctx context.Context, onChange func()) {
+	a := pullingAgent{webFile: filepath.Join(w.Rollout.Dir().Path(), "web.yaml"), pulls: make(chan context.Context, 100), syncRequests: make(chan struct{}, 1), dirChanges: make(chan struct{})}
+	w.forRollout.Node = hangingRegistry{pulls: a.pulls}
+	w.forAgent.DirWatcher = agent.WatchFunc(func(ctx context.Context, onChange func()) {
 		for {
 			select {
 			case <-ctx.Done():
@@ -100,7 +99,9 @@ func startPullingAgent(t *testing.T) pullingAgent {
 				onChange()
 			}
 		}
-	}
+	})
+	w.rebuild()
+	a.Agent = w.Agent
 	var running sync.WaitGroup
 	running.Go(func() { a.Run(t.Context(), agent.PollSchedule{Schedule: cron.Every(time.Hour)}, a.syncRequests) })
 	t.Cleanup(func() {

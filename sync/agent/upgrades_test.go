@@ -12,11 +12,8 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/durable"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -24,6 +21,7 @@ func TestAgent_RepairsNoUpgradeIfDriftIsOnlyReported(t *testing.T) {
 	for _, reportsDrift := range []bool{false, true} {
 		s := newSite(t)
 		s.ReportDrift = reportsDrift
+		s.rebuild()
 		s.push("etcd:3.6.16")
 		s.sync(lifecycle.Confirmed)
 		s.sync(lifecycle.Unchanged)
@@ -63,17 +61,13 @@ func (n *kubeadmNode) run(duration time.Duration) (warnings string) {
 	defer store.Close() //nolint:errcheck // Only the lock is released.
 	log := logrus.New()
 	log.SetLevel(logrus.PanicLevel)
-	a := &agent.Agent{
-		Poller:  &agent.Poller{Source: unreachableGit{}, Store: store, Log: log},
-		Rollout: &rollout.Rollout{Dir: manifestdir.New(n.dir), Store: store, Log: log, Node: rollout.UncheckedNode{}},
-		Store:   store,
-		Log:     log,
-		Hooks:   agent.Hooks{Watch: func(ctx context.Context, _ func()) { <-ctx.Done() }},
-		ReadKubeadmVersion: func(context.Context, render.Manifests) (string, error) {
-			n.requests++
-			return n.recorded, n.err
-		},
-	}
+	a := newWiring(n.t, n.dir, unreachableGit{}, store, log)
+	a.forAgent.DirWatcher = neverChanges
+	a.forAgent.Node = &observedNode{kubeadmVersion: func() (string, error) {
+		n.requests++
+		return n.recorded, n.err
+	}}
+	a.rebuild()
 	ctx, cancel := context.WithTimeout(n.t.Context(), duration)
 	defer cancel()
 	a.Run(ctx, agent.PollSchedule{Schedule: cron.Every(24 * time.Hour)}, nil)

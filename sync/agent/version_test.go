@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 )
 
 // An operator upgrades a node by hand, reads what perch says of it, and has it put back.
@@ -17,7 +17,7 @@ func TestAnUpgradeOnTheNodeIsReportedAndLeftUntilSomebodyHasItPutBack(t *testing
 	s.soon("the first sync is over", func() bool { return s.lastSync().Outcome == "Unchanged" })
 	s.edit("etcd.yaml", strings.Replace(s.file("etcd.yaml"), "etcd:3.6.16", "etcd:3.6.17", 1))
 	s.soon("it is reported", func() bool { return len(s.lastSync().Drift) == 1 })
-	if log := s.log.String(); !strings.Contains(log, "has version 3.6.17 instead of version 3.6.16") || !strings.Contains(log, rollout.ManualUpgradeAdvice[:40]) {
+	if log := s.log.String(); !strings.Contains(log, "has version 3.6.17 instead of version 3.6.16") || !strings.Contains(log, upgraderepair.Advice[:40]) {
 		t.Errorf("the log has\n%s", log)
 	}
 	if file := s.file("etcd.yaml"); !strings.Contains(file, "etcd:3.6.17") {
@@ -28,6 +28,7 @@ func TestAnUpgradeOnTheNodeIsReportedAndLeftUntilSomebodyHasItPutBack(t *testing
 func TestWhatIsPutBackIsNoDriftAnyMore(t *testing.T) {
 	s := newSite(t)
 	s.ReportDrift = true
+	s.rebuild()
 	s.push("etcd:3.6.16")
 	s.sync(lifecycle.Confirmed)
 	s.edit("etcd.yaml", strings.Replace(s.file("etcd.yaml"), "etcd:3.6.16", "etcd:3.6.17", 1))

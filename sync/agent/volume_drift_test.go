@@ -84,7 +84,10 @@ func (s twoPodSite) holdEtcd() {
 	s.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/etcd": {Reason: "repair"}} })
 }
 
-func (s twoPodSite) reportDrift() { s.ReportDrift = true }
+func (s twoPodSite) reportDrift() {
+	s.ReportDrift = true
+	s.rebuild()
+}
 
 func (s twoPodSite) release() { s.hold(func(h *state.Holds) { *h = state.Holds{} }) }
 
@@ -122,6 +125,7 @@ func TestVolumeDrift_SurvivesCommitThatChangesNothing(t *testing.T) {
 
 			s.release()
 			s.ReportDrift = false
+			s.rebuild()
 			s.sync(lifecycle.Unchanged)
 			s.wantFile("etcd", "etcd-1")
 			s.wantDrift()

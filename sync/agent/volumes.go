@@ -8,34 +8,33 @@ import (
 
 // restoreVolumes restores missing volumes and removes unused ones. It runs at the start of a sync, even on a held or
 // degraded node.
-func (a *Agent) restoreVolumes(ctx context.Context) {
-	a.Rollout.Volumes.ReportDrift = a.ReportDrift
-	a.Rollout.VolumeManager().RestoreVolumes()
-	err := a.Rollout.VolumeManager().PruneVolumes(ctx)
+func (d *driftKeeper) restoreVolumes(ctx context.Context) {
+	d.rollout.Volumes().Restore()
+	err := d.rollout.Volumes().Prune(ctx)
 	message := normalizeMessage(errorText(err))
-	if err != nil && message != a.logged.pruneError {
-		a.Log.WithError(err).Error("failed to remove the files of unused ConfigMaps and Secrets")
+	if err != nil && message != d.pruneError {
+		d.log.WithError(err).Error("failed to remove the files of unused ConfigMaps and Secrets")
 	}
-	a.logged.pruneError = message
+	d.pruneError = message
 }
 
 // repairVolumes repairs drift in mounted files, and records the drift that stays. It runs at the end of a sync, so that
 // an operator who edits a file and pushes the same fix does not see the edit reverted first. It returns an error if a
 // hold prevents a forced repair.
-func (a *Agent) repairVolumes(force bool) error {
+func (d *driftKeeper) repairVolumes(force bool) error {
 	var kept []string
 	var err error
-	a.drift.volumePods = nil
-	for _, drift := range a.Rollout.VolumeManager().RepairVolumes(force) {
+	d.volumePods = nil
+	for _, drift := range d.rollout.Volumes().Repair(force) {
 		kept = append(kept, drift.String())
-		a.drift.volumePods = append(a.drift.volumePods, drift.Pods...)
-		if !slices.Contains(a.drift.volumes, drift.String()) {
-			a.Log.WithField("drift", drift.String()).Warn("drift in mounted files is left in place because " + drift.KeepReason)
+		d.volumePods = append(d.volumePods, drift.Pods...)
+		if !slices.Contains(d.volumes, drift.String()) {
+			d.log.WithField("drift", drift.String()).Warn("drift in mounted files is left in place because " + drift.KeepReason)
 		}
 		if force && err == nil {
 			err = fmt.Errorf("%s; the edit is left in place because %s", drift, drift.KeepReason)
 		}
 	}
-	a.drift.volumes = kept
+	d.volumes = kept
 	return err
 }

@@ -1,7 +1,6 @@
 package agent_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,7 +12,6 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -34,7 +32,9 @@ func newAudited(t *testing.T) *audited {
 
 // forget is a new process, as far as volumes are concerned.
 func (s *audited) forget() {
-	s.Rollout.Volumes = rollout.Volumes{Dir: volumes.New(s.root), InUse: func(context.Context) ([]string, error) { return s.inUse, nil }}
+	s.node.volumesInUse = func() ([]string, error) { return s.inUse, nil }
+	s.forRollout.Volumes = volumes.New(s.root)
+	s.rebuild()
 }
 
 func (s *audited) push(policy string) {
@@ -129,6 +129,7 @@ func TestFilesChangedByHandArePutRightWithoutARestart(t *testing.T) {
 		t.Errorf("it is said again:\n%s", log)
 	}
 	s.ReportDrift = true
+	s.rebuild()
 	edit()
 	if s.sync(lifecycle.Unchanged); s.policy() != "mine" || len(s.Store.LastSync().Drift) != 1 {
 		t.Errorf("where drift is reported etcd reads %q; the drift is %q", s.policy(), s.Store.LastSync().Drift)
@@ -171,7 +172,7 @@ func TestFilesComeBackWithTheirCommitWhereTheStateIsLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { store.Close() }) //nolint:errcheck // the test is over
-	s.Store, s.Rollout.Store = store, store
+	s.forAgent.Store, s.forRollout.Store = store, store
 	s.forget()
 	if s.sync(lifecycle.Unchanged); s.policy() != "one" {
 		t.Errorf("etcd reads %q", s.policy())

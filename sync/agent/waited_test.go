@@ -47,7 +47,8 @@ func TestThatGitIsAskedOnceMoreMayTakeLong(t *testing.T) {
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
 	var promised time.Duration
-	s.MaxPollDuration, s.Heartbeat = time.Hour, func(within time.Duration) { promised = within }
+	s.MaxPollDuration, s.forAgent.Heartbeat = time.Hour, func(within time.Duration) { promised = within }
+	s.rebuild()
 	s.Poller.Source = asked{s.Poller.Source, func() {
 		if promised != s.MaxPollDuration {
 			t.Errorf("a look at Git may take %s", promised)
@@ -161,12 +162,12 @@ func TestNothingIsDueOnceTheCommitWithAMissingImageIsGone(t *testing.T) {
 			s.node.pull = func(context.Context, render.Manifests) error { return errors.New("no such image") }
 			s.push("etcd:absent")
 			s.sync(lifecycle.Refused)
-			if wanted := s.Rollout.ImageManager().PendingPullDigest(); wanted == "" {
+			if wanted := s.Rollout.Images().PendingPullDigest(); wanted == "" {
 				t.Error("a missing image is not asked for again")
 			}
 			push(s)
 			s.Sync(t.Context()) //nolint:errcheck // one of them is an error
-			if wanted := s.Rollout.ImageManager().PendingPullDigest(); wanted != "" {
+			if wanted := s.Rollout.Images().PendingPullDigest(); wanted != "" {
 				t.Errorf("images of revision %.12s are asked for still", wanted)
 			}
 		})

@@ -17,7 +17,7 @@ func (a *Agent) updateWarnings(ctx context.Context) bool {
 	if commit, _ := a.Poller.latest(); commit.Err == nil {
 		desired = commit.Revision
 	}
-	warnings := slices.Concat(a.podWarnings(), a.Rollout.Warnings(ctx, desired), a.certificateWarnings(), a.barrierWarnings(), a.scopeWarnings(), a.data.Warnings,
+	warnings := slices.Concat(a.pods.warnings(a.record.last.Newest), a.Rollout.Warnings(ctx, desired), a.certificates.warnings(), a.barriers.warnings(), a.scopeWarnings(), a.data.Warnings,
 		a.kubeadm.warnings)
 	for i, warning := range warnings {
 		// An error within a message may name another temporary file each time. The first message is kept, so that

@@ -2,9 +2,9 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -16,59 +16,69 @@ import (
 // debounceDelay lets an edit finish before it is reported, since editors write, rename and remove several files.
 const debounceDelay = 200 * time.Millisecond
 
-// dirWatcher watches the manifest directory. A watch can break if the directory is replaced or the kernel's limits are
+// DirWatcher watches the manifest directory. A watch can break if the directory is replaced or the kernel's limits are
 // reached, so it only speeds up drift detection. Each sync also scans the directory.
-type dirWatcher struct {
-	changed chan struct{} // changed receives a value shortly after a change.
-	// onChange is called first. It runs on the watcher's goroutine.
-	onChange func()
-
-	path      string
-	log       logrus.FieldLogger
-	inotify   *fsnotify.Watcher // inotify is nil if the kernel's watch is unavailable or replaced.
-	hasWarned bool
-	cancel    context.CancelFunc
-	running   sync.WaitGroup
+type DirWatcher interface {
+	// Start calls onChange on another goroutine shortly after each change, until stop is called.
+	Start(ctx context.Context, onChange func()) (stop func())
+	// Renew is called after each poll.
+	Renew()
 }
 
-// watchManifestDir starts a watcher, which the caller must stop.
-func (a *Agent) watchManifestDir(ctx context.Context) *dirWatcher {
-	ctx, cancel := context.WithCancel(ctx)
-	w := &dirWatcher{changed: make(chan struct{}, 1), path: a.Rollout.Dir.Path(), log: a.Log, cancel: cancel, onChange: a.newUpgradeWatch()}
-	if watch := a.Watch; watch != nil {
-		w.running.Go(func() { watch(ctx, w.reportChange) })
-		return w
-	}
+// WatchFunc is a DirWatcher that calls onChange after each change, until ctx is done.
+type WatchFunc func(ctx context.Context, onChange func())
+
+// Start implements DirWatcher.
+func (f WatchFunc) Start(ctx context.Context, onChange func()) (stop func()) {
+	return wait.Go(ctx, func(ctx context.Context) { f(ctx, onChange) })
+}
+
+// Renew implements DirWatcher.
+func (WatchFunc) Renew() {}
+
+// Inotify is the DirWatcher of a real directory.
+type Inotify struct {
+	Path string
+	Log  logrus.FieldLogger
+
+	inotify   *fsnotify.Watcher // inotify is nil if the kernel's watch is unavailable.
+	hasWarned bool
+}
+
+// Start implements DirWatcher.
+func (w *Inotify) Start(ctx context.Context, onChange func()) (stop func()) {
 	var err error
 	if w.inotify, err = fsnotify.NewWatcher(); err != nil {
 		w.warnOnce(err)
-		return w
+		return func() {}
 	}
-	w.renew()
-	w.running.Go(func() { w.forwardEvents(ctx) })
-	return w
+	w.Renew()
+	return wait.Go(ctx, func(ctx context.Context) {
+		defer w.inotify.Close() //nolint:errcheck // Closing a watch cannot lose data.
+		w.forwardEvents(ctx, onChange)
+	})
 }
 
-// renew adds the watch again, in case the directory has been replaced.
-func (w *dirWatcher) renew() {
+// Renew adds the watch again, in case the directory has been replaced.
+func (w *Inotify) Renew() {
 	if w.inotify == nil {
 		return
 	}
-	if err := w.inotify.Add(w.path); err != nil {
+	if err := w.inotify.Add(w.Path); err != nil && !errors.Is(err, fsnotify.ErrClosed) {
 		w.warnOnce(err)
 		return
 	}
 	w.hasWarned = false
 }
 
-func (w *dirWatcher) warnOnce(err error) {
+func (w *Inotify) warnOnce(err error) {
 	if !w.hasWarned {
-		w.log.WithError(err).Warn("failed to watch staticPodPath; drift will only be detected at the next sync")
+		w.Log.WithError(err).Warn("failed to watch staticPodPath; drift will only be detected at the next sync")
 	}
 	w.hasWarned = true
 }
 
-func (w *dirWatcher) forwardEvents(ctx context.Context) {
+func (w *Inotify) forwardEvents(ctx context.Context, onChange func()) {
 	var debounce <-chan time.Time
 	for {
 		select {
@@ -86,20 +96,7 @@ func (w *dirWatcher) forwardEvents(ctx context.Context) {
 			debounce = time.After(debounceDelay)
 		case <-debounce:
 			debounce = nil
-			w.reportChange()
+			onChange()
 		}
-	}
-}
-
-func (w *dirWatcher) reportChange() {
-	w.onChange()
-	wait.Wake(w.changed)
-}
-
-func (w *dirWatcher) stop() {
-	w.cancel()
-	w.running.Wait()
-	if w.inotify != nil {
-		w.inotify.Close() //nolint:errcheck // Closing a watch cannot lose data.
 	}
 }

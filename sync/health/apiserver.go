@@ -56,9 +56,9 @@ func (n *Node) isAPIServerServing(ctx context.Context, manifests render.Manifest
 }
 
 // apiServerURL returns the URL of the API server that this node depends on, or an empty string if it is unknown.
-func (n *Node) apiServerURL(manifests render.Manifests) string {
+func (c *connection) apiServerURL(manifests render.Manifests) string {
 	url, _ := LocateAPIServer(manifests)
-	return cmp.Or(n.config.APIServer, url)
+	return cmp.Or(c.config.APIServer, url)
 }
 
 // checkAPIServerReady returns an error if an API server is not ready. An empty URL counts as ready.

@@ -44,32 +44,32 @@ type contactRecord struct {
 // poll, because older kubelets do not report this, and it cannot be determined once the API server is down.
 func (n *Node) ObserveKubelet(ctx context.Context, installed render.Manifests) {
 	n.config.Heartbeat()
-	if !n.client.IsPodsAPISocketAbsent(ctx) && n.canReportInitializing(ctx) {
+	if !n.client.IsPodsAPISocketAbsent(ctx) && n.sources.canReportInitializing(ctx) {
 		return
 	}
 	process, err := n.client.FindProcess()
 	if err != nil {
 		return
 	}
-	if !n.updateContact(ctx, process, installed) {
+	if !n.sources.updateContact(ctx, process, installed) {
 		return
 	}
-	if err := n.saveContact(process); err != nil {
+	if err := n.sources.saveContact(process); err != nil {
 		n.alert("failed to save the kubelet state file: %v", err)
 	}
 }
 
 // updateContact probes the kubelet's sources, unless it is known to have reached them, and reports whether it has.
-func (n *Node) updateContact(ctx context.Context, process kubelet.Process, installed render.Manifests) bool {
-	return n.hasReachedAPIServer(process) || n.recordAPIServerProbe(process, n.areSourcesAvailable(ctx, installed), time.Now())
+func (s *podSources) updateContact(ctx context.Context, process kubelet.Process, installed render.Manifests) bool {
+	return s.hasReachedAPIServer(process) || s.recordAPIServerProbe(process, s.areSourcesAvailable(ctx, installed), time.Now())
 }
 
 // recordAPIServerProbe records one probe result and reports whether the process is now assumed to have reached its API
 // server.
-func (n *Node) recordAPIServerProbe(process kubelet.Process, isReady bool, now time.Time) bool {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	contact := &n.contact
+func (s *podSources) recordAPIServerProbe(process kubelet.Process, isReady bool, now time.Time) bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	contact := &s.contact
 	switch {
 	case !isReady:
 		contact.candidate = kubelet.Process{}
@@ -84,36 +84,36 @@ func (n *Node) recordAPIServerProbe(process kubelet.Process, isReady bool, now t
 }
 
 // hasReachedAPIServer reports whether a kubelet process is known to have reached its API server.
-func (n *Node) hasReachedAPIServer(process kubelet.Process) bool {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	if !n.contact.loaded && n.config.KubeletStateFile != "" {
+func (s *podSources) hasReachedAPIServer(process kubelet.Process) bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if !s.contact.loaded && s.config.KubeletStateFile != "" {
 		var stored contactRecord
-		data, err := os.ReadFile(n.config.KubeletStateFile)
+		data, err := os.ReadFile(s.config.KubeletStateFile)
 		isValid := err == nil && json.Unmarshal(data, &stored) == nil
 		if isValid && stored.Connected {
-			n.contact.connected = stored.Process
-			n.contact.saved = true
+			s.contact.connected = stored.Process
+			s.contact.saved = true
 		}
 	}
-	n.contact.loaded = true
-	return n.contact.connected == process
+	s.contact.loaded = true
+	return s.contact.connected == process
 }
 
 // saveContact writes the state file unless it is up to date. The file is meaningful only until the next boot.
-func (n *Node) saveContact(process kubelet.Process) error {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	if n.config.KubeletStateFile == "" || n.contact.saved {
+func (s *podSources) saveContact(process kubelet.Process) error {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if s.config.KubeletStateFile == "" || s.contact.saved {
 		return nil
 	}
-	err := durable.WriteJSONNoSync(n.config.KubeletStateFile, contactRecord{Process: process, Connected: true})
-	n.contact.saved = err == nil
+	err := durable.WriteJSONNoSync(s.config.KubeletStateFile, contactRecord{Process: process, Connected: true})
+	s.contact.saved = err == nil
 	return err
 }
 
 // hasRecordedContact reports whether the running kubelet is known to have reached its API server.
-func (n *Node) hasRecordedContact() bool {
-	process, err := n.client.FindProcess()
-	return err == nil && n.hasReachedAPIServer(process)
+func (s *podSources) hasRecordedContact() bool {
+	process, err := s.client.FindProcess()
+	return err == nil && s.hasReachedAPIServer(process)
 }

@@ -41,7 +41,7 @@ func TestAnOlderKubeletMayWaitForItsAPIServer(t *testing.T) {
 	if _, err := os.Stat(memory); err == nil {
 		t.Error("a moment proves it")
 	}
-	n.contact.readySince = n.contact.readySince.Add(-minAPIServerUptime)
+	n.sources.contact.readySince = n.sources.contact.readySince.Add(-minAPIServerUptime)
 	n.ObserveKubelet(t.Context(), nil)
 	info, err := os.Stat(memory)
 	if err != nil || info.Mode().Perm() != 0o600 {
@@ -62,8 +62,8 @@ func TestAnOlderKubeletMayWaitForItsAPIServer(t *testing.T) {
 	}
 
 	n = node()
-	n.hasReachedAPIServer(kubelet.Process{}) // reads the file
-	n.contact.connected.StartTime--
+	n.sources.hasReachedAPIServer(kubelet.Process{}) // reads the file
+	n.sources.contact.connected.StartTime--
 	if err := n.CheckReachable(t.Context(), nil); !errors.Is(err, ErrKubeletInitializing) {
 		t.Errorf("another kubelet has reached it, not this one: %v", err)
 	}
@@ -75,7 +75,7 @@ func TestAKubeletWithoutAnAPIServerWaitsForNone(t *testing.T) {
 		t.Error(err)
 	}
 	n.ObserveKubelet(t.Context(), wanted(t, ""))
-	if n.contact.candidate != (kubelet.Process{}) {
+	if n.sources.contact.candidate != (kubelet.Process{}) {
 		t.Error("that nothing answered counts for it")
 	}
 }
@@ -106,14 +106,14 @@ func TestHowAKubeletIsProven(t *testing.T) {
 		{"an API server that never answers", "nnnnnn", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := &Node{}
+			n := newNode(Config{})
 			now, life := time.Now(), kubelet.Process{PID: 1}
 			proven := false
 			for _, letter := range c.story {
 				if letter == 'r' {
 					life.PID++
 				}
-				proven = n.recordAPIServerProbe(life, letter != 'n', now)
+				proven = n.sources.recordAPIServerProbe(life, letter != 'n', now)
 				now = now.Add(20 * time.Second)
 			}
 			if proven != c.want {

@@ -49,7 +49,7 @@ func TestTheAPIServerIsFoundAtTheNodesOwnAddress(t *testing.T) {
 	_, port, _ := net.SplitHostPort(listener.Addr().String())
 	for _, field := range []string{"status.hostIP", "status.podIP"} {
 		set := apiServerWith(t, "command: [kube-apiserver, --bind-address=$(IP), --secure-port="+port+"], env: [{name: IP, valueFrom: {fieldRef: {fieldPath: "+field+"}}}]")
-		if got, want := (&Node{}).apiServerURL(set), "https://"+listener.Addr().String(); got != want {
+		if got, want := newNode(Config{}).apiServerURL(set), "https://"+listener.Addr().String(); got != want {
 			t.Errorf("%s: got %q, want %q", field, got, want)
 		}
 	}
@@ -105,7 +105,7 @@ func TestNode_APIServerVersion(t *testing.T) {
 			defer server.Close()
 			_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
 			set := apiServerWith(t, "command: [kube-apiserver, --secure-port="+port+"]")
-			got, err := (&Node{}).APIServerVersion(t.Context(), set[0])
+			got, err := newNode(Config{}).APIServerVersion(t.Context(), set[0])
 			if got != tt.want || (err == nil) != (tt.want != "") {
 				t.Errorf("got %q, %v; want %q", got, err, tt.want)
 			}

@@ -111,25 +111,18 @@ type Config struct {
 
 // Node checks the health of the local node. It must be closed after use.
 type Node struct {
-	config Config
-	limits limits
-	client *kubelet.Client
+	*connection
+	limits  limits
+	sources *podSources
 
-	// kubeconfigPath returns the path of the kubelet's kubeconfig, or an empty string. Tests replace it.
-	kubeconfigPath func() string
-	// kubeletVersion returns the version of the running kubelet. Tests replace it.
-	kubeletVersion func(context.Context) (string, error)
+	TemporaryPods *TemporaryPods
+	NormalPods    *NormalPods
+	Leases        *Leases
 
-	// nodeName holds the node name from the kubelet's Pods as a string. It overrides the configured name.
-	nodeName atomic.Value
 	// evidence holds the kubelet.Source that Evidence describes.
 	evidence atomic.Int32
 	// alerted is the set of alert messages that have been sent, with their digits removed.
 	alerted sync.Map
-
-	// mutex guards contact.
-	mutex   sync.Mutex
-	contact apiServerContact
 
 	idle idleWatch
 }
@@ -139,7 +132,7 @@ func New(config Config) (*Node, error) {
 	if config.Heartbeat == nil {
 		config.Heartbeat = func() {}
 	}
-	n := &Node{config: config, limits: defaultLimits}
+	n := newNode(config)
 	client, err := kubelet.NewClient(kubelet.Config{
 		NodeName:   config.NodeName,
 		Healthz:    config.Healthz,
@@ -217,8 +210,8 @@ func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) e
 		}
 	}
 	n.config.Heartbeat()
-	if isLegacy || !n.canReportInitializing(ctx) {
-		return n.checkInitialized(ctx, installed, pods, sandboxes)
+	if isLegacy || !n.sources.canReportInitializing(ctx) {
+		return n.sources.checkInitialized(ctx, installed, pods, sandboxes)
 	}
 	return nil
 }
@@ -303,4 +296,26 @@ func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (
 		restarts += pod.restarts
 	}
 	return restarts, n.checkAPIServer(ctx, desired)
+}
+
+func newNode(config Config) *Node {
+	c := &connection{config: config}
+	sources := &podSources{connection: c}
+	return &Node{connection: c, limits: defaultLimits, sources: sources, TemporaryPods: &TemporaryPods{c}, NormalPods: &NormalPods{c, sources}, Leases: &Leases{c}}
+}
+
+// CheckRunning returns an error unless the kubelet and the container runtime respond. Unlike CheckReachable, it accepts a
+// kubelet that has not reached its API server, which still starts Pods.
+func (n *Node) CheckRunning(ctx context.Context) error {
+	if err := n.client.CheckHealthz(ctx); err != nil {
+		return err
+	}
+	_, err := n.client.ListReadySandboxes(ctx)
+	return err
+}
+
+// Pods returns all Pods that the kubelet lists, including those from the API server.
+func (n *Node) Pods(ctx context.Context) ([]*corev1.Pod, error) {
+	pods, _, err := n.client.DiscoverPods(ctx)
+	return pods, err
 }

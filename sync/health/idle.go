@@ -170,7 +170,7 @@ func (n *Node) explainProblems(ctx context.Context, manifests render.Manifests, 
 // after it has started the next one (pkg/kubelet/pod_container_deletor.go), and the CRI defines the reason (ContainerStatus in
 // k8s.io/cri-api/pkg/apis/runtime/v1/api.proto).
 func (n *Node) wasOOMKilled(ctx context.Context, manifest render.Manifest) bool {
-	exits, _ := n.ExitedContainers(ctx, manifest) // Without the reason, the restart counts like any other.
+	exits, _ := n.TemporaryPods.ExitedContainers(ctx, manifest) // Without the reason, the restart counts like any other.
 	for _, exit := range exits {
 		if exit.Reason == "OOMKilled" {
 			return true

@@ -31,10 +31,13 @@ type Lease struct {
 	Duration              time.Duration
 }
 
+// Leases reads the Leases of the controller managers and schedulers on this node.
+type Leases struct{ *connection }
+
 // ReadLease reads the Lease of a Pod with that Pod's own settings and credential. It returns controlplane.ErrNoElection if
 // the Pod has none. After another error, the result has a name if the settings were readable.
-func (n *Node) ReadLease(ctx context.Context, manifest render.Manifest) (Lease, error) {
-	n.config.Heartbeat()
+func (l *Leases) ReadLease(ctx context.Context, manifest render.Manifest) (Lease, error) {
+	l.config.Heartbeat()
 	election, err := controlplane.ReadElection(manifest.Pod)
 	if err != nil {
 		return Lease{}, err
@@ -57,7 +60,7 @@ func (n *Node) ReadLease(ctx context.Context, manifest render.Manifest) (Lease, 
 		return lease, fmt.Errorf("read Lease %s: %w", lease.Name, err)
 	}
 	lease.Holder = object.Spec.HolderIdentity
-	lease.IsLocal = n.isLocalHolder(manifest, lease.Holder)
+	lease.IsLocal = l.isLocalHolder(manifest, lease.Holder)
 	lease.AcquiredAt = object.Spec.AcquireTime
 	lease.RenewedAt = object.Spec.RenewTime
 	lease.Duration = time.Duration(object.Spec.LeaseDurationSeconds) * time.Second
@@ -67,10 +70,10 @@ func (n *Node) ReadLease(ctx context.Context, manifest render.Manifest) (Lease, 
 // isLocalHolder reports whether an identity belongs to a Pod on this node. It consists of the container's host name, an
 // underscore and a UUID (Run in k8s.io/kubernetes/cmd/kube-controller-manager/app, and makeLeaderElectionConfig in
 // cmd/kube-scheduler/app/options).
-func (n *Node) isLocalHolder(manifest render.Manifest, holder string) bool {
+func (l *Leases) isLocalHolder(manifest render.Manifest, holder string) bool {
 	host, _, hasID := strings.Cut(holder, "_")
 	if !manifest.Pod.Spec.HostNetwork {
-		return hasID && host == cmp.Or(manifest.Pod.Spec.Hostname, n.staticPodName(manifest))
+		return hasID && host == cmp.Or(manifest.Pod.Spec.Hostname, l.staticPodName(manifest))
 	}
 	hostname, err := os.Hostname()
 	return hasID && err == nil && host == hostname

@@ -14,30 +14,36 @@ import (
 	"github.com/perch-gitops/perch/sync/standin"
 )
 
+// NormalPods observes the regular Pods that stand-ins cover.
+type NormalPods struct {
+	*connection
+	sources *podSources
+}
+
 // InspectNormalPods returns the state of the regular Pods that a stand-in covers. If isReplaced is true, another Pod is
 // running in their place, and their exited containers may be removed. The kubelet and its API server are queried only
 // if the container runtime does not provide enough information.
-func (n *Node) InspectNormalPods(ctx context.Context, rule standin.Rule, isReplaced bool) (standin.Observation, error) {
-	containers, err := n.listNormalContainers(ctx, rule)
+func (p *NormalPods) InspectNormalPods(ctx context.Context, rule standin.Rule, isReplaced bool) (standin.Observation, error) {
+	containers, err := p.listNormalContainers(ctx, rule)
 	if err != nil {
 		return standin.Observation{}, err
 	}
 	facts := standin.Observation{Active: slices.ContainsFunc(containers, func(c *criv1.Container) bool { return c.State == criv1.ContainerState_CONTAINER_RUNNING })}
-	if facts.SharedDir, err = n.findSharedDirectory(ctx, rule, containers); err != nil {
+	if facts.SharedDir, err = p.findSharedDirectory(ctx, rule, containers); err != nil {
 		return standin.Observation{}, err
 	}
 	needsReadiness := isReplaced && rule.UntilReady
 	if facts.Active && !needsReadiness {
 		return facts, nil
 	}
-	view, err := n.inspectKubelet(ctx, containers)
+	view, err := p.inspectKubelet(ctx, containers)
 	if err != nil {
 		return standin.Observation{}, err
 	}
 	willRestart := len(containers) > 0 && view.hasAPIPods
 	facts.Active = facts.Active || willRestart
 	if facts.Active && needsReadiness && !view.exposesPods {
-		facts.Ready, err = n.isReadyInAPIServer(ctx, containers)
+		facts.Ready, err = p.isReadyInAPIServer(ctx, containers)
 		return facts, err
 	}
 	if facts.Active {
@@ -47,18 +53,18 @@ func (n *Node) InspectNormalPods(ctx context.Context, rule standin.Rule, isRepla
 		return facts, nil
 	}
 	if isReplaced && !view.hasAPIPods {
-		n.removeExitedContainers(ctx, rule)
+		p.removeExitedContainers(ctx, rule)
 	}
 	// A kubelet with a staticPodURL may be waiting for that URL instead.
-	waitsForAPIServer := view.isInitializing && n.config.StaticPodURL == ""
-	facts.APIServerDown = waitsForAPIServer || checkAPIServerReady(ctx, n.kubeletAPIServerURL()) != nil
+	waitsForAPIServer := view.isInitializing && p.config.StaticPodURL == ""
+	facts.APIServerDown = waitsForAPIServer || checkAPIServerReady(ctx, p.kubeletAPIServerURL()) != nil
 	return facts, nil
 }
 
 // listNormalContainers returns the containers of the regular Pods that a rule selects. It considers only ready
 // sandboxes, which excludes those from before the last boot.
-func (n *Node) listNormalContainers(ctx context.Context, rule standin.Rule) ([]*criv1.Container, error) {
-	sandboxes, err := n.client.ListReadySandboxes(ctx)
+func (p *NormalPods) listNormalContainers(ctx context.Context, rule standin.Rule) ([]*criv1.Container, error) {
+	sandboxes, err := p.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +73,7 @@ func (n *Node) listNormalContainers(ctx context.Context, rule standin.Rule) ([]*
 		if !isNormalPodSandbox(sandbox, rule) {
 			continue
 		}
-		containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
+		containers, err := p.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
 		if err != nil {
 			return nil, err
 		}
@@ -90,20 +96,20 @@ func isNormalPodSandbox(sandbox *criv1.PodSandbox, rule standin.Rule) bool {
 // exists, the kubelet counts each failed start as a crash (pkg/kubelet/kuberuntime/kuberuntime_manager.go, doBackOff),
 // and the first starts fail until it has read all Services. After the one crash caused by the port conflict with the
 // stand-in, it would then back off for up to five minutes.
-func (n *Node) removeExitedContainers(ctx context.Context, rule standin.Rule) {
-	n.client.RemoveExitedContainers(ctx, func(sandbox *criv1.PodSandbox) bool { return isNormalPodSandbox(sandbox, rule) })
+func (p *NormalPods) removeExitedContainers(ctx context.Context, rule standin.Rule) {
+	p.client.RemoveExitedContainers(ctx, func(sandbox *criv1.PodSandbox) bool { return isNormalPodSandbox(sandbox, rule) })
 }
 
 // findSharedDirectory returns a host directory that both the stand-in and one of the containers write to, or an empty
 // string if there is none.
-func (n *Node) findSharedDirectory(ctx context.Context, rule standin.Rule, containers []*criv1.Container) (string, error) {
+func (p *NormalPods) findSharedDirectory(ctx context.Context, rule standin.Rule, containers []*criv1.Container) (string, error) {
 	if len(rule.DataDirs) == 0 {
 		return "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubelet.RequestTimeout)
 	defer cancel()
 	for _, container := range containers {
-		mounts, err := n.client.ContainerMounts(ctx, container.Id)
+		mounts, err := p.client.ContainerMounts(ctx, container.Id)
 		if err != nil {
 			return "", &kubelet.UnavailableError{Err: fmt.Errorf("get the container mounts of Pods matching %s: %w", rule.Selector, err)}
 		}
@@ -129,17 +135,17 @@ type kubeletView struct {
 }
 
 // inspectKubelet returns the kubelet's state. The containers are those of regular Pods.
-func (n *Node) inspectKubelet(ctx context.Context, containers []*criv1.Container) (kubeletView, error) {
-	pods, isLegacy, podsErr := n.client.DiscoverPods(ctx)
+func (p *NormalPods) inspectKubelet(ctx context.Context, containers []*criv1.Container) (kubeletView, error) {
+	pods, isLegacy, podsErr := p.client.DiscoverPods(ctx)
 	view := kubeletView{pods: pods, exposesPods: !isLegacy || podsErr == nil}
 	switch {
 	case isLegacy:
-		if err := n.client.CheckHealthz(ctx); err != nil {
+		if err := p.client.CheckHealthz(ctx); err != nil {
 			return kubeletView{}, err
 		}
-		view.hasAPIPods = n.inferHasAPIPods(ctx, pods, containers)
+		view.hasAPIPods = p.inferHasAPIPods(ctx, pods, containers)
 	case podsErr == nil:
-		view.hasAPIPods = n.canReportInitializing(ctx) || n.inferHasAPIPods(ctx, pods, containers)
+		view.hasAPIPods = p.sources.canReportInitializing(ctx) || p.inferHasAPIPods(ctx, pods, containers)
 	case kubelet.IsInitializing(podsErr):
 		view.isInitializing = true
 	default:
@@ -150,19 +156,13 @@ func (n *Node) inspectKubelet(ctx context.Context, containers []*criv1.Container
 
 // inferHasAPIPods reports whether a kubelet before 1.37 has received Pods from its API server. A single response from
 // the API server is no evidence: it may have come through a stand-in, before the kubelet's next retry.
-func (n *Node) inferHasAPIPods(ctx context.Context, pods []*corev1.Pod, containers []*criv1.Container) bool {
-	if n.kubeletAPIServerURL() == "" || n.hasPodFromSource(kubelet.ConfigSourceAPI, pods, nil) {
+func (p *NormalPods) inferHasAPIPods(ctx context.Context, pods []*corev1.Pod, containers []*criv1.Container) bool {
+	if p.kubeletAPIServerURL() == "" || p.sources.hasPodFromSource(kubelet.ConfigSourceAPI, pods, nil) {
 		return true
 	}
-	if slices.ContainsFunc(containers, func(c *criv1.Container) bool { return n.isAfterKubeletStart(c.CreatedAt) }) {
+	if slices.ContainsFunc(containers, func(c *criv1.Container) bool { return p.sources.isAfterKubeletStart(c.CreatedAt) }) {
 		return true
 	}
-	process, err := n.client.FindProcess()
-	return err == nil && n.updateContact(ctx, process, nil)
-}
-
-// Pods returns all Pods that the kubelet lists, including those from the API server.
-func (n *Node) Pods(ctx context.Context) ([]*corev1.Pod, error) {
-	pods, _, err := n.client.DiscoverPods(ctx)
-	return pods, err
+	process, err := p.client.FindProcess()
+	return err == nil && p.sources.updateContact(ctx, process, nil)
 }

@@ -17,7 +17,7 @@ import (
 
 // isReadyInAPIServer reports whether the API server shows a Pod of the given containers as Ready. It is the fallback
 // for a kubelet that does not expose its Pods: the container runtime has neither a Pod's readiness nor its probes.
-func (n *Node) isReadyInAPIServer(ctx context.Context, containers []*criv1.Container) (bool, error) {
+func (p *NormalPods) isReadyInAPIServer(ctx context.Context, containers []*criv1.Container) (bool, error) {
 	running := map[types.NamespacedName][]string{}
 	for _, container := range containers {
 		if container.State == criv1.ContainerState_CONTAINER_RUNNING {
@@ -27,7 +27,7 @@ func (n *Node) isReadyInAPIServer(ctx context.Context, containers []*criv1.Conta
 	}
 	var firstErr error
 	for name, containerIDs := range running {
-		pod, err := n.getPod(ctx, name)
+		pod, err := p.getPod(ctx, name)
 		if err != nil {
 			firstErr = cmp.Or(firstErr, fmt.Errorf("determine whether Pod %s is Ready: %w; the kubelet does not expose its Pods, "+
 				"so restore access to its API server or set kubelet.api in the agent configuration", name, err))
@@ -40,12 +40,12 @@ func (n *Node) isReadyInAPIServer(ctx context.Context, containers []*criv1.Conta
 	return false, firstErr
 }
 
-func (n *Node) getPod(ctx context.Context, name types.NamespacedName) (*corev1.Pod, error) {
-	kubeconfig := n.kubeconfigPath()
-	if kubeconfig == "" || n.config.GetPod == nil {
+func (p *NormalPods) getPod(ctx context.Context, name types.NamespacedName) (*corev1.Pod, error) {
+	kubeconfig := p.kubeconfigPath()
+	if kubeconfig == "" || p.config.GetPod == nil {
 		return nil, errors.New("the kubelet's kubeconfig is unknown")
 	}
-	return n.config.GetPod(ctx, kubeconfig, name)
+	return p.config.GetPod(ctx, kubeconfig, name)
 }
 
 // isStatusCurrent reports whether a Pod's status describes the running containers. After a reboot, the API server shows

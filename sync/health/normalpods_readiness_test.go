@@ -51,7 +51,7 @@ func TestInspectNormalPods_ReadsReadinessFromAPIServer(t *testing.T) {
 				return test.pod, test.err
 			}
 			n, _ := newOlderWorker(t, containerOf("c2", "", runs), Config{GetPod: getPod})
-			observed, err := n.InspectNormalPods(t.Context(), rule, true)
+			observed, err := n.NormalPods.InspectNormalPods(t.Context(), rule, true)
 			if !errors.Is(err, test.err) || rule.HasRecovered(observed) != test.wantRecovered {
 				t.Errorf("got %+v, %v; want recovered: %t", observed, err, test.wantRecovered)
 			}
@@ -67,7 +67,7 @@ func TestInspectNormalPods_DistrustsResponseThroughStandIn(t *testing.T) {
 	rule := standin.Rule{Namespace: "kube-system", Selector: labels.Everything()}
 	check := func(t *testing.T, n *Node, want standin.Observation) {
 		t.Helper()
-		if got, err := n.InspectNormalPods(t.Context(), rule, true); err != nil || got != want {
+		if got, err := n.NormalPods.InspectNormalPods(t.Context(), rule, true); err != nil || got != want {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	}
@@ -77,7 +77,7 @@ func TestInspectNormalPods_DistrustsResponseThroughStandIn(t *testing.T) {
 		if len(r.removed) != 1 {
 			t.Errorf("removed containers %v, want the exited one", r.removed)
 		}
-		n.contact.readySince = n.contact.readySince.Add(-minAPIServerUptime)
+		n.sources.contact.readySince = n.sources.contact.readySince.Add(-minAPIServerUptime)
 		check(t, n, standin.Observation{Active: true})
 	})
 	t.Run("a container from this kubelet proves that it has connected", func(t *testing.T) {

@@ -76,7 +76,7 @@ func TestWhatANodeHasOfNormalPods(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := n.InspectNormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: selector, UntilReady: c.untilReady, DataDirs: []string{"/var/lib/dns"}}, true)
+			got, err := n.NormalPods.InspectNormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: selector, UntilReady: c.untilReady, DataDirs: []string{"/var/lib/dns"}}, true)
 			if err != nil || got != c.want {
 				t.Errorf("%+v, %v; want %+v", got, err, c.want)
 			}
@@ -94,7 +94,7 @@ func TestTheKubeletIsNotAskedWhileANormalPodRuns(t *testing.T) {
 	var asked []string
 	n := newTestNode(t, &fakeKubelet{}, &runtime{asked: func(what string) { asked = append(asked, what) }, sandboxes: []*criv1.PodSandbox{sandbox},
 		containers: []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING}}}, Config{})
-	facts, err := n.InspectNormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: labels.Everything(), UntilReady: true}, false)
+	facts, err := n.NormalPods.InspectNormalPods(t.Context(), standin.Rule{Namespace: "kube-system", Selector: labels.Everything(), UntilReady: true}, false)
 	if said := strings.Join(asked, " "); err != nil || !facts.Active || said != "ListPodSandbox ListContainers" {
 		t.Errorf("%+v, %v, asked %s", facts, err, said)
 	}

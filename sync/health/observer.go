@@ -58,10 +58,10 @@ func (o *observer) beginObservation(ctx context.Context, n *Node, manifests rend
 		if o.watch.IsInitializing() {
 			return n.addStaticPodURLHint(ErrKubeletInitializing)
 		}
-		if o.watch.Source() == kubelet.SourcePodsAPI && n.canReportInitializing(ctx) {
+		if o.watch.Source() == kubelet.SourcePodsAPI && n.sources.canReportInitializing(ctx) {
 			return nil
 		}
 		sandboxes, _ := n.client.ListReadySandboxes(ctx) // The sandboxes are optional evidence.
-		return n.addStaticPodURLHint(n.checkInitialized(ctx, manifests, nil, sandboxes))
+		return n.addStaticPodURLHint(n.sources.checkInitialized(ctx, manifests, nil, sandboxes))
 	})
 }

@@ -13,7 +13,7 @@ import (
 
 func TestWithOutput_IsPrivateIfThePodMountsHostPaths(t *testing.T) {
 	const output = "secret: aHVudGVyMg=="
-	n := &Node{limits: defaultLimits}
+	n := newNode(Config{})
 	terminated := func(restarts int) func(*corev1.Pod) error {
 		return func(pod *corev1.Pod) error {
 			pod.Status.Phase = corev1.PodRunning

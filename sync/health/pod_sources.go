@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
@@ -19,11 +20,19 @@ import (
 // its staticPodURL (pkg/kubelet/kubelet.go, deletePod). The functions in this file infer that state for kubelets that do
 // not report it.
 
+// podSources finds out whether the kubelet has heard from all its sources of Pods.
+type podSources struct {
+	*connection
+	// mutex guards contact.
+	mutex   sync.Mutex
+	contact apiServerContact
+}
+
 // canReportInitializing reports whether the kubelet's Pods API, if it has one, rejects requests until all sources have
 // responded. The alpha version in Kubernetes 1.36 does not (pkg/kubelet/apis/pods/server.go). A kubelet of unknown
 // version is assumed to be newer, because the alpha version is disabled by default.
-func (n *Node) canReportInitializing(ctx context.Context) bool {
-	text, _ := n.kubeletVersion(ctx) // An unknown version fails to parse.
+func (s *podSources) canReportInitializing(ctx context.Context) bool {
+	text, _ := s.kubeletVersion(ctx) // An unknown version fails to parse.
 	v, err := version.ParseMajorMinor(text)
 	return err != nil || v.AtLeast(version.MajorMinor(1, 37))
 }
@@ -31,14 +40,14 @@ func (n *Node) canReportInitializing(ctx context.Context) bool {
 // checkInitialized returns ErrKubeletInitializing if the kubelet may still be waiting for a source. That is the case if
 // the source is unavailable now and nothing shows that it has responded since the kubelet started. The kubelet's Pods
 // and the ready sandboxes serve as evidence, and may be nil.
-func (n *Node) checkInitialized(ctx context.Context, installed render.Manifests, pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) error {
-	if n.hasRecordedContact() {
+func (s *podSources) checkInitialized(ctx context.Context, installed render.Manifests, pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) error {
+	if s.hasRecordedContact() {
 		return nil
 	}
-	if !n.hasPodFromSource(kubelet.ConfigSourceAPI, pods, sandboxes) && checkAPIServerReady(ctx, n.sourceAPIServerURL(installed)) != nil {
+	if !s.hasPodFromSource(kubelet.ConfigSourceAPI, pods, sandboxes) && checkAPIServerReady(ctx, s.sourceAPIServerURL(installed)) != nil {
 		return ErrKubeletInitializing
 	}
-	if n.config.StaticPodURL != "" && !n.hasPodFromSource(kubelet.ConfigSourceURL, pods, sandboxes) && n.checkStaticPodURL(ctx) != nil {
+	if s.config.StaticPodURL != "" && !s.hasPodFromSource(kubelet.ConfigSourceURL, pods, sandboxes) && s.checkStaticPodURL(ctx) != nil {
 		return ErrKubeletInitializing
 	}
 	return nil
@@ -46,24 +55,24 @@ func (n *Node) checkInitialized(ctx context.Context, installed render.Manifests,
 
 // areSourcesAvailable reports whether the kubelet has a known source besides its manifest directory, and all of them
 // respond.
-func (n *Node) areSourcesAvailable(ctx context.Context, installed render.Manifests) bool {
-	url := n.sourceAPIServerURL(installed)
-	hasOnlyURL := n.config.StaticPodURL != "" && n.kubeconfigPath() == ""
+func (s *podSources) areSourcesAvailable(ctx context.Context, installed render.Manifests) bool {
+	url := s.sourceAPIServerURL(installed)
+	hasOnlyURL := s.config.StaticPodURL != "" && s.kubeconfigPath() == ""
 	if url == "" && !hasOnlyURL {
 		return false
 	}
-	return checkAPIServerReady(ctx, url) == nil && n.checkStaticPodURL(ctx) == nil
+	return checkAPIServerReady(ctx, url) == nil && s.checkStaticPodURL(ctx) == nil
 }
 
 // sourceAPIServerURL returns the URL of the API server from which the kubelet gets Pods. If its kubeconfig is unknown,
 // the best guess is the API server that this node depends on.
-func (n *Node) sourceAPIServerURL(installed render.Manifests) string {
-	return cmp.Or(n.kubeletAPIServerURL(), n.apiServerURL(installed))
+func (s *podSources) sourceAPIServerURL(installed render.Manifests) string {
+	return cmp.Or(s.kubeletAPIServerURL(), s.apiServerURL(installed))
 }
 
 // hasPodFromSource reports whether the running kubelet has received a Pod from a source. A sandbox counts only if this
 // kubelet process created it, because sandboxes outlive a restart of the kubelet.
-func (n *Node) hasPodFromSource(source string, pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) bool {
+func (s *podSources) hasPodFromSource(source string, pods []*corev1.Pod, sandboxes []*criv1.PodSandbox) bool {
 	if slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return pod.Annotations[kubelet.AnnotationConfigSource] == source }) {
 		return true
 	}
@@ -73,12 +82,12 @@ func (n *Node) hasPodFromSource(source string, pods []*corev1.Pod, sandboxes []*
 			newest = max(newest, sandbox.CreatedAt)
 		}
 	}
-	return newest > 0 && n.isAfterKubeletStart(newest)
+	return newest > 0 && s.isAfterKubeletStart(newest)
 }
 
 // isAfterKubeletStart reports whether a CRI timestamp is known to be later than the start of the running kubelet.
-func (n *Node) isAfterKubeletStart(unixNanos int64) bool {
-	process, err := n.client.FindProcess()
+func (s *podSources) isAfterKubeletStart(unixNanos int64) bool {
+	process, err := s.client.FindProcess()
 	if err != nil {
 		return false
 	}
@@ -89,13 +98,13 @@ func (n *Node) isAfterKubeletStart(unixNanos int64) bool {
 // checkStaticPodURL returns an error if the kubelet has a staticPodURL that does not respond with 200, the only status
 // that the kubelet accepts (pkg/kubelet/config/http.go). Status 401 and 403 count too, because this request lacks the
 // kubelet's staticPodURLHeader. The URL may contain credentials, so the server's certificate is verified.
-func (n *Node) checkStaticPodURL(ctx context.Context) error {
-	if n.config.StaticPodURL == "" {
+func (s *podSources) checkStaticPodURL(ctx context.Context) error {
+	if s.config.StaticPodURL == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubelet.RequestTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.config.StaticPodURL, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.config.StaticPodURL, nil)
 	if err != nil {
 		return err
 	}

@@ -111,7 +111,7 @@ func TestObserveKubelet_RequiresAllSourcesOfKubelet(t *testing.T) {
 			n.kubeletVersion = func(context.Context) (string, error) { return "v1.36.3", nil }
 			useKubeconfig(t, n, test.kubeletAPIServer)
 			n.ObserveKubelet(t.Context(), nil)
-			n.contact.readySince = n.contact.readySince.Add(-minAPIServerUptime)
+			n.sources.contact.readySince = n.sources.contact.readySince.Add(-minAPIServerUptime)
 			n.ObserveKubelet(t.Context(), nil)
 			useKubeconfig(t, n, down)
 			if err := n.CheckReachable(t.Context(), nil); (err == nil) != test.want {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -113,13 +112,6 @@ func (n *Node) explainMissingPod(ctx context.Context, watch *kubelet.PodWatch, m
 	default:
 		return &podMissingError{fmt.Errorf("pod %s is unknown to the kubelet", manifest)}
 	}
-}
-
-// staticPodName returns the name that the kubelet gives to a static Pod (pkg/kubelet/config/common.go,
-// generatePodName).
-func (n *Node) staticPodName(manifest render.Manifest) string {
-	observedName, _ := n.nodeName.Load().(string)
-	return manifest.Name + "-" + strings.ToLower(cmp.Or(observedName, n.config.NodeName))
 }
 
 // checkPodStatus returns an error unless a Pod's status is Running and Ready.

@@ -54,7 +54,7 @@ func TestWhatAKubeletsPodSaysAboutItself(t *testing.T) {
 		{"crashes of earlier days do not count", waiting("CrashLoopBackOff", 9), "is Pending", false, 8},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := &Node{limits: defaultLimits}
+			n := newNode(Config{})
 			watch := &restartTracker{baseline: map[string]int32{"/main": c.before}}
 			err := n.checkPodStatus(&corev1.Pod{Status: c.status}, watch)
 			var hopeless *permanentError
@@ -74,7 +74,7 @@ func TestAPodThatCrashesForWantOfAnotherIsNotBlamed(t *testing.T) {
 		}
 		set = append(set, m)
 	}
-	n := &Node{config: Config{NodeName: "n"}, limits: defaultLimits}
+	n := newNode(Config{NodeName: "n"})
 	l := &observer{heartbeat: func() {}, tracker: &restartTracker{baseline: map[string]int32{}}}
 	for _, look := range []struct {
 		server   bool // is ready

@@ -40,14 +40,3 @@ func (n *Node) checkSandboxes(healthy []runningPod, removed render.Manifests, sa
 	}
 	return nil
 }
-
-// filterSandboxes returns the sandboxes with the namespace and name of a manifest's Pod, regardless of its version.
-func (n *Node) filterSandboxes(manifest render.Manifest, sandboxes []*criv1.PodSandbox) []*criv1.PodSandbox {
-	var found []*criv1.PodSandbox
-	for _, sandbox := range sandboxes {
-		if sandbox.Labels[kubelet.LabelPodNamespace] == manifest.Namespace && sandbox.Labels[kubelet.LabelPodName] == n.staticPodName(manifest) {
-			found = append(found, sandbox)
-		}
-	}
-	return found
-}

@@ -13,17 +13,18 @@ import (
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
-// This file observes the temporary Pods of package temppod.
+// TemporaryPods observes the Pods of package temppod.
+type TemporaryPods struct{ *connection }
 
 // CountPods returns the number of Pods that count toward the kubelet's maxPods. If the kubelet does not expose its Pods,
 // the result lacks those that have no sandbox yet.
-func (n *Node) CountPods(ctx context.Context) (int, error) {
-	n.config.Heartbeat()
-	sandboxes, err := n.client.ListReadySandboxes(ctx)
+func (t *TemporaryPods) CountPods(ctx context.Context) (int, error) {
+	t.config.Heartbeat()
+	sandboxes, err := t.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return 0, err
 	}
-	pods, _, _ := n.client.DiscoverPods(ctx) // The sandboxes suffice if this fails.
+	pods, _, _ := t.client.DiscoverPods(ctx) // The sandboxes suffice if this fails.
 	active := 0
 	for _, pod := range pods {
 		if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {
@@ -35,18 +36,18 @@ func (n *Node) CountPods(ctx context.Context) (int, error) {
 
 // ExitedContainers returns the containers of a Pod that have exited, by name. It queries the container runtime, which
 // reports an exit up to a second earlier than the kubelet.
-func (n *Node) ExitedContainers(ctx context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error) {
-	n.config.Heartbeat()
-	containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{
+func (t *TemporaryPods) ExitedContainers(ctx context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error) {
+	t.config.Heartbeat()
+	containers, err := t.client.LatestContainers(ctx, &criv1.ContainerFilter{
 		State:         &criv1.ContainerStateValue{State: criv1.ContainerState_CONTAINER_EXITED},
-		LabelSelector: map[string]string{kubelet.LabelPodNamespace: manifest.Namespace, kubelet.LabelPodName: n.staticPodName(manifest)},
+		LabelSelector: map[string]string{kubelet.LabelPodNamespace: manifest.Namespace, kubelet.LabelPodName: t.staticPodName(manifest)},
 	})
 	if err != nil {
 		return nil, err
 	}
 	exits := map[string]kubelet.Exit{}
 	for name, container := range containers {
-		if exits[name], err = n.client.ContainerExit(ctx, container.Id); err != nil {
+		if exits[name], err = t.client.ContainerExit(ctx, container.Id); err != nil {
 			return nil, err
 		}
 	}
@@ -54,9 +55,9 @@ func (n *Node) ExitedContainers(ctx context.Context, manifest render.Manifest) (
 }
 
 // HasStarted reports whether a container of a Pod is running or has exited.
-func (n *Node) HasStarted(ctx context.Context, manifest render.Manifest) bool {
-	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{ // The caller asks again after an error.
-		LabelSelector: map[string]string{kubelet.LabelPodNamespace: manifest.Namespace, kubelet.LabelPodName: n.staticPodName(manifest)},
+func (t *TemporaryPods) HasStarted(ctx context.Context, manifest render.Manifest) bool {
+	containers, _ := t.client.LatestContainers(ctx, &criv1.ContainerFilter{ // The caller asks again after an error.
+		LabelSelector: map[string]string{kubelet.LabelPodNamespace: manifest.Namespace, kubelet.LabelPodName: t.staticPodName(manifest)},
 	})
 	for _, container := range containers {
 		if container.State == criv1.ContainerState_CONTAINER_RUNNING || container.State == criv1.ContainerState_CONTAINER_EXITED {
@@ -70,10 +71,10 @@ func (n *Node) HasStarted(ctx context.Context, manifest render.Manifest) bool {
 const createTimeout = time.Minute
 
 // CheckCanStart returns an error if the kubelet has failed to create a container of a Pod. It returns nil while that is unknown.
-func (n *Node) CheckCanStart(ctx context.Context, manifest render.Manifest) error {
-	pods, _, _ := n.client.DiscoverPods(ctx) // A kubelet that has not reached its API server may not list its Pods.
+func (t *TemporaryPods) CheckCanStart(ctx context.Context, manifest render.Manifest) error {
+	pods, _, _ := t.client.DiscoverPods(ctx) // A kubelet that has not reached its API server may not list its Pods.
 	for _, pod := range pods {
-		if pod.Namespace != manifest.Namespace || pod.Name != n.staticPodName(manifest) {
+		if pod.Namespace != manifest.Namespace || pod.Name != t.staticPodName(manifest) {
 			continue
 		}
 		if pod.Status.Phase == corev1.PodFailed && len(pod.Status.InitContainerStatuses)+len(pod.Status.ContainerStatuses) == 0 {
@@ -85,22 +86,12 @@ func (n *Node) CheckCanStart(ctx context.Context, manifest render.Manifest) erro
 			}
 		}
 	}
-	sandboxes, _ := n.client.ListReadySandboxes(ctx) // The caller asks again after an error.
-	for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
+	sandboxes, _ := t.client.ListReadySandboxes(ctx) // The caller asks again after an error.
+	for _, sandbox := range t.filterSandboxes(manifest, sandboxes) {
 		isOverdue := sandbox.CreatedAt > 0 && time.Since(time.Unix(0, sandbox.CreatedAt)) > createTimeout
-		if isOverdue && !n.HasStarted(ctx, manifest) && n.describeMissingImage(ctx, manifest) == "" {
+		if isOverdue && !t.HasStarted(ctx, manifest) && t.describeMissingImage(ctx, manifest) == "" {
 			return fmt.Errorf("the kubelet has created no container within %s", createTimeout)
 		}
 	}
 	return nil
-}
-
-// CheckRunning returns an error unless the kubelet and the container runtime respond. Unlike CheckReachable, it accepts a
-// kubelet that has not reached its API server, which still starts Pods.
-func (n *Node) CheckRunning(ctx context.Context) error {
-	if err := n.client.CheckHealthz(ctx); err != nil {
-		return err
-	}
-	_, err := n.client.ListReadySandboxes(ctx)
-	return err
 }

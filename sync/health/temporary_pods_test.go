@@ -29,7 +29,7 @@ func TestNode_ReportsATemporaryPodThatCannotStart(t *testing.T) {
 			sandbox := sandboxOf("u2", "d2", "2")
 			sandbox.CreatedAt = time.Now().Add(-test.sandboxAge).UnixNano()
 			n := newTestNode(t, k, &runtime{sandboxes: []*criv1.PodSandbox{sandbox}}, Config{})
-			err := n.CheckCanStart(t.Context(), wanted(t, "")[0])
+			err := n.TemporaryPods.CheckCanStart(t.Context(), wanted(t, "")[0])
 			if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 				t.Errorf("CheckCanStart() = %v, want %q", err, test.want)
 			}

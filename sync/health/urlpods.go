@@ -44,11 +44,11 @@ func (n *Node) listURLPods(ctx context.Context) (fromURL map[string]bool, hasRes
 		}
 	}
 	pods, err := n.client.ListPods(ctx)
-	if err == nil && n.canReportInitializing(ctx) {
+	if err == nil && n.sources.canReportInitializing(ctx) {
 		// The Pods API rejects requests until the URL has responded.
 		hasResponded = true
 	} else if !errors.Is(err, ErrKubeletInitializing) {
-		hasResponded = n.hasRecordedContact() || n.hasPodFromSource(kubelet.ConfigSourceURL, nil, sandboxes)
+		hasResponded = n.sources.hasRecordedContact() || n.sources.hasPodFromSource(kubelet.ConfigSourceURL, nil, sandboxes)
 	}
 	if err != nil {
 		pods, _ = n.client.PollPods(ctx)

@@ -59,12 +59,12 @@ var outagePattern = regexp.MustCompile(`(?i)\b(5\d\d|429) [a-z]|: (5\d\d|429)\b|
 // describeMissingImage returns an error message suffix that names a missing image of a Pod, because the container
 // runtime does not report why a container has not been created. It returns an empty string if all images are present or
 // the check fails.
-func (n *Node) describeMissingImage(ctx context.Context, manifest render.Manifest) string {
+func (c *connection) describeMissingImage(ctx context.Context, manifest render.Manifest) string {
 	ctx, cancel := context.WithTimeout(ctx, kubelet.RequestTimeout)
 	defer cancel()
 	spec := manifest.Pod.Spec
 	for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
-		isPresent, err := n.client.HasImage(ctx, container.Image)
+		isPresent, err := c.client.HasImage(ctx, container.Image)
 		if err != nil {
 			return ""
 		}

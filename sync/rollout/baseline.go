@@ -7,6 +7,8 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -31,16 +33,16 @@ var (
 
 // takeBaseline returns the Pods that are unhealthy before the change. Later health checks are compared with it.
 func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods {
-	inPlace := selectFiles(p.inPlace, fileNames(p.from.Manifests))
+	inPlace := manifestset.SelectFiles(p.inPlace, manifestset.Files(p.from.Manifests))
 	if len(inPlace) == 0 {
 		return nil
 	}
-	unhealthy, err := r.Node.UnhealthyPods(ctx, inPlace)
+	unhealthy, err := r.node.UnhealthyPods(ctx, inPlace)
 	if err != nil {
-		r.Log.WithError(err).Warn("failed to check the health of the node before the change")
+		r.log.WithError(err).Warn("failed to check the health of the node before the change")
 		return nil
 	}
-	for _, pod := range r.Store.LastSync().Pods.Failing { // A Pod that keeps crashing may be ready at this moment.
+	for _, pod := range r.store.LastSync().Pods.Failing { // A Pod that keeps crashing may be ready at this moment.
 		if installed := inPlace.Of(pod.File); installed != nil && installed.Digest == pod.Digest && unhealthy[pod.File] == "" {
 			if unhealthy == nil {
 				unhealthy = map[string]string{}
@@ -49,7 +51,7 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(unhealthy)) {
-		r.Log.WithField("file", file).Warn("unhealthy before the change: " + unhealthy[file])
+		r.log.WithField("file", file).Warn("unhealthy before the change: " + unhealthy[file])
 	}
 	return unhealthy
 }
@@ -57,22 +59,22 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 // findExemptFiles returns the files of the Pods whose health does not count against a change, because they were already
 // unhealthy and the change does not modify them. If etcd or the API server is exempt, so are the Pods that depend on it,
 // even if they were still healthy when the change began.
-func (t *transaction) findExemptFiles() []string {
-	if !t.hasRollbackTarget() && t.Kind != state.KindRestart {
+func findExemptFiles(t *ledger.Change) []string {
+	if !t.HasRollbackTarget() && t.Kind != state.KindRestart {
 		return nil
 	}
 	isUntouched := func(m render.Manifest) bool {
-		return containsManifest(t.from, m) && !slices.Contains(t.RestartFiles, m.File)
+		return manifestset.Contains(t.FromManifests, m) && !slices.Contains(t.RestartFiles, m.File)
 	}
 	changedLayer := 0
-	for _, manifest := range t.to {
+	for _, manifest := range t.ToManifests {
 		if !isUntouched(manifest) {
 			changedLayer = max(changedLayer, maxLayer(providedLayers, manifest))
 		}
 	}
 	var files []string
 	unhealthyLayer := 0
-	for _, manifest := range t.to {
+	for _, manifest := range t.ToManifests {
 		if t.Baseline[manifest.File] == "" || !isUntouched(manifest) {
 			continue
 		}
@@ -82,7 +84,7 @@ func (t *transaction) findExemptFiles() []string {
 		files = append(files, manifest.File)
 		unhealthyLayer = max(unhealthyLayer, maxLayer(providedLayers, manifest))
 	}
-	for _, manifest := range t.to {
+	for _, manifest := range t.ToManifests {
 		required := maxLayer(requiredLayers, manifest)
 		hasExemptDependency := required > changedLayer && required <= unhealthyLayer
 		if hasExemptDependency && isUntouched(manifest) && !slices.Contains(files, manifest.File) {

@@ -8,6 +8,10 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/mounts"
+	"github.com/perch-gitops/perch/sync/rollout/standins"
 	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
@@ -23,30 +27,35 @@ const maxInstallRestarts = 8
 
 // waiter runs the steps that may block for a long time.
 type waiter struct {
-	standInState *standInState
-	ledger       ledger
-	volumes      VolumeManager
-	node         Node
-	cluster      stopgate.Cluster
-	progress     func(step string)
+	standIns *standins.Manager
+	volumes  *mounts.Manager
+	node     Node
+	cluster  stopgate.Cluster
+	progress Progress
+
+	// writeLock serializes a blocking step with the maintenance that runs alongside it.
+	writeLock wait.Mutex
+	// caller schedules the checks of the stand-ins during the current call of the Rollout.
+	caller Caller
+	// cancelInstall ends the most recent installation. Calling it after that installation is harmless.
+	cancelInstall context.CancelCauseFunc
 }
 
-func (r *Rollout) waiter() waiter {
-	return waiter{standInState: &r.standInState, ledger: r.ledger(), volumes: r.VolumeManager(), node: r.Node, cluster: r.Cluster, progress: r.Progress}
+func newWaiter(d Dependencies, standIns *standins.Manager, volumes *mounts.Manager) *waiter {
+	return &waiter{standIns: standIns, volumes: volumes, node: d.Node, cluster: d.Cluster, progress: d.Progress, caller: NoCaller{}, cancelInstall: func(error) {}}
 }
 
-// useStandInCheck makes blocking steps call the stand-in check of the options. The returned function restores the
-// previous check.
-func (w waiter) useStandInCheck(o Options) (restore func()) {
-	previous := w.standInState.check
-	w.standInState.check = o.CheckStandIns
-	return func() { w.standInState.check = previous }
+// useCaller makes blocking steps call the stand-in check of a caller. The returned function restores the previous one.
+func (w *waiter) useCaller(caller Caller) (restore func()) {
+	previous := w.caller
+	w.caller = caller
+	return func() { w.caller = previous }
 }
 
-// runBlocking runs a step that may block for a long time. In the meantime, it maintains stand-ins and volumes, and probes
+// RunBlocking runs a step that may block for a long time. In the meantime, it maintains stand-ins and volumes, and probes
 // the peers if one of them is unready. If there is any such work, the step runs on another goroutine. It must hold
 // the writeLock while it uses the manifest directory or the state, and must not use the peers.
-func (w waiter) runBlocking(ctx context.Context, step func()) {
+func (w *waiter) RunBlocking(ctx context.Context, step func()) {
 	nextMaintenance := w.runMaintenance(ctx)
 	if _, probesPeers := w.cluster.RecoveryProbeDelay(); nextMaintenance.IsZero() && !probesPeers {
 		step()
@@ -83,11 +92,14 @@ func (w waiter) runBlocking(ctx context.Context, step func()) {
 
 // runMaintenance runs the volume check and the stand-in check if they are due. It returns the time of the next check, or
 // zero if the node has neither volumes nor stand-ins.
-func (w waiter) runMaintenance(ctx context.Context) time.Time {
-	w.ledger.writeLock.Lock()
-	defer w.ledger.writeLock.Unlock()
-	nextVolumeCheck := w.volumes.restoreIfDue(w.ledger.changeManifests)
-	nextStandInCheck := w.standInState.runCheck(ctx)
+func (w *waiter) runMaintenance(ctx context.Context) time.Time {
+	w.writeLock.Lock()
+	defer w.writeLock.Unlock()
+	nextVolumeCheck := w.volumes.RestoreIfDue()
+	var nextStandInCheck time.Time
+	if hasChanged := w.standIns.DuringChange(func() { nextStandInCheck = w.caller.CheckStandIns(ctx) }); hasChanged {
+		w.cancelInstall(errStandInChanged)
+	}
 	if nextVolumeCheck.IsZero() {
 		return nextStandInCheck
 	}
@@ -97,30 +109,27 @@ func (w waiter) runMaintenance(ctx context.Context) time.Time {
 	return nextStandInCheck
 }
 
-func (w waiter) reportProgress(step string) {
-	if w.progress != nil {
-		w.progress(step)
-	}
-}
+// ReportProgress describes the current step for display.
+func (w *waiter) ReportProgress(step string) { w.progress.ReportStep(step) }
 
-// sleep calls wait.Sleep as a blocking step.
-func (w waiter) sleep(ctx context.Context, duration time.Duration) {
+// Sleep calls wait.Sleep as a blocking step.
+func (w *waiter) Sleep(ctx context.Context, duration time.Duration) {
 	end := time.Now().Add(duration)
-	w.runBlocking(ctx, func() { wait.Sleep(ctx, time.Until(end)) })
+	w.RunBlocking(ctx, func() { wait.Sleep(ctx, time.Until(end)) })
 }
 
 // waitForHealth calls Node.Wait as a blocking step.
-func (w waiter) waitForHealth(ctx context.Context, want health.DesiredState) (err error) {
-	w.runBlocking(ctx, func() { err = w.node.Wait(ctx, want) })
+func (w *waiter) waitForHealth(ctx context.Context, want health.DesiredState) (err error) {
+	w.RunBlocking(ctx, func() { err = w.node.Wait(ctx, want) })
 	return err
 }
 
 // waitForTermination calls Node.ReplaceAndAwaitTermination as a blocking step.
-func (w waiter) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
-	w.runBlocking(ctx, func() {
+func (w *waiter) waitForTermination(ctx context.Context, old render.Manifest, write func() error) (terminated bool, err error) {
+	w.RunBlocking(ctx, func() {
 		terminated, err = w.node.ReplaceAndAwaitTermination(ctx, old, func() error {
-			w.ledger.writeLock.Lock()
-			defer w.ledger.writeLock.Unlock()
+			w.writeLock.Lock()
+			defer w.writeLock.Unlock()
 			if ctx.Err() != nil && errors.Is(context.Cause(ctx), errStandInChanged) {
 				return errStandInChanged
 			}
@@ -132,19 +141,15 @@ func (w waiter) waitForTermination(ctx context.Context, old render.Manifest, wri
 
 // installWithStandIns runs an installation and restarts it whenever a stand-in starts or stops. An installation is
 // idempotent, and determines at its start which stand-ins must be healthy and which must be gone.
-func (r *Rollout) installWithStandIns(ctx context.Context, in installation) error {
-	check := r.standInState.check
-	defer func() {
-		r.standInState.check = check
-		r.standInState.onChange = nil
-	}()
+func (ins *installer) installWithStandIns(ctx context.Context, in installation) error {
+	defer ins.waiter.useCaller(in.options.Caller)()
 	for restarts := 0; ; restarts++ {
 		if restarts == maxInstallRestarts {
-			r.standInState.check = nil
+			ins.waiter.useCaller(NoCaller{})
 		}
 		installCtx, cancel := context.WithCancelCause(ctx)
-		r.standInState.onChange = func() { cancel(errStandInChanged) }
-		err := r.install(installCtx, in)
+		ins.waiter.cancelInstall = cancel
+		err := ins.install(installCtx, in)
 		isOutdated := errors.Is(context.Cause(installCtx), errStandInChanged)
 		cancel(nil)
 		if !isOutdated {
@@ -156,13 +161,13 @@ func (r *Rollout) installWithStandIns(ctx context.Context, in installation) erro
 
 // startedStandIns returns the files of the stand-ins that have started during a change that does not modify them. They
 // were not part of the baseline, so their health does not count against the change.
-func (t *transaction) startedStandIns(inPlace render.Manifests) []string {
-	if !t.policy().needsBaseline {
+func startedStandIns(t *ledger.Change, inPlace render.Manifests) []string {
+	if !t.Policy().NeedsBaseline {
 		return nil
 	}
 	var started []string
-	for _, m := range filterStandIns(inPlace) {
-		isUnchanged := containsManifest(t.from, m) && containsManifest(t.to, m)
+	for _, m := range manifestset.StandIns(inPlace) {
+		isUnchanged := manifestset.Contains(t.FromManifests, m) && manifestset.Contains(t.ToManifests, m)
 		if isUnchanged && m.Stamp.Attempt > t.Attempt {
 			started = append(started, m.File)
 		}

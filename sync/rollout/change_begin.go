@@ -13,22 +13,24 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // beginChange records a change before any manifest is written, so that the next process can finish it after a crash. It
 // replaces an unfinished change, which starts from the same revision.
-func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error) {
+func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, error) {
 	for _, revision := range []state.Revision{p.from, p.next} {
-		if err := r.Store.Stage(revision); err != nil {
+		if err := r.store.Stage(revision); err != nil {
 			return nil, err
 		}
 	}
-	if err := r.VolumeManager().writeVolumes(p.incomingManifests()); err != nil { // finishChange writes the other volumes.
+	if err := r.volumes.Write(p.incomingManifests()); err != nil { // finishChange writes the other volumes.
 		return nil, fmt.Errorf("%w; nothing was changed on this node", err)
 	}
 	var baseline state.UnhealthyPods
-	if p.policy().needsBaseline {
+	if p.policy().NeedsBaseline {
 		baseline = r.takeBaseline(ctx, p)
 	}
 	view := r.readKubeletView(ctx, p)
@@ -36,22 +38,22 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 		return nil, context.Cause(ctx)
 	}
 	// These checks run again because a pull may have taken an hour, and a hold takes effect immediately.
-	if err := runChecks(ctx, p, r.operatorChecks()); err != nil {
+	if err := runChecks(ctx, p, r.preflight.operatorChecks()); err != nil {
 		return nil, err
 	}
-	stored := r.Store.State()
-	t := &transaction{Transaction: state.Transaction{
+	stored := r.store.State()
+	t := &ledger.Change{Transaction: state.Transaction{
 		Kind:      p.kind,
 		Source:    p.next.Source,
 		FromStore: p.next.Source != state.SourceGit,
 		From:      p.from.Origin,
 		To:        p.next.Origin,
-		Started:   now(),
+		Started:   ledger.Now(),
 		Attempt:   max(stored.Attempt, p.highestAttempt),
 		Adopted:   p.adopted,
 		Baseline:  baseline,
 		Overrides: p.next.Overrides,
-		Trigger:   r.findTrigger(p),
+		Trigger:   p.findTrigger(r.store),
 
 		WaitingDigest: r.findWaitingDigest(p),
 		KubeletView:   view,
@@ -68,13 +70,13 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 		}
 	}
 	stored.Facts.MarkFound(r.unownedFiles(p))
-	stored.HighestKubernetes = r.SkewChecker().highestKubernetes(p)
-	stored.HighestMinCompatibility = r.SkewChecker().highestMinCompatibility(p)
+	stored.HighestKubernetes = r.skew.highestKubernetes(p)
+	stored.HighestMinCompatibility = r.skew.highestMinCompatibility(p)
 	stored.InProgress = new(t.Clone())
-	if err := r.Store.Save(stored); err != nil {
+	if err := r.store.Save(stored); err != nil {
 		return nil, err
 	}
-	r.ledgerState.change = new(t.Clone())
+	r.ledger.RememberChange(t)
 	r.logChangeStart(p)
 	return t, nil
 }
@@ -82,21 +84,21 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*transaction, error
 // readKubeletView returns what the kubelet must still get from the API server after a change, or nil.
 func (r *Rollout) readKubeletView(ctx context.Context, p *plan) *kubeapi.KubeletView {
 	switch {
-	case r.ReadKubeletView == nil, slices.Contains(listOverriddenChecks(p.next), rehearsal.CheckKubeletCredential):
+	case slices.Contains(listOverriddenChecks(p.next), rehearsal.CheckKubeletCredential):
 		return nil
 	case p.replaces != nil: // The change that is being replaced may have locked the kubelet out already.
 		return p.replaces.KubeletView
 	default:
-		return r.ReadKubeletView(ctx, p.inPlace)
+		return r.node.ReadKubeletView(ctx, p.inPlace)
 	}
 }
 
 // findTrigger returns the cause of a change, for the history.
-func (r *Rollout) findTrigger(p *plan) state.Trigger {
-	if hold := r.Store.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
+func (p *plan) findTrigger(store *state.Store) state.Trigger {
+	if hold := store.Holds().Node; hold != nil && hold.Revision == p.next.Digest {
 		return state.Trigger{Kind: state.TriggerRollback, Operator: hold.Operator, OperatorReason: hold.Reason}
 	}
-	if last := r.Store.State().Facts.Revision(p.next.Digest).LastChange.Outcome; last == lifecycle.RolledBack || last == lifecycle.Refused {
+	if last := store.State().Facts.Revision(p.next.Digest).LastChange.Outcome; last == lifecycle.RolledBack || last == lifecycle.Refused {
 		return state.Trigger{Kind: state.TriggerRetry}
 	}
 	return state.Trigger{}
@@ -108,10 +110,10 @@ func (r *Rollout) findWaitingDigest(p *plan) string {
 	var waiting string
 	if p.replaces != nil {
 		waiting = p.replaces.WaitingDigest
-	} else if desired := r.Store.LastSync().Desired; desired != nil && p.next.Source != state.SourceGit {
+	} else if desired := r.store.LastSync().Desired; desired != nil && p.next.Source != state.SourceGit {
 		waiting = desired.Digest
 	}
-	confirmed := r.Store.State().Confirmed
+	confirmed := r.store.State().Confirmed
 	isConfirmed := confirmed != nil && confirmed.Digest == waiting
 	if isConfirmed || waiting == p.from.Digest || waiting == p.next.Digest {
 		return ""
@@ -122,13 +124,13 @@ func (r *Rollout) findWaitingDigest(p *plan) string {
 // unownedFiles returns the adopted files that perch does not own. An owned file is also adopted if it was upgraded
 // manually or a rollback keeps it.
 func (r *Rollout) unownedFiles(p *plan) []string {
-	owned := r.Store.Ownership().Files
+	owned := r.store.Ownership().Files
 	return slices.DeleteFunc(slices.Clone(p.adopted), func(file string) bool { return slices.Contains(owned, file) })
 }
 
 // replaceChange ends an unfinished change in the state, and carries its data over to the change that replaces it.
-func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction, t *transaction) {
-	t.replacesActiveChange = replaced.Problem() == ""
+func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction, t *ledger.Change) {
+	t.ReplacesActiveChange = replaced.Problem() == ""
 	if len(replaced.Baseline) > 0 || replaced.IsRollingBack() { // The baseline from before the replaced change still applies.
 		t.Baseline = replaced.Baseline
 	}
@@ -139,23 +141,23 @@ func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction,
 	hasFailed := replaced.IsRollingBack() && !replaced.Rollback.Blameless
 	isRetry := replaced.To.Digest == t.To.Digest
 	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {
-		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Rollback.Reason, Output: replaced.Rollback.Output, RejectedAt: now()})
+		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Rollback.Reason, Output: replaced.Rollback.Output, RejectedAt: ledger.Now()})
 	}
-	t.ReplacedDigests = r.ledger().filterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
+	t.ReplacedDigests = r.ledger.FilterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
 	t.PendingBlocks = replaced.PendingBlocks
-	old := &transaction{Transaction: replaced}
+	old := &ledger.Change{Transaction: replaced}
 	isRollbackAborted := t.Source == state.SourceOperator && replaced.IsRollingBack()
-	if isRollbackAborted && r.ledger().loadManifests(old) == nil && old.isToBlame(stored.Confirmed) {
+	if isRollbackAborted && r.ledger.LoadManifests(old) == nil && isToBlame(old, stored.Confirmed) {
 		t.PendingBlocks = append(t.PendingBlocks, replaced.To.Digest)
 	}
-	stored.AddRecord(old.newRecord(lifecycle.Replaced))
+	stored.AddRecord(newRecord(old, lifecycle.Replaced))
 }
 
 func (r *Rollout) logChangeStart(p *plan) {
 	if len(p.adopted) > 0 {
-		r.logFor(p.from.Origin).WithField("files", p.adopted).Info("adopted existing manifests")
+		ledger.WithOrigin(r.log, p.from.Origin).WithField("files", p.adopted).Info("adopted existing manifests")
 	}
-	log := r.logFor(p.next.Origin)
+	log := ledger.WithOrigin(r.log, p.next.Origin)
 	for _, objection := range p.overridden {
 		log.WithFields(logrus.Fields{"guard": objection.Guard, "of": objection.Of}).Warn("overridden by the fleet file: " + objection.Reason)
 	}
@@ -173,24 +175,24 @@ func (r *Rollout) logChangeStart(p *plan) {
 // commit that matches the existing manifests.
 func (r *Rollout) confirmWithoutChange(p *plan) error {
 	next := p.next
-	stored := r.Store.State()
+	stored := r.store.State()
 	ownership := newOwnership(next, p.adopted)
 	confirmed := stored.Confirmed
 	isFromGit := next.Source == state.SourceGit
 	isSameDigest := confirmed != nil && confirmed.Digest == next.Digest
 	isSameCommit := isSameDigest && confirmed.Commit == next.Commit
 	if isSameCommit {
-		isStateCurrent := reflect.DeepEqual(ownership, r.Store.Ownership()) && !stored.Deferred.Has(next.Digest)
+		isStateCurrent := reflect.DeepEqual(ownership, r.store.Ownership()) && !stored.Deferred.Has(next.Digest)
 		if !isFromGit || isStateCurrent {
 			return nil
 		}
 	}
-	isDriftRepair := !isFromGit && !p.isHeldAtTarget(r.Store)
+	isDriftRepair := !isFromGit && !p.isHeldAtTarget(r.store)
 	if isDriftRepair && len(p.adopted) == 0 { // The edit was undone manually in the meantime.
 		return nil
 	}
 	// The volumes are missing if only the manifests were restored.
-	if err := errors.Join(r.Store.Stage(next), r.VolumeManager().writeVolumes(next.Manifests)); err != nil {
+	if err := errors.Join(r.store.Stage(next), r.volumes.Write(next.Manifests)); err != nil {
 		return err
 	}
 	found := r.unownedFiles(p)
@@ -198,7 +200,7 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 	if len(found) > 0 && isSameDigest {
 		// For an unchanged digest, perch owns the files as soon as Confirm has made its first write. After a crash at that
 		// point they would not be found again.
-		if err := r.Store.Save(stored); err != nil {
+		if err := r.store.Save(stored); err != nil {
 			return err
 		}
 	}
@@ -206,14 +208,14 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 		record := state.Record{
 			Origin:  next.Origin,
 			Kind:    state.KindUpdate,
-			Started: now(),
-			Ended:   now(),
+			Started: ledger.Now(),
+			Ended:   ledger.Now(),
 			Outcome: lifecycle.Adopted,
-			Trigger: r.findTrigger(p),
+			Trigger: p.findTrigger(r.store),
 		}
 		if next.Source == state.SourceOperator {
 			record.Kind = state.KindRollback
-			stored.UndoUpdates(next.Digest, r.Store.LastSync().Pods.Failing, now())
+			stored.UndoUpdates(next.Digest, r.store.LastSync().Pods.Failing, ledger.Now())
 		}
 		if confirmed != nil && len(p.adopted) == 0 { // A rollback to the previous revision would remove adopted Pods.
 			record.From = confirmed.Digest
@@ -222,11 +224,11 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 	}
 	stored.Confirmed = &next.Origin
 	stored.Unblock(next.Digest) // Its backoff has expired, and other nodes wait until it has run on this node.
-	if err := r.Store.Confirm(stored, ownership); err != nil {
+	if err := r.store.Confirm(stored, ownership); err != nil {
 		return err
 	}
 	if !isSameCommit {
-		r.logFor(next.Origin).Info("the node already runs this commit; no change is needed")
+		ledger.WithOrigin(r.log, next.Origin).Info("the node already runs this commit; no change is needed")
 	}
 	return nil
 }
@@ -236,8 +238,8 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 func newOwnership(revision state.Revision, adopted []string) state.Ownership {
 	set := revision.Manifests
 	if revision.Source != state.SourceGit {
-		set = withoutFiles(set, adopted)
+		set = manifestset.WithoutFiles(set, adopted)
 	}
 	// Empty overrides must be nil, so that they equal the value that is read back from disk.
-	return state.Ownership{Files: fileNames(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)}
+	return state.Ownership{Files: manifestset.Files(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)}
 }

@@ -9,57 +9,59 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file contains the ways in which a change can end. Each is a single durable write of the state.
 
 // confirmChange makes the target of a change the confirmed revision.
-func (r *Rollout) confirmChange(t *transaction) (lifecycle.Outcome, error) {
-	stored := r.Store.State()
-	ownership := r.Store.Ownership()
+func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
+	stored := r.store.State()
+	ownership := r.store.Ownership()
 	previous := stored.Confirmed
-	failing := r.Store.LastSync().Pods.Failing
-	if t.isOperatorRollback() {
-		stored.UndoUpdates(t.To.Digest, failing, now())
+	failing := r.store.LastSync().Pods.Failing
+	if isOperatorRollback(t) {
+		stored.UndoUpdates(t.To.Digest, failing, ledger.Now())
 	}
 	// A drift repair may cover only a part of the confirmed revision, so it must not replace that revision.
 	isRepairOnly := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0
 	if !isRepairOnly || stored.Confirmed == nil {
 		stored.Confirmed = &t.To
-		ownership = newOwnership(state.Revision{Manifests: t.to, Overrides: t.Overrides, Source: t.Source}, t.Adopted)
+		ownership = newOwnership(state.Revision{Manifests: t.ToManifests, Overrides: t.Overrides, Source: t.Source}, t.Adopted)
 	}
 	stored.InProgress = nil
-	stored.Evidence = r.Node.Evidence()
+	stored.Evidence = r.node.Evidence()
 	stored.Unblock(t.To.Digest)
 	blockRevisions(&stored, t.PendingBlocks)
-	stored.AddRecord(t.newRecord(lifecycle.Confirmed))
-	t.recordUpdate(&stored, previous, failing)
-	if err := r.ledger().closeChange(stored, ownership); err != nil {
+	stored.AddRecord(newRecord(t, lifecycle.Confirmed))
+	recordUpdate(t, &stored, previous, failing)
+	if err := r.ledger.CloseChange(stored, ownership); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)
 	}
-	r.logFor(t.To).Info("confirmed: the node runs this revision")
-	return lifecycle.Confirmed, r.Store.Prune()
+	ledger.WithOrigin(r.log, t.To).Info("confirmed: the node runs this revision")
+	return lifecycle.Confirmed, r.store.Prune()
 }
 
 // confirmRollback records a successful rollback. The revision is blocked only if the rollback made the node healthy. It
 // merely backs off if the old revision was also unhealthy, before the change or for a while after the rollback, or if no
 // Pod was restored and there was nothing to compare.
-func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
-	if err := r.ledger().stageRollbackTarget(t); err != nil {
+func (r *Rollout) confirmRollback(t *ledger.Change) (lifecycle.Outcome, error) {
+	if err := r.ledger.StageRollbackTarget(t); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but storing its revision failed; the next sync will retry: %w", err)
 	}
-	stored := r.Store.State()
-	isBlocked := t.isToBlame(stored.Confirmed)
+	stored := r.store.State()
+	isBlocked := isToBlame(t, stored.Confirmed)
 	stored.InProgress = nil
-	stored.Evidence = r.Node.Evidence()
+	stored.Evidence = r.node.Evidence()
 	switch {
 	case stored.Confirmed == nil || stored.Confirmed.Commit == "":
 		stored.Confirmed = &t.From // The adopted manifests have now passed a health check.
 	case t.PinnedRevision != nil:
 		stored.Confirmed = t.PinnedRevision
 	}
-	rejection := state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: now(), Unhealthy: t.Rollback.Blamed}
+	rejection := state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: ledger.Now(), Unhealthy: t.Rollback.Blamed}
 	switch {
 	case isBlocked:
 		stored.Reject(rejection)
@@ -69,30 +71,30 @@ func (r *Rollout) confirmRollback(t *transaction) (lifecycle.Outcome, error) {
 		stored.Defer(rejection)
 	}
 	blockRevisions(&stored, t.PendingBlocks)
-	record := t.newRecord(lifecycle.RolledBack)
+	record := newRecord(t, lifecycle.RolledBack)
 	record.Blamed = isBlocked
 	stored.AddRecord(record)
-	if err := r.ledger().closeChange(stored, r.Store.Ownership()); err != nil {
+	if err := r.ledger.CloseChange(stored, r.store.Ownership()); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but saving the state failed; the next sync will retry: %w", err)
 	}
-	r.logFor(t.From).WithField("blocked", isBlocked).Info("rolled back: the node runs its confirmed revision again")
+	ledger.WithOrigin(r.log, t.From).WithField("blocked", isBlocked).Info("rolled back: the node runs its confirmed revision again")
 	rolledBackErr := fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Rollback.Reason)
-	return lifecycle.RolledBack, errors.Join(rolledBackErr, r.Store.Prune())
+	return lifecycle.RolledBack, errors.Join(rolledBackErr, r.store.Prune())
 }
 
 // isToBlame reports whether a rolled-back revision should be blocked once the node is healthy without it.
-func (t *transaction) isToBlame(confirmed *state.Origin) bool {
+func isToBlame(t *ledger.Change, confirmed *state.Origin) bool {
 	stayedUnhealthy := t.Rollback.DegradedReason != "" && !t.Rollback.AwaitsImages
 	if !t.Rollback.Blamed || stayedUnhealthy {
 		return false
 	}
-	from := withoutFilesOf(t.from, filterStandIns(t.from)) // An inactive stand-in is no evidence of health.
+	from := manifestset.WithoutFilesOf(t.FromManifests, manifestset.StandIns(t.FromManifests)) // An inactive stand-in is no evidence of health.
 	isTargetConfirmed := confirmed != nil && confirmed.Digest == t.To.Digest
 	if len(from) == 0 || isTargetConfirmed {
 		return false
 	}
-	wasChangedPodUnhealthy := slices.ContainsFunc(t.to, func(m render.Manifest) bool {
-		return t.Baseline[m.File] != "" && !containsManifest(t.from, m)
+	wasChangedPodUnhealthy := slices.ContainsFunc(t.ToManifests, func(m render.Manifest) bool {
+		return t.Baseline[m.File] != "" && !manifestset.Contains(t.FromManifests, m)
 	})
 	// If every Pod was unhealthy before the change, the same cause may have affected a new Pod.
 	wasAnyPodHealthy := slices.ContainsFunc(from, func(m render.Manifest) bool { return t.Baseline[m.File] == "" })
@@ -114,7 +116,7 @@ func blockRevisions(stored *state.State, digests []string) {
 
 // markDegraded records that the node is still unhealthy after a rollback. The change stays open, so each sync checks the
 // confirmed revision again, and a newer commit may replace the change.
-func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outcome, error) {
+func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Outcome, error) {
 	isFirstFailure := t.Rollback.DegradedReason == ""
 	imageErr, lacksImages := errors.AsType[*missingImageError](healthErr)
 	lacksOnlyImages := lacksImages && imageErr.isRestHealthy
@@ -122,15 +124,15 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 	if !lacksOnlyImages {
 		t.PendingBlocks = nil // The node is unhealthy without these revisions too, so its recovery proves nothing about them.
 	}
-	t.Downtime = t.measureDowntime()
+	t.Downtime = measureDowntime(t)
 	t.Rollback.DegradedReason = healthErr.Error()
-	r.ledgerState.change = new(t.Clone())
-	stored := r.Store.State()
+	r.ledger.RememberChange(t)
+	stored := r.store.State()
 	stored.InProgress = new(t.Clone())
 	if isFirstFailure || !stored.Deferred.Has(t.To.Digest) {
-		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: now(), Unhealthy: t.Rollback.Blamed})
+		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: ledger.Now(), Unhealthy: t.Rollback.Blamed})
 	}
-	saveErr := r.Store.Save(stored)
+	saveErr := r.store.Save(stored)
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
 		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
 		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Reason)
@@ -143,43 +145,43 @@ func (r *Rollout) markDegraded(t *transaction, healthErr error) (lifecycle.Outco
 // markStuck leaves an unhealthy revision in place because there is no revision to roll back to. The revision may only be
 // slow to start, so each sync checks it again.
 // Emptying the manifest directory instead would also remove the Pods that work.
-func (r *Rollout) markStuck(t *transaction, healthErr error) (lifecycle.Outcome, error) {
+func (r *Rollout) markStuck(t *ledger.Change, healthErr error) (lifecycle.Outcome, error) {
 	t.StuckReason = healthErr.Error()
-	t.Downtime = t.measureDowntime()
+	t.Downtime = measureDowntime(t)
 	degradedErr := fmt.Errorf("degraded: revision %s is unhealthy and there is no revision to roll back to, so it stays in place and perch keeps checking it; "+
 		"inspect the node or push a fix. Cause: %w", t.To.Short(), healthErr)
 	if t.Kind == state.KindRestart {
 		degradedErr = fmt.Errorf("degraded: the node is unhealthy after a restart, and perch keeps checking it; inspect the files that the Pod reads, "+
 			"then run `perch restart` again unless it recovers. Cause: %w", healthErr)
 	}
-	return lifecycle.Degraded, errors.Join(degradedErr, r.ledger().saveChange(t))
+	return lifecycle.Degraded, errors.Join(degradedErr, r.ledger.SaveChange(t))
 }
 
 // abandonChange ends a change that has no rollback target, because the node is being upgraded manually, etcd cannot
 // spare its member or an image is unavailable. The next poll detects the remaining drift.
-func (r *Rollout) abandonChange(t *transaction, cause error) (lifecycle.Outcome, error) {
-	stored := r.Store.State()
+func (r *Rollout) abandonChange(t *ledger.Change, cause error) (lifecycle.Outcome, error) {
+	stored := r.store.State()
 	stored.InProgress = nil
-	stored.AddRecord(t.newRecord(lifecycle.Replaced))
-	return lifecycle.Held, errors.Join(cause, r.ledger().closeChange(stored, r.Store.Ownership()))
+	stored.AddRecord(newRecord(t, lifecycle.Replaced))
+	return lifecycle.Held, errors.Join(cause, r.ledger.CloseChange(stored, r.store.Ownership()))
 }
 
 // postponeChange ends a change that etcd or a missing image has stopped halfway. An operator's request for a restart is
 // renewed for the remaining Pods. Drift and outdated certificates are detected again anyway.
-func (r *Rollout) postponeChange(t *transaction, cause error) (lifecycle.Outcome, error) {
+func (r *Rollout) postponeChange(t *ledger.Change, cause error) (lifecycle.Outcome, error) {
 	if t.Trigger.Kind != state.TriggerRestart {
 		return r.abandonChange(t, cause)
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := r.dir.Scan()
 	if err != nil {
 		return lifecycle.Interrupted, errors.Join(cause, err)
 	}
-	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: now()}
-	for _, m := range selectFiles(t.to, findPendingRestarts(scan, t.Transaction)) {
+	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: ledger.Now()}
+	for _, m := range manifestset.SelectFiles(t.ToManifests, ledger.FindPendingRestarts(scan, t.Transaction)) {
 		request.Pods = append(request.Pods, m.String())
 	}
 	if len(request.Pods) > 0 {
-		if err := state.RequestRestart(r.Store.Dir(), request); err != nil {
+		if err := state.RequestRestart(r.store.Dir(), request); err != nil {
 			return lifecycle.Interrupted, errors.Join(cause, err)
 		}
 	}
@@ -188,23 +190,23 @@ func (r *Rollout) postponeChange(t *transaction, cause error) (lifecycle.Outcome
 
 // suspendChange saves a change for the next process to resume. It resets the crash count, because a shutdown is not a
 // failure.
-func (r *Rollout) suspendChange(t *transaction) (lifecycle.Outcome, error) {
+func (r *Rollout) suspendChange(t *ledger.Change) (lifecycle.Outcome, error) {
 	t.Starts = 0
-	t.Downtime = t.measureDowntime()
+	t.Downtime = measureDowntime(t)
 	stoppedErr := fmt.Errorf("stopped during the change to revision %s; it resumes when the agent next starts", t.To.Short())
-	return lifecycle.Interrupted, errors.Join(stoppedErr, r.ledger().saveChange(t))
+	return lifecycle.Interrupted, errors.Join(stoppedErr, r.ledger.SaveChange(t))
 }
 
 // newRecord returns the history record for a change that has ended.
-func (t *transaction) newRecord(outcome lifecycle.Outcome) state.Record {
+func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 	record := state.Record{
 		Origin:   t.To,
 		Kind:     t.Kind,
 		From:     cmp.Or(t.OriginalFrom, t.From.Digest),
 		Started:  t.Started,
-		Ended:    now(),
+		Ended:    ledger.Now(),
 		Outcome:  outcome,
-		Downtime: t.measureDowntime(),
+		Downtime: measureDowntime(t),
 		Trigger:  t.Trigger,
 	}
 	record.Restarts = t.Starts
@@ -222,11 +224,11 @@ func (t *transaction) newRecord(outcome lifecycle.Outcome) state.Record {
 
 // measureDowntime stops the meter and returns the downtime of the API server during the change, across restarts of the
 // agent. It returns nil if the downtime is unknown.
-func (t *transaction) measureDowntime() *state.Downtime {
-	if t.stopMeter == nil {
+func measureDowntime(t *ledger.Change) *state.Downtime {
+	if t.StopMeter == nil {
 		return t.Downtime
 	}
-	measured := t.stopMeter()
+	measured := t.StopMeter()
 	if !measured.Known {
 		return t.Downtime
 	}

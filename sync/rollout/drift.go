@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 )
 
 // Drift describes how the manifest directory differs from the confirmed revision.
@@ -20,27 +22,27 @@ type Drift struct {
 
 // DetectDrift compares the manifest directory with the confirmed revision. It reports no drift during a change.
 func (r *Rollout) DetectDrift(ctx context.Context) (Drift, error) {
-	if r.ledger().openChange() != nil {
+	if r.ledger.OpenChange() != nil {
 		return Drift{}, nil
 	}
-	revision, err := r.ledger().ownedRevision()
+	revision, err := r.ledger.OwnedRevision()
 	if err != nil {
 		return Drift{}, err
 	}
 	owned := revision.Manifests
-	scan, err := r.Dir.Scan()
+	scan, err := r.dir.Scan()
 	if err != nil {
 		return Drift{}, err
 	}
-	r.Node.ObserveKubelet(ctx, scan.Pods())
+	r.node.ObserveKubelet(ctx, scan.Pods())
 	drift := Drift{Unmanaged: scan.UnmanagedFiles(owned)}
-	upgrades := findManualUpgrades(scan, owned)
+	upgrades := upgraderepair.Find(scan, owned)
 	for _, upgrade := range upgrades {
 		drift.Versions = append(drift.Versions, upgrade.String())
 	}
 	drift.Changes = slices.Clone(drift.Versions)
 	seen := map[string]bool{} // A file that is removed temporarily for another Pod has two changes.
-	for _, change := range scan.Plan(activeManifests(scan, withoutUpgrades(owned, upgrades), false), filterStandIns(owned)) {
+	for _, change := range scan.Plan(manifestset.Active(scan, upgraderepair.Without(owned, upgrades), false), manifestset.StandIns(owned)) {
 		if !seen[change.File] {
 			drift.Changes = append(drift.Changes, describeEdit(change))
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -15,7 +16,9 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // This file keeps a rollback from dropping an encryption configuration with which an API server has served. The objects
@@ -25,22 +28,31 @@ import (
 // readinessTimeout limits the last look at a new API server before a write of a rollback.
 const readinessTimeout = 2 * time.Second
 
+// encryptionKeeper adds an encryption configuration that has served to the target of a rollback.
+type encryptionKeeper struct {
+	dir       *manifestdir.Dir
+	volumeDir *volumes.Dir
+	ledger    *ledger.Ledger
+	waiter    *waiter
+	log       logrus.FieldLogger
+}
+
 // watchEncryption returns the callback that records that the new API server of a change is ready. It returns nil if the
 // change keeps the encryption configuration, or if that fact is already recorded.
-func (l ledger) watchEncryption(t *transaction) func() {
-	server := findAPIServer(t.to)
-	if t.IsRollingBack() || t.ServedDigest == t.To.Digest || !changesEncryption(findAPIServer(t.from), server) {
+func (k *encryptionKeeper) watchEncryption(t *ledger.Change) func() {
+	server := manifestset.FindAPIServer(t.ToManifests)
+	if t.IsRollingBack() || t.ServedDigest == t.To.Digest || !manifestset.ChangesEncryption(manifestset.FindAPIServer(t.FromManifests), server) {
 		return nil
 	}
 	return func() {
-		l.writeLock.Lock()
-		defer l.writeLock.Unlock()
+		k.waiter.writeLock.Lock()
+		defer k.waiter.writeLock.Unlock()
 		if t.ServedDigest == t.To.Digest {
 			return
 		}
 		t.ServedDigest = t.To.Digest
-		if err := l.saveChange(t); err != nil { // This process still knows it.
-			l.log.WithError(err).Error("failed to record that the API server has served with its new encryption configuration")
+		if err := k.ledger.SaveChange(t); err != nil { // This process still knows it.
+			k.log.WithError(err).Error("failed to record that the API server has served with its new encryption configuration")
 		}
 	}
 }
@@ -48,51 +60,51 @@ func (l ledger) watchEncryption(t *transaction) func() {
 // pinServedEncryption makes a rollback keep the encryption configuration of an API server that has been ready, and the KMS
 // plugins that it names. It reports whether the rollback target has changed. It is called before every write, because the
 // new API server may become ready only once an earlier Pod has been restored.
-func (r *Rollout) pinServedEncryption(ctx context.Context, t *transaction, change manifestdir.Change) bool {
-	old := findAPIServer(t.from)
-	scan, err := r.Dir.Scan()
+func (k *encryptionKeeper) pinServedEncryption(ctx context.Context, t *ledger.Change, change manifestdir.Change) bool {
+	old := manifestset.FindAPIServer(t.FromManifests)
+	scan, err := k.dir.Scan()
 	if old == nil || err != nil {
 		return false // After an error, no manifest can be written either.
 	}
-	installed := findAPIServer(scan.Pods())
-	isNewInstalled := changesEncryption(old, installed) && containsManifest(t.to, *installed)
-	if isNewInstalled && t.ServedDigest != t.To.Digest && r.isAPIServerReady(ctx, *installed) {
+	installed := manifestset.FindAPIServer(scan.Pods())
+	isNewInstalled := manifestset.ChangesEncryption(old, installed) && manifestset.Contains(t.ToManifests, *installed)
+	if isNewInstalled && t.ServedDigest != t.To.Digest && k.isAPIServerReady(ctx, *installed) {
 		t.ServedDigest = t.To.Digest
 	}
-	served := r.ledger().loadServedRevision(t.Transaction)
-	server := findAPIServer(served)
-	if !changesEncryption(old, server) {
+	served := k.ledger.LoadServedRevision(t.Transaction)
+	server := manifestset.FindAPIServer(served)
+	if !manifestset.ChangesEncryption(old, server) {
 		if isNewInstalled && change.File == installed.File && ctx.Err() == nil {
-			r.reportDroppedEncryption(t, *installed)
+			k.reportDroppedEncryption(t, *installed)
 		}
 		return false
 	}
-	sockets := r.findKMSSockets(*old, *server)
+	sockets := k.findKMSSockets(*old, *server)
 	merged, err := mergeEncryption(*old, *server, sockets)
 	if err != nil {
-		r.logFor(t.To).WithError(err).Warn("keeping the whole new manifest of the API server, because its encryption configuration cannot be separated from it")
+		ledger.WithOrigin(k.log, t.To).WithError(err).Warn("keeping the whole new manifest of the API server, because its encryption configuration cannot be separated from it")
 		merged = *server
 		merged.File = old.File
 	}
 	kept := render.Manifests{merged}
 	explanation := "the API server keeps its new encryption configuration"
 	for _, plugin := range findKMSPlugins(served, *server, sockets) {
-		isUntouched := len(t.ReplacedDigests) == 0 && !containsManifest(scan.Pods(), plugin)
-		if !isUntouched && !containsManifest(t.from, plugin) {
+		isUntouched := len(t.ReplacedDigests) == 0 && !manifestset.Contains(scan.Pods(), plugin)
+		if !isUntouched && !manifestset.Contains(t.FromManifests, plugin) {
 			kept = append(kept, plugin)
 			explanation += " and the KMS plugin " + plugin.String()
 		}
 	}
 	t.ServedDigest = ""
-	r.ledger().keepInRollback(t, kept, explanation+", because it has been ready and may have written objects with it")
+	k.ledger.KeepInRollback(t, kept, explanation+", because it has been ready and may have written objects with it")
 	return true
 }
 
 // isAPIServerReady reports whether an installed API server is ready now. It does not wait for the soak.
-func (r *Rollout) isAPIServerReady(ctx context.Context, server render.Manifest) (isReady bool) {
+func (k *encryptionKeeper) isAPIServerReady(ctx context.Context, server render.Manifest) (isReady bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	err := r.waiter().waitForHealth(ctx, health.DesiredState{Running: render.Manifests{server}, Timeout: readinessTimeout, OnAPIServerReady: func() {
+	err := k.waiter.waitForHealth(ctx, health.DesiredState{Running: render.Manifests{server}, Timeout: readinessTimeout, OnAPIServerReady: func() {
 		isReady = true
 		cancel()
 	}})
@@ -101,63 +113,29 @@ func (r *Rollout) isAPIServerReady(ctx context.Context, server render.Manifest) 
 
 // reportDroppedEncryption adds to the reason of a rollback where the configuration is that it drops. An API server accepts
 // writes a moment before it is ready, and perch does not see it while the agent is down.
-func (r *Rollout) reportDroppedEncryption(t *transaction, server render.Manifest) {
-	config := locateEncryptionConfig(&server)
+func (k *encryptionKeeper) reportDroppedEncryption(t *ledger.Change, server render.Manifest) {
+	config := manifestset.LocateEncryptionConfig(&server)
 	note := fmt.Sprintf("the new API server was never seen ready, so its encryption configuration is dropped; if objects turn out to be unreadable, "+
 		"their key is in %s on this node, as commit %s configures it", config, t.To.ShortCommit())
 	if config == "" || strings.Contains(t.Rollback.Reason, note) {
 		return
 	}
-	r.logFor(t.To).Warn(note)
+	ledger.WithOrigin(k.log, t.To).Warn(note)
 	t.Rollback.Reason += "; " + note
-	if err := r.ledger().saveChange(t); err != nil {
-		r.Log.WithError(err).Error("failed to record the location of the encryption key; continuing the rollback")
+	if err := k.ledger.SaveChange(t); err != nil {
+		k.log.WithError(err).Error("failed to record the location of the encryption key; continuing the rollback")
 	}
-}
-
-// loadServedRevision returns the revision whose API server has served with new encryption during a change, or nil.
-func (l ledger) loadServedRevision(change state.Transaction) render.Manifests {
-	if change.ServedDigest == "" {
-		return nil
-	}
-	served, _ := l.loadRevision(change.ServedDigest) // A lost revision must not prevent a rollback or a fix.
-	return served
-}
-
-// findServedAPIServer returns the API server of loadServedRevision. The guards protect its flags from a fix.
-func (l ledger) findServedAPIServer(change state.Transaction) render.Manifests {
-	served := l.loadServedRevision(change)
-	return selectFiles(served, []string{findAPIServerFile(served)})
-}
-
-func findAPIServer(set render.Manifests) *render.Manifest { return set.Of(findAPIServerFile(set)) }
-
-// changesEncryption reports whether two API servers read different encryption configurations. The host path of a Secret or
-// a ConfigMap is derived from its content.
-func changesEncryption(old, next *render.Manifest) bool {
-	return old != nil && next != nil && locateEncryptionConfig(old) != locateEncryptionConfig(next)
-}
-
-// locateEncryptionConfig returns the host path of an API server's encryption configuration or, if it has none, the path in
-// the container. It returns "" without the flag.
-func locateEncryptionConfig(m *render.Manifest) string {
-	server, _ := controlplane.Find(m.Pod, controlplane.APIServer)
-	file := server.Get(controlplane.EncryptionConfigFlag)
-	if hostFile, err := controlplane.HostFile(m.Pod, server.Container, file); err == nil {
-		return hostFile
-	}
-	return file
 }
 
 // findKMSSockets returns the paths in the new API server's container at which it reaches KMS plugins. If its configuration
 // cannot be read, every host directory that the old API server lacks may hold such a socket.
-func (r *Rollout) findKMSSockets(old, next render.Manifest) []string {
-	file := locateEncryptionConfig(&next)
+func (k *encryptionKeeper) findKMSSockets(old, next render.Manifest) []string {
+	file := manifestset.LocateEncryptionConfig(&next)
 	if file == "" {
 		return nil
 	}
-	if relative, isVolume := strings.CutPrefix(file, configmap.Root+"/"); isVolume && r.Volumes.Dir != nil {
-		file = r.Volumes.Dir.Path(relative)
+	if relative, isVolume := strings.CutPrefix(file, configmap.Root+"/"); isVolume {
+		file = k.volumeDir.Path(relative)
 	}
 	if data, err := os.ReadFile(file); err == nil {
 		if config, err := controlplane.ParseEncryptionConfig(data); err == nil {

@@ -8,10 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/rollout/podyaml"
 )
 
 const (
@@ -33,19 +32,19 @@ func mergeEncryption(old, next render.Manifest, sockets []string) (render.Manife
 	if len(next.Pod.Spec.Containers)+len(next.Pod.Spec.InitContainers) > 1 && len(sockets) > 0 {
 		return render.Manifest{}, errors.New("another container of the Pod may be its KMS plugin")
 	}
-	merged, err := decodeDocument(old)
+	merged, err := podyaml.Decode(old)
 	if err != nil {
 		return render.Manifest{}, err
 	}
-	source, err := decodeDocument(next)
+	source, err := podyaml.Decode(next)
 	if err != nil {
 		return render.Manifest{}, err
 	}
-	container := findContainer(merged, before.Container.Name)
+	container := podyaml.FindContainer(merged, before.Container.Name)
 	setEncryptionFlags(container, before, after)
 
-	isKept := func(element any) bool { return strings.HasPrefix(elementName(element), keptVolumePrefix) }
-	volumes := slices.DeleteFunc(specList(merged, "volumes"), isKept)
+	isKept := func(element any) bool { return strings.HasPrefix(podyaml.ElementName(element), keptVolumePrefix) }
+	volumes := slices.DeleteFunc(podyaml.SpecList(merged, "volumes"), isKept)
 	mounts, _ := container["volumeMounts"].([]any)
 	mounts = slices.DeleteFunc(mounts, isKept)
 	config := after.Get(controlplane.EncryptionConfigFlag)
@@ -65,14 +64,10 @@ func mergeEncryption(old, next render.Manifest, sockets []string) (render.Manife
 		volumes = append(volumes, volume)
 	}
 	container["volumeMounts"] = mounts
-	if err := setVolumes(merged, volumes); err != nil {
+	if err := podyaml.SetVolumes(merged, volumes); err != nil {
 		return render.Manifest{}, err
 	}
-	data, err := yaml.Marshal(merged)
-	if err != nil {
-		return render.Manifest{}, err
-	}
-	return render.Parse(old.File, data)
+	return podyaml.Encode(old.File, merged)
 }
 
 // setEncryptionFlags replaces the encryption flags in the document of the old container with those of the new one.
@@ -101,14 +96,14 @@ func isEncryptionFlag(flag controlplane.Flag) bool {
 
 // copyMount returns copies of the mount that provides a file to a component, and of its volume, under a new name.
 func copyMount(pod map[string]any, c controlplane.Component, file, name string) (mount, volume map[string]any) {
-	mounts, _ := findContainer(pod, c.Container.Name)["volumeMounts"].([]any)
+	mounts, _ := podyaml.FindContainer(pod, c.Container.Name)["volumeMounts"].([]any)
 	for _, element := range mounts {
 		covers := strings.HasPrefix(path.Clean(file)+"/", strings.TrimSuffix(mountPathOf(element), "/")+"/")
 		if covers && (mount == nil || len(mountPathOf(element)) > len(mountPathOf(mount))) {
 			mount, _ = element.(map[string]any)
 		}
 	}
-	volume = maps.Clone(findNamed(specList(pod, "volumes"), elementName(mount)))
+	volume = maps.Clone(podyaml.FindNamed(podyaml.SpecList(pod, "volumes"), podyaml.ElementName(mount)))
 	volume["name"] = name
 	mount = maps.Clone(mount)
 	mount["name"] = name

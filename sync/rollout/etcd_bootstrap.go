@@ -9,13 +9,14 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 )
 
 // checkEtcdBootstrapAllowed enforces ForbidEtcdBootstrap. Unlike checkEtcdBootstrap, it does not depend on reaching the
 // cluster, and the fleet file cannot override it: an override from the day the cluster was created would otherwise also
 // apply to a replacement of its first node.
-func (e etcdManager) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error {
-	if !e.forbidsBootstrap {
+func (pf *preflight) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error {
+	if !pf.settings.ForbidEtcdBootstrap {
 		return nil
 	}
 	member := FindBootstrappingMember(p.inPlace, p.incomingManifests())
@@ -30,7 +31,7 @@ func (e etcdManager) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error
 // FindBootstrappingMember returns the first of the incoming manifests that could bootstrap an etcd cluster on a node
 // with the installed manifests, or nil.
 func FindBootstrappingMember(installed, incoming render.Manifests) *render.Manifest {
-	hasMember := slices.ContainsFunc(installed, runsEtcd)
+	hasMember := slices.ContainsFunc(installed, manifestset.RunsEtcd)
 	for i, manifest := range incoming {
 		if !etcd.MayBootstrapCluster(manifest.Pod) {
 			continue

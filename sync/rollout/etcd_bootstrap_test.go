@@ -16,6 +16,7 @@ func TestRollout_ForbidEtcdBootstrap(t *testing.T) {
 	t.Run("refuses a new member without etcd hooks and despite an override", func(t *testing.T) {
 		m := newMachine(t)
 		m.ForbidEtcdBootstrap = true
+		m.rebuild()
 		overridden := first
 		overridden.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of kube-system/etcd"}}
 		has(t, m.apply(overridden, lifecycle.Refused), refusal, "--bootstrap-etcd")
@@ -25,6 +26,7 @@ func TestRollout_ForbidEtcdBootstrap(t *testing.T) {
 	t.Run("allows a change to an installed member", func(t *testing.T) {
 		m := newMachine(t)
 		m.ForbidEtcdBootstrap = true
+		m.rebuild()
 		m.write("etcd.yaml", pod("etcd", "etcd:3.6.0"))
 		if err := m.apply(first, lifecycle.Confirmed); err != nil {
 			t.Error(err)
@@ -37,6 +39,7 @@ func TestRollout_ForbidEtcdBootstrap(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.ForbidEtcdBootstrap = true
+		m.rebuild()
 		if err := os.Remove(filepath.Join(m.dir, "etcd.yaml")); err != nil {
 			t.Fatal(err)
 		}

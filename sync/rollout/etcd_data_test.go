@@ -214,6 +214,7 @@ func TestRepairDrift_KeepsEtcdOnTheDataThatItUses(t *testing.T) {
 	})
 	t.Run("an edit to a place where etcd has not run is undone", func(t *testing.T) {
 		m := newDataNode(t)
+		m.rebuild() // An agent that sees the write repairs it at once.
 		m.write("etcd.yaml", string(m.revision(m.newDir, "web:1").Manifests[0].Data))
 		if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed {
 			t.Fatalf("Heal() = %s, %v", outcome, err)
@@ -273,12 +274,12 @@ func TestRollout_RefusesAQuotaBelowTheDatabase(t *testing.T) {
 }
 
 // quietEtcdHooks returns the hooks of a cluster that can always spare its member.
-func quietEtcdHooks() (*stopgate.Etcd, *rollout.EtcdHooks) {
+func quietEtcdHooks() (*stopgate.Etcd, *etcdHooks) {
 	cluster := &stopgate.Etcd{
 		CheckRestart:   func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) { return nil, nil },
 		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return 0 },
 	}
-	return cluster, &rollout.EtcdHooks{
+	return cluster, &etcdHooks{
 		LastSnapshotTime: func(render.Manifest) time.Time { return time.Now() },
 		Snapshot:         func(context.Context, render.Manifest) error { return nil },
 	}

@@ -31,12 +31,13 @@ type member struct {
 	notYet    time.Duration // until it is its own time
 }
 
-func (m *machine) useEtcd(cluster *stopgate.Etcd, hooks *rollout.EtcdHooks) {
+func (m *machine) useEtcd(cluster *stopgate.Etcd, hooks *etcdHooks) {
 	m.Cluster.Etcd = cluster
 	m.Etcd = hooks
+	m.rebuild()
 }
 
-func (m *member) hooks() (*stopgate.Etcd, *rollout.EtcdHooks) {
+func (m *member) hooks() (*stopgate.Etcd, *etcdHooks) {
 	cluster := &stopgate.Etcd{
 		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return m.notYet },
 		CheckRestart: func(_ context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
@@ -51,7 +52,7 @@ func (m *member) hooks() (*stopgate.Etcd, *rollout.EtcdHooks) {
 			return nil, m.mute
 		},
 	}
-	return cluster, &rollout.EtcdHooks{
+	return cluster, &etcdHooks{
 		Snapshot: func(_ context.Context, old render.Manifest) error {
 			m.asked = append(m.asked, "snapshot of "+image(old))
 			if m.noRoom == nil && !m.down {
@@ -346,6 +347,7 @@ func TestAnEtcdDoesNotFoundAClusterOfItsOwnOnANodeOfAnotherOne(t *testing.T) {
 	m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // it has data by now
 
 	first := newMachine(t)
-	first.Etcd, belongs = m.Etcd, false
+	first.useEtcd(m.Cluster.Etcd, m.Etcd)
+	belongs = false
 	first.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }

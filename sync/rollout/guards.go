@@ -12,12 +12,13 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // checkKubelet verifies that the kubelet will apply the change, and that the node's health can be checked afterwards.
-func (r *Rollout) checkKubelet(ctx context.Context, p *plan) error {
-	err := r.Node.CheckReachable(ctx, p.inPlace)
+func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
+	err := pf.node.CheckReachable(ctx, p.inPlace)
 	isInitializing := errors.Is(err, health.ErrKubeletInitializing)
 	switch {
 	case err == nil:
@@ -47,29 +48,29 @@ func (p *plan) hasOnlyAdditions() bool {
 }
 
 // checkGuards refuses a harmful change, unless the fleet file overrides the guard.
-func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
-	kubeletVersion, err := r.Node.KubeletVersion(ctx)
+func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
+	kubeletVersion, err := pf.node.KubeletVersion(ctx)
 	if err != nil {
-		r.Log.WithError(err).Debug("failed to get the kubelet version; skipping the version skew check")
+		pf.log.WithError(err).Debug("failed to get the kubelet version; skipping the version skew check")
 	}
 	change := guard.Change{
-		Before:          r.etcd().withEtcdVolumes(union(p.inPlace, filterStandIns(p.from.Manifests))),
-		Stopped:         r.etcd().withEtcdVolumes(withoutFilesOf(p.from.Manifests, p.inPlace)),
-		After:           r.etcd().withEtcdVolumes(p.resultingManifests()),
+		Before:          pf.etcd.WithVolumes(manifestset.Union(p.inPlace, manifestset.StandIns(p.from.Manifests))),
+		Stopped:         pf.etcd.WithVolumes(manifestset.WithoutFilesOf(p.from.Manifests, p.inPlace)),
+		After:           pf.etcd.WithVolumes(p.resultingManifests()),
 		KubeletVersion:  kubeletVersion,
-		HighestVersion:  r.SkewChecker().highestKubernetes(p),
-		Node:            r.KubeletConfig,
+		HighestVersion:  pf.skew.highestKubernetes(p),
+		Node:            pf.settings.KubeletConfig,
 		IsDriftRepair:   p.kind == state.KindDriftRepair || p.isPutBack(),
 		RevertsUpgrade:  p.ForceRepair,
-		RunningVersions: r.runningVersions(ctx, p.inPlace),
+		RunningVersions: pf.runningVersions(ctx, p.inPlace),
 	}
-	change.HighestMinCompatibility = r.SkewChecker().highestMinCompatibility(p)
+	change.HighestMinCompatibility = pf.skew.highestMinCompatibility(p)
 	if p.replaces != nil {
-		untouched := withoutFilesOf(p.inPlace, union(r.ledger().loadManifestSets(*p.replaces)...))
-		change.Baseline = new(r.etcd().withEtcdVolumes(union(r.ledger().findServedAPIServer(*p.replaces), p.from.Manifests, untouched)))
+		untouched := manifestset.WithoutFilesOf(p.inPlace, manifestset.Union(pf.ledger.LoadManifestSets(*p.replaces)...))
+		change.Baseline = new(pf.etcd.WithVolumes(manifestset.Union(pf.ledger.FindServedAPIServer(*p.replaces), p.from.Manifests, untouched)))
 	}
 	p.preexisting = guard.PreexistingObjections(change)
-	objections := slices.Concat(guard.Check(change), r.findPortConflicts(p), r.findStaticPodURLConflicts(ctx, p))
+	objections := slices.Concat(guard.Check(change), pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {
 		return newRefusalError(lifecycle.CheckGuard, err)
 	}
@@ -78,8 +79,8 @@ func (r *Rollout) checkGuards(ctx context.Context, p *plan) error {
 
 // findPortConflicts returns an objection for each new host port conflict with a Pod outside the revision. Rendering has
 // already checked the revision's Pods against each other.
-func (r *Rollout) findPortConflicts(p *plan) (objections []guard.Objection) {
-	for _, other := range withoutFilesOf(p.resultingManifests(), p.next.Manifests) {
+func (pf *preflight) findPortConflicts(p *plan) (objections []guard.Objection) {
+	for _, other := range manifestset.WithoutFilesOf(p.resultingManifests(), p.next.Manifests) {
 		for _, change := range p.changes {
 			if change.Action == manifestdir.Remove || change.Pod() == other.String() {
 				continue
@@ -89,7 +90,7 @@ func (r *Rollout) findPortConflicts(p *plan) (objections []guard.Objection) {
 			}
 			for _, conflict := range podcheck.FindConflicts(change.New.Pod, other.Pod) {
 				reason := fmt.Sprintf("%s; %s is not part of this revision and stays in place: move it out of the manifest directory, or use another port",
-					conflict.Message, filepath.Join(r.Dir.Path(), other.File))
+					conflict.Message, filepath.Join(pf.dir.Path(), other.File))
 				// The Of text is a released identifier. Do not change it.
 				objections = append(objections, guard.UnmanagedFileObjection(other.File, reason))
 			}
@@ -100,10 +101,10 @@ func (r *Rollout) findPortConflicts(p *plan) (objections []guard.Objection) {
 
 // findStaticPodURLConflicts returns an objection for each Pod that the kubelet's staticPodURL also defines. If those
 // Pods cannot be listed, the health check detects the conflict later.
-func (r *Rollout) findStaticPodURLConflicts(ctx context.Context, p *plan) (objections []guard.Objection) {
-	duplicates, err := r.Node.FindURLConflicts(ctx, p.writtenManifests())
+func (pf *preflight) findStaticPodURLConflicts(ctx context.Context, p *plan) (objections []guard.Objection) {
+	duplicates, err := pf.node.FindURLConflicts(ctx, p.writtenManifests())
 	if err != nil {
-		r.Log.WithError(err).Debug("failed to list the Pods from the kubelet's staticPodURL")
+		pf.log.WithError(err).Debug("failed to list the Pods from the kubelet's staticPodURL")
 	}
 	for _, manifest := range duplicates {
 		reason := fmt.Sprintf("the kubelet's staticPodURL also defines Pod %s, and the kubelet runs only one Pod with that name at a time; "+
@@ -112,4 +113,13 @@ func (r *Rollout) findStaticPodURLConflicts(ctx context.Context, p *plan) (objec
 		objections = append(objections, guard.UnmanagedFileObjection("staticPodURL: "+manifest.String(), reason))
 	}
 	return objections
+}
+
+// checkSecrets refuses a revision with an encrypted file that this node cannot decrypt, because a Pod does not start
+// without its files. Unchanged Pods are not checked, so a node that has lost its key still accepts unrelated changes.
+func (pf *preflight) checkSecrets(_ context.Context, p *plan) error {
+	if err := pf.volumes.CheckDecryptable(p.incomingManifests()); err != nil {
+		return newRefusalError(lifecycle.CheckSecrets, fmt.Errorf("%w; nothing was changed on this node", err))
+	}
+	return nil
 }

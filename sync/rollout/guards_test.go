@@ -67,7 +67,7 @@ func TestAForeignFileThatShadowsAPodCanBeOverriddenByName(t *testing.T) {
 	next := revision("c1", "etcd=etcd:1")
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.old"}}
 	m.apply(next, lifecycle.Refused)
-	if preview, err := m.Preview(t.Context(), next, m.Options); err != nil || preview.Outcome != lifecycle.Refused || len(preview.Objections) != 1 {
+	if preview, err := m.Preview(t.Context(), next, m.LeaveDrift); err != nil || preview.Outcome != lifecycle.Refused || len(preview.Objections) != 1 {
 		t.Errorf("preview %+v: %v", preview, err)
 	}
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "etcd.yaml.bak"}}
@@ -300,6 +300,7 @@ func TestWhatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
 	m := newMachine(t)
 	m.Version = "v1.34.3"
 	m.KubeletConfig = guard.Node{FeatureGates: map[string]bool{}}
+	m.rebuild()
 	next := revision("c1")
 	manifest, err := render.Parse("web.yaml", []byte(strings.Replace(pod("web", "web:1"), "image:", "restartPolicy: OnFailure\n    image:", 1)))
 	if err != nil {
@@ -316,6 +317,7 @@ func TestWhatAnOlderKubeletRefusesIsNotWritten(t *testing.T) {
 	m.apply(next, lifecycle.Refused)
 	m.Version = "v1.35.4"
 	m.KubeletConfig.FeatureGates = map[string]bool{"ContainerRestartRules": false, "RestartAllContainersOnContainerExits": false}
+	m.rebuild()
 	m.apply(next, lifecycle.Refused)
 	m.KubeletConfig.FeatureGates["ContainerRestartRules"] = true
 	m.apply(next, lifecycle.Confirmed)

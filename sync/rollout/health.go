@@ -13,6 +13,10 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 )
 
 const (
@@ -25,32 +29,30 @@ const (
 	maxFollowedRewrites = 8
 )
 
-// errManifestRewritten ends a health check that is waiting for a Pod that the kubelet no longer has.
-var errManifestRewritten = errors.New("a manifest was written again during the health check")
-
 // healthChecker runs the health checks of an installation.
 type healthChecker struct {
-	in     installation
-	dir    *manifestdir.Dir
-	log    logrus.FieldLogger
-	node   Node
-	ledger ledger
-	waiter waiter
-	etcd   etcdManager
+	in      installation
+	timeout time.Duration
 
-	repairer UpgradeRepairer
-	// readLease and timeout are Rollout.ReadLease and Rollout.HealthTimeout.
-	readLease func(context.Context, render.Manifest) (health.Lease, error)
-	timeout   time.Duration
+	dir        *manifestdir.Dir
+	log        logrus.FieldLogger
+	node       Node
+	leases     Leases
+	ledger     *ledger.Ledger
+	waiter     *waiter
+	etcd       *etcddata.Protector
+	encryption *encryptionKeeper
+	repairer   upgraderepair.Repairer
+
 	// skippedFiles holds the exempt files once they have caused a health check to fail. Later checks skip them.
 	skippedFiles []string
 	// isLastCheck is true once all manifests are in place.
 	isLastCheck bool
 }
 
-func (r *Rollout) newHealthChecker(in installation) *healthChecker {
-	return &healthChecker{in: in, dir: r.Dir, log: r.Log, node: r.Node, ledger: r.ledger(), waiter: r.waiter(), etcd: r.etcd(), repairer: r.UpgradeRepairer(),
-		readLease: r.ReadLease, timeout: r.HealthTimeout}
+func (ins *installer) newHealthChecker(in installation) *healthChecker {
+	return &healthChecker{in: in, timeout: ins.settings.HealthTimeout, dir: ins.dir, log: ins.log, node: ins.node, leases: ins.leases,
+		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer}
 }
 
 // waveCheck describes a health check between two writes.
@@ -80,13 +82,13 @@ func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error 
 		return nil // Only the health of the whole set counts for a rollback, and that set is not in place yet.
 	}
 	if err == nil && !c.in.IsRollingBack() {
-		return c.ledger.pinHealthyEtcd(c.in.transaction, set)
+		return c.ledger.PinHealthyEtcd(c.in.Change, set)
 	}
-	i := slices.IndexFunc(pending, c.in.isLeftoverRepair)
+	i := slices.IndexFunc(pending, c.in.IsLeftoverRepair)
 	if i < 0 || !errors.As(err, new(*health.UnhealthyError)) {
 		return err
 	}
-	isOnlyRemedy := i == 0 && !c.ledger.canRollBack(c.in.transaction) // Without a rollback, nothing else would repair the Pod.
+	isOnlyRemedy := i == 0 && !c.ledger.CanRollBack(c.in.Change) // Without a rollback, nothing else would repair the Pod.
 	if isOnlyRemedy && c.isUnhealthy(ctx, pending[0].Old) {
 		c.log.WithError(err).WithField("pod", pending[0].Pod()).Warn("continuing with this Pod, because it is also unhealthy and may be the cause")
 		return nil
@@ -100,18 +102,18 @@ func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error 
 // is irrelevant.
 func (c *healthChecker) waitForEditedPods(ctx context.Context, scan manifestdir.Scan, previous render.Manifests, changes []manifestdir.Change) error {
 	if c.in.mayBeTerminating { // An earlier check has already waited for the removed Pods.
-		previous = selectFiles(previous, fileNames(scan.Installed(previous)))
+		previous = manifestset.SelectFiles(previous, manifestset.Files(scan.Installed(previous)))
 	}
 	edited := slices.DeleteFunc(previous, func(old render.Manifest) bool {
 		edit := manifestdir.Change{Old: &old, New: c.in.set.Of(old.File)}
-		return containsManifest(scan.Pods(), old) || !slices.ContainsFunc(changes, edit.ReleasesResourcesFor)
+		return manifestset.Contains(scan.Pods(), old) || !slices.ContainsFunc(changes, edit.ReleasesResourcesFor)
 	})
 	if len(edited) == 0 || c.in.unobservableErr != nil {
 		return nil //nolint:nilerr // Termination cannot be awaited without observing the Pods.
 	}
 	want := health.DesiredState{
 		Running: scan.Installed(edited),
-		Removed: withoutFilesOf(edited, scan.Installed(edited)),
+		Removed: manifestset.WithoutFilesOf(edited, scan.Installed(edited)),
 		Timeout: longestGracePeriod(edited) + terminationDelay,
 	}
 	if err := c.waiter.waitForHealth(ctx, want); err != nil {
@@ -129,31 +131,20 @@ func (c *healthChecker) isUnhealthy(ctx context.Context, pod *render.Manifest) b
 	return err == nil && unhealthy[pod.File] != ""
 }
 
-// isLeftoverRepair reports whether a change affects a file that a replaced transaction has written or removed.
-func (t *transaction) isLeftoverRepair(change manifestdir.Change) bool {
-	if len(t.ReplacedDigests) == 0 {
-		return false
-	}
-	if change.Old == nil {
-		return t.from.Of(change.File) != nil
-	}
-	return !containsManifest(t.from, *change.Old)
-}
-
 // verifyEtcdUpgrades checks each upgraded etcd separately, before the whole set is checked. A healthy etcd must not be
 // rolled back because of another Pod.
 func (c *healthChecker) verifyEtcdUpgrades(ctx context.Context) error {
 	if c.in.IsRollingBack() {
 		return nil
 	}
-	for _, manifest := range c.in.to {
-		if !c.in.isIrreversible(manifest) {
+	for _, manifest := range c.in.ToManifests {
+		if !c.in.IsIrreversible(manifest) {
 			continue
 		}
 		if err := c.checkWithExemptions(ctx, health.DesiredState{Running: render.Manifests{manifest}}); err != nil {
 			return err
 		}
-		if err := c.ledger.pinHealthyEtcd(c.in.transaction, render.Manifests{manifest}); err != nil {
+		if err := c.ledger.PinHealthyEtcd(c.in.Change, render.Manifests{manifest}); err != nil {
 			return err
 		}
 	}
@@ -166,7 +157,7 @@ func (c *healthChecker) waitForAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, found := range scan.Installed(withoutFilesOf(c.in.leftover, c.in.set)) {
+	for _, found := range scan.Installed(manifestset.WithoutFilesOf(c.in.leftover, c.in.set)) {
 		if removed := c.in.leftover.Of(found.File); removed.String() == found.String() {
 			return fmt.Errorf("%s was removed, but another process recreated it during the change", found.File)
 		}
@@ -178,9 +169,9 @@ func (c *healthChecker) waitForAll(ctx context.Context) error {
 // checkWithExemptions runs a health check, and repeats it without the exempt Pods if it fails. If only those Pods are
 // unhealthy, the change has made nothing worse.
 func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.DesiredState) error {
-	want.Running = withoutFiles(want.Running, c.skippedFiles)
+	want.Running = manifestset.WithoutFiles(want.Running, c.skippedFiles)
 	err := c.checkHealth(ctx, want)
-	required := withoutFiles(want.Running, c.in.exemptFiles)
+	required := manifestset.WithoutFiles(want.Running, c.in.exemptFiles)
 	if !errors.As(err, new(*health.UnhealthyError)) || len(required) == len(want.Running) {
 		return err
 	}
@@ -188,7 +179,7 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	reduced.Running = required
 	reduced.Timeout = recheckTimeout
 	// A check of the whole set includes the configured API server endpoint, so it must be skipped for an exempt API server.
-	reduced.IsComplete = want.IsComplete && findAPIServerFile(want.Running) == findAPIServerFile(required)
+	reduced.IsComplete = want.IsComplete && manifestset.FindAPIServerFile(want.Running) == manifestset.FindAPIServerFile(required)
 	if c.checkHealth(ctx, reduced) != nil {
 		return err
 	}
@@ -203,7 +194,7 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := c.checkInstalledPods(ctx, want); !errors.Is(err, errManifestRewritten) {
+		if err := c.checkInstalledPods(ctx, want); !errors.Is(err, upgraderepair.ErrManifestRewritten) {
 			return err
 		}
 	}
@@ -212,8 +203,8 @@ func (c *healthChecker) checkHealth(ctx context.Context, want health.DesiredStat
 
 // checkInstalledPods runs one health check, and verifies before and after it that the manifests are unmodified.
 func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.DesiredState) error {
-	c.in.options.repairUpgrades()
-	waitCtx, cancel := c.repairer.cancelOnRepair(ctx)
+	c.repairer.Repair()
+	waitCtx, cancel := c.repairer.CancelOnRepair(ctx)
 	defer cancel(nil)
 	scan, err := c.dir.Scan()
 	if err != nil {
@@ -224,29 +215,29 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		return err
 	}
 	// want.Removed includes the Pods that are removed only temporarily to free their ports.
-	previous := union(c.in.leftover, want.Removed)
-	want.Removed = withoutFilesOf(previous, scan.Installed(previous))
+	previous := manifestset.Union(c.in.leftover, want.Removed)
+	want.Removed = manifestset.WithoutFilesOf(previous, scan.Installed(previous))
 	if c.in.hasTimedOut {
 		want.Timeout = recheckTimeout
 	} else {
-		want.TerminationTimeout = longestGracePeriod(union(c.in.set, c.in.leftover))
+		want.TerminationTimeout = longestGracePeriod(manifestset.Union(c.in.set, c.in.leftover))
 	}
-	want.OnAPIServerReady = c.ledger.watchEncryption(c.in.transaction)
-	if !c.in.IsRollingBack() && c.ledger.canRollBack(c.in.transaction) { // Otherwise a failure would only leave the node degraded.
+	want.OnAPIServerReady = c.encryption.watchEncryption(c.in.Change)
+	if !c.in.IsRollingBack() && c.ledger.CanRollBack(c.in.Change) { // Otherwise a failure would only leave the node degraded.
 		want.KubeletView = c.in.KubeletView
 	}
 	if c.isLastCheck && !c.in.IsRollingBack() {
 		want.CheckLeaders = c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout))
-		want.MinSoak = c.in.longestProbeDelay(want.Running)
+		want.MinSoak = longestProbeDelay(c.in.Change, want.Running)
 	}
 	healthErr := c.waiter.waitForHealth(waitCtx, want)
 	if healthErr == nil {
-		healthErr = c.etcd.checkEtcdCluster(ctx, c.in.transaction, want.Running)
+		healthErr = c.etcd.CheckCluster(ctx, c.in.Change, want.Running)
 	}
 	if healthErr == nil {
 		c.in.hasTimedOut = false // The node has recovered.
 	}
-	c.in.options.repairUpgrades()
+	c.repairer.Repair()
 	if scan, err = c.dir.Scan(); err != nil {
 		return err
 	}
@@ -256,8 +247,8 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		return err
 	}
 	hasSameStamps := slices.EqualFunc(installed, want.Running, func(a, b render.Manifest) bool { return a.Stamp == b.Stamp })
-	if !hasSameStamps || errors.Is(context.Cause(waitCtx), errManifestRewritten) {
-		return errManifestRewritten
+	if !hasSameStamps || errors.Is(context.Cause(waitCtx), upgraderepair.ErrManifestRewritten) {
+		return upgraderepair.ErrManifestRewritten
 	}
 	return healthErr
 }
@@ -267,7 +258,7 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 func findInstalledManifests(scan manifestdir.Scan, set render.Manifests) (render.Manifests, error) {
 	found := scan.Installed(set)
 	for _, manifest := range set {
-		if !containsManifest(found, manifest) {
+		if !manifestset.Contains(found, manifest) {
 			return nil, fmt.Errorf("another process removed or edited %s during the change", manifest.File)
 		}
 	}

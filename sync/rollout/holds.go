@@ -3,28 +3,28 @@ package rollout
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 // checkHolds delays a revision that a hold applies to. A held node starts a change only to the revision that it is held
 // at. A held Pod delays every change that affects it.
-func (r *Rollout) checkHolds(_ context.Context, p *plan) error {
-	holds := r.Store.Holds()
+func (pf *preflight) checkHolds(_ context.Context, p *plan) error {
+	holds := pf.store.Holds()
 	if hold := holds.Node; hold != nil {
-		confirmed := r.Store.State().Confirmed
+		confirmed := pf.store.State().Confirmed
 		isConfirmed := confirmed != nil && confirmed.Digest == p.next.Digest
 		undoesManualEdits := p.kind == state.KindDriftRepair && isConfirmed // A held node keeps its manual edits.
 		if !isAllowedByHold(*hold, p.next.Digest) || undoesManualEdits || p.kind == state.KindRestart {
-			return newWaitError(lifecycle.CheckHold, fmt.Sprintf("%s is waiting: this node is %s; %s", p.subject(), hold, releaseHint(*hold)))
+			return newWaitError(lifecycle.CheckHold, fmt.Sprintf("%s is waiting: this node is %s; %s", p.subject(), hold, hold.ReleaseHint()))
 		}
 	}
 	if held := holds.FilterHeld(affectedPods(p.changes)); len(held) > 0 {
-		description, hint := describePodHolds(holds, held)
+		description, hint := holds.DescribePods(held)
 		return newWaitError(lifecycle.CheckPodHold, fmt.Sprintf("%s is waiting because it changes Pod %s; %s", p.subject(), description, hint))
 	}
 	return nil
@@ -42,9 +42,9 @@ func (p *plan) isHeldAtTarget(store *state.Store) bool {
 }
 
 // isHeldAtOtherRevision reports whether the node is held at its confirmed revision, and next is a different revision.
-func (r *Rollout) isHeldAtOtherRevision(next state.Revision) bool {
-	hold := r.Store.Holds().Node
-	confirmed := r.Store.State().Confirmed
+func (pf *preflight) isHeldAtOtherRevision(next state.Revision) bool {
+	hold := pf.store.Holds().Node
+	confirmed := pf.store.State().Confirmed
 	if hold == nil || confirmed == nil {
 		return false
 	}
@@ -55,22 +55,22 @@ func (r *Rollout) isHeldAtOtherRevision(next state.Revision) bool {
 // operator's manual repair. A change that may still succeed is finished regardless. So is a rollback to the held revision
 // that has nothing left to write, because the operator is waiting for its health check.
 func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
-	holds := r.Store.Holds()
+	holds := r.store.Holds()
 	hasHolds := holds.Node != nil || len(holds.Pods) > 0
 	if change.Problem() == "" || !hasHolds {
 		return nil
 	}
-	changes, err := r.ledger().pendingChanges(change)
+	changes, err := r.ledger.PendingChanges(change)
 	if hold := holds.Node; hold != nil {
 		isRollbackToHeld := change.IsRollingBack() && isAllowedByHold(*hold, change.From.Digest)
 		isFullyWritten := err == nil && len(changes) == 0
 		if isRollbackToHeld && isFullyWritten {
 			return nil
 		}
-		return fmt.Errorf("degraded: %s; the node is %s; perch will not modify it; %s", change.Problem(), hold, releaseHint(*hold))
+		return fmt.Errorf("degraded: %s; the node is %s; perch will not modify it; %s", change.Problem(), hold, hold.ReleaseHint())
 	}
 	if held := holds.FilterHeld(affectedPods(changes)); len(held) > 0 {
-		description, hint := describePodHolds(holds, held)
+		description, hint := holds.DescribePods(held)
 		return fmt.Errorf("degraded: %s; found a manual edit of Pod %s; perch will not modify the manifests; %s", change.Problem(), description, hint)
 	}
 	return nil
@@ -78,36 +78,19 @@ func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 
 // findEditedHeldPods returns the Pods that were held before a change began, are not modified by it, and have since been
 // edited manually.
-func (r *Rollout) findEditedHeldPods(scan manifestdir.Scan, in installation) (edited render.Manifests) {
-	holds := r.Store.Holds()
+func (ins *installer) findEditedHeldPods(scan manifestdir.Scan, in installation) (edited render.Manifests) {
+	holds := ins.store.Holds()
 	for _, m := range in.set {
 		hold, isHeld := holds.Pods[m.String()]
 		if !isHeld || !hold.Since.Before(in.Started) {
 			continue
 		}
-		isUnchanged := containsManifest(in.from, m) && containsManifest(in.target(), m)
-		if isUnchanged && !containsManifest(scan.Pods(), m) {
+		isUnchanged := manifestset.Contains(in.FromManifests, m) && manifestset.Contains(in.Target(), m)
+		if isUnchanged && !manifestset.Contains(scan.Pods(), m) {
 			edited = append(edited, m)
 		}
 	}
 	return edited
-}
-
-// describePodHolds returns a description of the holds on the given Pods, and a hint on how to release them.
-func describePodHolds(holds state.Holds, pods []string) (description, hint string) {
-	var descriptions, commands []string
-	for _, pod := range pods {
-		descriptions = append(descriptions, fmt.Sprintf("%s, which is %s", pod, holds.Pods[pod]))
-		commands = append(commands, fmt.Sprintf("`perch release --pod %s`", pod))
-	}
-	return strings.Join(descriptions, ", and Pod "), "run " + strings.Join(commands, " and ") + " to continue"
-}
-
-func releaseHint(hold state.Hold) string {
-	if hold.File != "" {
-		return "remove that file to continue"
-	}
-	return "run `perch release` to continue"
 }
 
 // affectedPods returns the names of the Pods that the changes affect, both before and after each change.

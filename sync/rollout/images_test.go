@@ -43,6 +43,7 @@ func registryHanging(ctx context.Context) error {
 func addImageNode(m *machine) *imageNode {
 	n := &imageNode{Node: m.Node, missing: map[string]images.Cause{}, contactRegistry: registryUp}
 	m.Node = n
+	m.rebuild()
 	return n
 }
 
@@ -182,6 +183,7 @@ func TestRollout_EnsuresImagesBeforeEachWrite(t *testing.T) {
 	runWithImages(t, "pullImages: false leaves the pull to the kubelet", func(_ *testing.T, m *machine, n *imageNode) {
 		n.leavesPullsToKubelet = true
 		m.KubeletPullsImages = true
+		m.rebuild()
 		n.collect("b:2")
 		m.apply(next, lifecycle.Confirmed)
 	})
@@ -266,6 +268,7 @@ func TestRollout_RollsBackWithMissingImages(t *testing.T) {
 		failAndCollect(m, n, "a:1", "b:1")
 		n.leavesPullsToKubelet = true
 		m.KubeletPullsImages = true
+		m.rebuild()
 		m.apply(bad, lifecycle.RolledBack)
 	})
 }
@@ -277,13 +280,14 @@ func TestRollout_MaintainImages(t *testing.T) {
 			m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) {
 				return standin.Observation{Active: true}, nil
 			}
+			m.rebuild()
 			m.apply(withDNS(t, "c2", "dns:1", standsIn), lifecycle.Confirmed) //nolint:errcheck // The outcome is checked.
 			test(t, m, n, func(minutes int, eachMinute func()) (messages []string) {
 				for range minutes {
 					if eachMinute != nil {
 						eachMinute()
 					}
-					m.ImageManager().MaintainImages(t.Context(), m.Options)
+					m.MaintainImages(t.Context(), m.options().Caller)
 					var current string
 					for _, warning := range m.Warnings(t.Context(), state.Revision{}) {
 						current += warning.Message

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
 )
 
 // inPlaceUpdater decides whether the kubelet can keep a Pod of which only images change.
@@ -18,17 +19,13 @@ type inPlaceUpdater struct {
 	mirrors Mirrors
 }
 
-func (r *Rollout) updater() inPlaceUpdater {
-	return inPlaceUpdater{log: r.Log, node: r.Node, mirrors: r.Mirrors}
-}
-
 // findUpdatableUID returns the UID of the running Pod if it can be updated in place. An empty result means that the Pod
 // is replaced, which always works but takes longer.
 func (u inPlaceUpdater) findUpdatableUID(ctx context.Context, in installation, change manifestdir.Change) string {
 	if in.unobservableErr != nil || !change.CanUpdateInPlace() {
 		return ""
 	}
-	uid, err := u.resolveUpdatableUID(ctx, in.policy(), change)
+	uid, err := u.resolveUpdatableUID(ctx, in.Policy(), change)
 	if err != nil {
 		u.log.WithError(err).WithField("pod", change.Pod()).Info("only images change, but the Pod cannot be updated in place; replacing it")
 	}
@@ -37,8 +34,8 @@ func (u inPlaceUpdater) findUpdatableUID(ctx context.Context, in installation, c
 
 // resolveUpdatableUID returns the UID of the running Pod for a change of only images, or the reason why this node cannot
 // update the Pod in place. Apply and Preview share it, so that a preview shows the real downtime.
-func (u inPlaceUpdater) resolveUpdatableUID(ctx context.Context, p policy, change manifestdir.Change) (string, error) {
-	if !p.canUpdateInPlace {
+func (u inPlaceUpdater) resolveUpdatableUID(ctx context.Context, p ledger.Policy, change manifestdir.Change) (string, error) {
+	if !p.CanUpdateInPlace {
 		return "", errors.New("a drift repair or a revert always replaces the Pod")
 	}
 	if err := u.checkSidecarsUpdatable(ctx, change); err != nil {
@@ -47,9 +44,6 @@ func (u inPlaceUpdater) resolveUpdatableUID(ctx context.Context, p policy, chang
 	uid, err := u.node.UpdatableUID(ctx, *change.Old)
 	if err != nil {
 		return "", err
-	}
-	if u.mirrors == nil {
-		return "", errors.New("the mirror Pod could not be renewed because the kubelet's kubeconfig is unknown")
 	}
 	if err := u.mirrors.CheckRenewable(); err != nil {
 		return "", fmt.Errorf("the mirror Pod could not be renewed: %w", err)

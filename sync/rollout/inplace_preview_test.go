@@ -30,10 +30,11 @@ func TestPreview_PredictsUpdateInPlace(t *testing.T) {
 		"sidecar on kubelet 1.31":     {kubelet: "v1.31.14", sidecarImage: "log:2", wantBlocker: "does not restart sidecar log"},
 		"sidecar on kubelet 1.32":     {kubelet: "v1.32.0", sidecarImage: "log:2"},
 		"sidecar on unknown kubelet":  {sidecarImage: "log:2", wantBlocker: "version is unknown"},
-		"unknown kubelet kubeconfig":  {sidecarImage: "log:1", prepare: func(m *machine) { m.Mirrors = nil }, wantBlocker: "kubeconfig is unknown"},
-		"unusable kubelet kubeconfig": {sidecarImage: "log:1", prepare: func(m *machine) { m.Mirrors = &mirrors{unreadable: errors.New("no such file")} }, wantBlocker: "no such file"},
+		"unknown kubelet kubeconfig":  {sidecarImage: "log:1", prepare: func(m *machine) { m.Mirrors = rollout.UnknownMirrors{}; m.rebuild() }, wantBlocker: "kubeconfig is unknown"},
+		"unusable kubelet kubeconfig": {sidecarImage: "log:1", prepare: func(m *machine) { m.Mirrors = &mirrors{unreadable: errors.New("no such file")}; m.rebuild() }, wantBlocker: "no such file"},
 		"Pod that is not running": {sidecarImage: "log:1", wantBlocker: "is Pending", prepare: func(m *machine) {
 			m.Node = updating{node{of: m}, func(render.Manifest) (string, error) { return "", errors.New("the Pod is Pending") }}
+			m.rebuild()
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +46,7 @@ func TestPreview_PredictsUpdateInPlace(t *testing.T) {
 				test.prepare(m)
 			}
 			next := revisionWithSidecar(t, "c2", "web:2", test.sidecarImage)
-			preview, err := m.Preview(t.Context(), next, rollout.Options{})
+			preview, err := m.Preview(t.Context(), next, false)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -42,7 +42,9 @@ func newUpdating(t *testing.T) (m *machine, ended *int) {
 func (m *machine) updates() (ended *int) {
 	ended = new(int)
 	m.Node = updating{node{of: m}, func(render.Manifest) (string, error) { return "u1", nil }}
+	m.rebuild()
 	m.Mirrors = rollout.NoMirrors{}
+	m.rebuild()
 	m.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
 		*ended++
 		return false, write()
@@ -57,6 +59,7 @@ func TestAnotherImageGoesInPlaceForwardAndBack(t *testing.T) {
 		asked = append(asked, image(inPlace)+" "+inPlace.Stamp.UID)
 		return "u1", nil
 	}}
+	m.rebuild()
 	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	if stamp := m.read("web.yaml").Stamp; stamp.UID != "u1" || stamp.Digest != m.read("web.yaml").Digest {
 		t.Errorf("the kubelet is not told which Pod to update: %+v", stamp)
@@ -79,10 +82,11 @@ func TestWhatDoesNotGoInPlaceGetsANewPod(t *testing.T) {
 		prepare func(*machine)
 		next    []string
 	}{
-		"where the mirror Pod could not be renewed": {func(m *machine) { m.Mirrors = &mirrors{unreadable: errors.New("no such file")} }, []string{"web=web:2", "dns=dns:1"}},
-		"where nobody knows how to":                 {func(m *machine) { m.Mirrors = nil }, []string{"web=web:2", "dns=dns:1"}},
+		"where the mirror Pod could not be renewed": {func(m *machine) { m.Mirrors = &mirrors{unreadable: errors.New("no such file")}; m.rebuild() }, []string{"web=web:2", "dns=dns:1"}},
+		"where nobody knows how to":                 {func(m *machine) { m.Mirrors = rollout.UnknownMirrors{}; m.rebuild() }, []string{"web=web:2", "dns=dns:1"}},
 		"where the kubelet would not update it": {func(m *machine) {
 			m.Node = updating{node{of: m}, func(render.Manifest) (string, error) { return "", errors.New("it is Pending") }}
+			m.rebuild()
 		}, []string{"web=web:2", "dns=dns:1"}},
 		"an edit by hand that is undone": {func(m *machine) {
 			m.write("web.yaml", strings.Replace(string(m.read("web.yaml").Data), "web:1", "web:hand", 1))
@@ -110,13 +114,14 @@ func TestAnUpdateThatWasInterruptedIsSeenToItsEnd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	judge := m.judge
 	m.judge = func(ctx context.Context, _ health.DesiredState) error { cancel(); return context.Cause(ctx) }
-	if outcome, _ := m.Rollout.Apply(ctx, revision("c2", "web=web:2", "dns=dns:1"), m.Options); outcome != lifecycle.Interrupted {
+	if outcome, _ := m.Rollout.Apply(ctx, revision("c2", "web=web:2", "dns=dns:1"), m.options()); outcome != lifecycle.Interrupted {
 		t.Fatal(outcome)
 	}
 	before := m.read("web.yaml").Stamp
 	m.stop()
 	m.start()
 	m.judge, m.Mirrors = judge, rollout.NoMirrors{}
+	m.rebuild()
 	if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed || m.read("web.yaml").Stamp != before || before.UID != "u1" {
 		t.Errorf("%s, %v; stamp %+v, was %+v", outcome, err, m.read("web.yaml").Stamp, before)
 	}
@@ -167,6 +172,7 @@ func TestMirrorPodsAreRenewedAfterAnUpdate(t *testing.T) {
 		m, _ := newUpdating(t)
 		server := &mirrors{dir: m.dir, late: late, shown: map[string]string{"old": m.read("web.yaml").Digest}, away: errors.New("connection refused")}
 		m.Mirrors = server
+		m.rebuild()
 		m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 		written := m.read("web.yaml")
 		m.renew() // in vain: the change does not wait for it
@@ -194,6 +200,7 @@ func TestTheMirrorOfAPodThatWasOnlyFoundIsRenewedToo(t *testing.T) {
 	m, _ := newUpdating(t)
 	server := &mirrors{dir: m.dir, shown: map[string]string{"old": m.read("web.yaml").Digest}}
 	m.Mirrors = server
+	m.rebuild()
 	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	only := revision("c3", "dns=dns:1")
 	stored := m.Store.State()
@@ -209,10 +216,11 @@ func TestTheMirrorOfAPodThatWasOnlyFoundIsRenewedToo(t *testing.T) {
 func TestAHoldEndsTheRenewalOfMirrors(t *testing.T) {
 	m, _ := newUpdating(t)
 	m.Mirrors = &mirrors{dir: m.dir, late: 100, shown: map[string]string{"old": m.read("web.yaml").Digest}}
+	m.rebuild()
 	m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 	synctest.Test(t, func(t *testing.T) {
 		var renewal sync.WaitGroup
-		renewal.Go(func() { m.MirrorRenewer().RenewMirrors(t.Context()) })
+		renewal.Go(func() { m.Rollout.Mirrors().RenewMirrors(t.Context()) })
 		synctest.Wait()
 		m.hold(func(h *state.Holds) { h.Node = &state.Hold{} })
 		held := m.read("web.yaml").Stamp
@@ -224,5 +232,5 @@ func TestAHoldEndsTheRenewalOfMirrors(t *testing.T) {
 }
 
 func (m *machine) renew() {
-	synctest.Test(m.t, func(t *testing.T) { m.MirrorRenewer().RenewMirrors(t.Context()) })
+	synctest.Test(m.t, func(t *testing.T) { m.Rollout.Mirrors().RenewMirrors(t.Context()) })
 }

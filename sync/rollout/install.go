@@ -7,10 +7,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/pulls"
+	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 const (
@@ -22,10 +31,31 @@ const (
 	terminationDelay = 15 * time.Second
 )
 
+// installer writes the manifests of a change or of its rollback, and waits until their Pods are healthy.
+type installer struct {
+	settings Settings
+	dir      *manifestdir.Dir
+	store    *state.Store
+	ledger   *ledger.Ledger
+	log      logrus.FieldLogger
+	node     Node
+	leases   Leases
+
+	waiter     *waiter
+	gate       stopgate.Gate
+	etcd       *etcddata.Protector
+	encryption *encryptionKeeper
+	images     *pulls.Manager
+	mirrors    *MirrorRenewer
+	repairer   upgraderepair.Repairer
+	updater    inPlaceUpdater
+}
+
 // installation describes a set of manifests to install, which is the target of a change or of its rollback.
 type installation struct {
-	*transaction
-	set render.Manifests
+	*ledger.Change
+	options Options
+	set     render.Manifests
 	// leftover holds other manifests that perch manages. Their files are removed unless set contains them.
 	leftover render.Manifests
 	// baseAttempt is the highest perch/attempt from before this installation.
@@ -43,31 +73,31 @@ type installation struct {
 // install writes a set of manifests one at a time, in wave order, and returns nil once all Pods are healthy. It is
 // idempotent. A file that is up to date is not rewritten, but if an earlier attempt at this change wrote it, its Pod must
 // be healthy before the next one is replaced. A rollback writes all files regardless of health.
-func (r *Rollout) install(ctx context.Context, in installation) error {
-	if err := r.Dir.RemoveTempFiles(fileNames(union(in.set, in.leftover))...); err != nil {
+func (ins *installer) install(ctx context.Context, in installation) error {
+	if err := ins.dir.RemoveTempFiles(manifestset.Files(manifestset.Union(in.set, in.leftover))...); err != nil {
 		return err
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := ins.dir.Scan()
 	if err != nil {
 		return err
 	}
-	in.set = activeManifests(scan, in.set, in.IsRollingBack())
-	in.exemptFiles = slices.Concat(in.exemptFiles, in.startedStandIns(scan.Installed(in.set)))
-	if edited := r.findEditedHeldPods(scan, in); len(edited) > 0 {
-		if !in.IsRollingBack() && in.hasRollbackTarget() {
-			return &blamelessError{fmt.Sprintf("the held Pod %s was edited during the change; the edit is kept, and the revision waits for `perch release --pod %[1]s`", edited[0])}
+	in.set = manifestset.Active(scan, in.set, in.IsRollingBack())
+	in.exemptFiles = slices.Concat(in.exemptFiles, startedStandIns(in.Change, scan.Installed(in.set)))
+	if edited := ins.findEditedHeldPods(scan, in); len(edited) > 0 {
+		if !in.IsRollingBack() && in.HasRollbackTarget() {
+			return &ledger.BlamelessError{Reason: fmt.Sprintf("the held Pod %s was edited during the change; the edit is kept, and the revision waits for `perch release --pod %[1]s`", edited[0])}
 		}
-		in.set = withoutFilesOf(in.set, edited)
-		in.leftover = withoutFilesOf(in.leftover, edited)
+		in.set = manifestset.WithoutFilesOf(in.set, edited)
+		in.leftover = manifestset.WithoutFilesOf(in.leftover, edited)
 	}
-	changes := in.planWrites(scan.WithOutdated(findPendingRestarts(scan, in.Transaction)))
-	attempt, err := r.ledger().newAttempt(scan, len(changes))
+	changes := in.planWrites(scan.WithOutdated(ledger.FindPendingRestarts(scan, in.Transaction)))
+	attempt, err := ins.ledger.NewAttempt(scan, len(changes))
 	if err != nil && !in.IsRollingBack() {
 		return err
 	}
-	checker := r.newHealthChecker(in)
-	hasRemovedPods := in.mayBeTerminating && len(withoutFilesOf(in.leftover, scan.Installed(in.leftover))) > 0
-	written := fileNames(slices.DeleteFunc(scan.Installed(in.set), func(m render.Manifest) bool { return m.Stamp.Attempt <= in.baseAttempt }))
+	checker := ins.newHealthChecker(in)
+	hasRemovedPods := in.mayBeTerminating && len(manifestset.WithoutFilesOf(in.leftover, scan.Installed(in.leftover))) > 0
+	written := manifestset.Files(slices.DeleteFunc(scan.Installed(in.set), func(m render.Manifest) bool { return m.Stamp.Attempt <= in.baseAttempt }))
 	isPartlyDone := hasRemovedPods || len(written) > 0
 	switch {
 	case len(changes) == 0 && len(written) > 0:
@@ -80,19 +110,19 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 	if err != nil {
 		return err
 	}
-	if err := checker.waitForEditedPods(ctx, scan, withoutFiles(in.leftover, written), changes); err != nil {
+	if err := checker.waitForEditedPods(ctx, scan, manifestset.WithoutFiles(in.leftover, written), changes); err != nil {
 		return err
 	}
-	postponed, err := r.applyChanges(ctx, in, checker, changes, attempt)
+	postponed, err := ins.applyChanges(ctx, in, checker, changes, attempt)
 	if err != nil {
 		return err
 	}
 	if in.unobservableErr != nil {
-		if err := r.restartStuckKubelet(ctx, in.transaction, in.unobservableErr); err != nil {
-			r.Log.Error(err)
+		if err := ins.restartStuckKubelet(ctx, in.Change, in.unobservableErr); err != nil {
+			ins.log.Error(err)
 		}
 	}
-	if err := r.applyPostponedWrites(ctx, in, postponed, attempt); err != nil {
+	if err := ins.applyPostponedWrites(ctx, in, postponed, attempt); err != nil {
 		return err
 	}
 	return checker.waitForAll(ctx)
@@ -100,15 +130,15 @@ func (r *Rollout) install(ctx context.Context, in installation) error {
 
 // applyChanges applies the changes in order, with health checks in between. It returns the changes that a rollback has
 // postponed; see prepareRollbackWrite.
-func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) ([]manifestdir.Change, error) {
+func (ins *installer) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) ([]manifestdir.Change, error) {
 	var errs []error
 	var postponed postponedWrites
 	for i, change := range changes {
 		var err error
 		if in.IsRollingBack() {
-			err = r.prepareRollbackWrite(ctx, checker, changes[i:], &postponed)
+			err = ins.prepareRollbackWrite(ctx, checker, changes[i:], &postponed)
 		} else {
-			err = r.prepareForwardWrite(ctx, checker, changes[i:])
+			err = ins.prepareForwardWrite(ctx, checker, changes[i:])
 		}
 		if errors.Is(err, errWritePostponed) {
 			postponed.changes = append(postponed.changes, change)
@@ -117,8 +147,8 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 		if err != nil {
 			return nil, err
 		}
-		change.UID = r.updater().findUpdatableUID(ctx, in, change)
-		err = r.applyChange(ctx, in.transaction, change, attempt)
+		change.UID = ins.updater.findUpdatableUID(ctx, in, change)
+		err = ins.applyChange(ctx, in.Change, change, attempt)
 		switch {
 		case err != nil && in.IsRollingBack():
 			errs = append(errs, err)
@@ -135,21 +165,22 @@ func (r *Rollout) applyChanges(ctx context.Context, in installation, checker *he
 
 // prepareWrite returns nil once a change may be written. A rollback does not wait for other nodes, but it must not start
 // an old etcd on migrated or stale data, or an API server that cannot decrypt what its successor has written.
-func (r *Rollout) prepareWrite(ctx context.Context, t *transaction, change manifestdir.Change) error {
+func (ins *installer) prepareWrite(ctx context.Context, in installation, change manifestdir.Change) error {
+	t := in.Change
 	if !t.IsRollingBack() {
-		if err := r.etcd().checkEtcdDataBeforeWrite(change); err != nil {
+		if err := ins.etcd.CheckBeforeWrite(change); err != nil {
 			return err
 		}
-		if err := r.etcd().recordEtcdBaseline(ctx, t, change); err != nil {
+		if err := ins.etcd.RecordBaseline(ctx, t, change); err != nil {
 			return err
 		}
-		if err := r.etcd().recordEtcdCluster(ctx, t, change); err != nil {
+		if err := ins.etcd.RecordCluster(ctx, t, change); err != nil {
 			return err
 		}
-		return r.waitToWrite(ctx, t, change)
+		return ins.waitToWrite(ctx, in, change)
 	}
-	if r.pinServedEncryption(ctx, t, change) || (isEtcdChange(change) && r.etcd().pinUpgradedEtcd(ctx, t)) {
-		return errPodPinned
+	if ins.encryption.pinServedEncryption(ctx, t, change) || (isEtcdChange(change) && ins.etcd.PinUpgradedEtcd(ctx, t)) {
+		return ledger.ErrPodPinned
 	}
 	return context.Cause(ctx) // The result of a canceled check is meaningless.
 }
@@ -167,25 +198,25 @@ var actionMessages = map[manifestdir.Action]string{
 //
 // Nothing is written if the node was upgraded manually or the file now defines another Pod. That is checked just before
 // the rename, because earlier steps may have taken minutes.
-func (r *Rollout) applyChange(ctx context.Context, t *transaction, change manifestdir.Change, attempt int) error {
+func (ins *installer) applyChange(ctx context.Context, t *ledger.Change, change manifestdir.Change, attempt int) error {
 	precondition := func() error {
-		if upgrades := r.findConcurrentUpgrades(t); len(upgrades) > 0 {
-			return newConcurrentUpgradeError(upgrades)
+		if upgrades := ins.repairer.FindConcurrentUpgrades(t); len(upgrades) > 0 {
+			return upgraderepair.NewConcurrentError(upgrades)
 		}
-		return r.checkFileAvailable(t, change)
+		return ins.checkFileAvailable(t, change)
 	}
 	write := func() error {
-		if err := r.Dir.ApplyIf(change, attempt, precondition); err != nil {
+		if err := ins.dir.ApplyIf(change, attempt, precondition); err != nil {
 			return err
 		}
 		if change.UID != "" {
-			r.mirrorState.isCurrent = false
-			r.Log.WithField("pod", change.Pod()).Info("updated the manifest: the kubelet replaces containers of the running Pod")
+			ins.mirrors.isCurrent = false
+			ins.log.WithField("pod", change.Pod()).Info("updated the manifest: the kubelet replaces containers of the running Pod")
 		} else {
-			r.interruptAPIServerForEtcd(ctx, change)
-			r.Log.WithField("pod", change.Pod()).Info(actionMessages[change.Action])
+			ins.interruptAPIServerForEtcd(ctx, change)
+			ins.log.WithField("pod", change.Pod()).Info(actionMessages[change.Action])
 		}
-		r.waiter().reportProgress(actionMessages[change.Action] + " of " + change.Pod() + "; waiting until the node is healthy" + r.timeoutSuffix())
+		ins.waiter.ReportProgress(actionMessages[change.Action] + " of " + change.Pod() + "; waiting until the node is healthy" + ins.timeoutSuffix())
 		return nil
 	}
 	replacesPod := change.Action == manifestdir.Replace && change.Old != nil && change.UID == ""
@@ -194,28 +225,28 @@ func (r *Rollout) applyChange(ctx context.Context, t *transaction, change manife
 	}
 	ctx, cancel := context.WithTimeout(ctx, longestGracePeriod(render.Manifests{*change.Old})+terminationDelay)
 	defer cancel()
-	terminated, err := r.waiter().waitForTermination(ctx, *change.Old, write)
+	terminated, err := ins.waiter.waitForTermination(ctx, *change.Old, write)
 	if err != nil || !terminated {
 		return err
 	}
-	if err := rewriteManifest(r.Dir, change, attempt+1); err != nil { // The first write remains in effect.
-		r.Log.WithError(err).WithField("pod", change.Pod()).Warn("failed to rewrite the manifest; the kubelet will start the new Pod with a delay")
+	if err := rewriteManifest(ins.dir, change, attempt+1); err != nil { // The first write remains in effect.
+		ins.log.WithError(err).WithField("pod", change.Pod()).Warn("failed to rewrite the manifest; the kubelet will start the new Pod with a delay")
 	}
 	return nil
 }
 
 // checkFileAvailable returns an error if a file that the change adds now defines another Pod.
-func (r *Rollout) checkFileAvailable(t *transaction, change manifestdir.Change) error {
-	if change.New == nil || t.from.Of(change.File) != nil {
+func (ins *installer) checkFileAvailable(t *ledger.Change, change manifestdir.Change) error {
+	if change.New == nil || t.FromManifests.Of(change.File) != nil {
 		return nil
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := ins.dir.Scan()
 	if err != nil {
 		return err
 	}
 	if found := scan.Pods().Of(change.File); found != nil && found.String() != change.New.String() {
-		return &blamelessError{fmt.Sprintf("Pod %s was added to %s during the change, but that file is needed for Pod %s; move it out of the manifest directory",
-			found, r.Dir.Path()+"/"+change.File, change.New)}
+		return &ledger.BlamelessError{Reason: fmt.Sprintf("Pod %s was added to %s during the change, but that file is needed for Pod %s; move it out of the manifest directory",
+			found, ins.dir.Path()+"/"+change.File, change.New)}
 	}
 	return nil
 }
@@ -224,7 +255,7 @@ func (r *Rollout) checkFileAvailable(t *transaction, change manifestdir.Change) 
 func rewriteManifest(dir *manifestdir.Dir, change manifestdir.Change, attempt int) error {
 	err := dir.ApplyIf(change, attempt, func() error {
 		scan, err := dir.Scan()
-		if err == nil && !containsManifest(scan.Pods(), *change.New) {
+		if err == nil && !manifestset.Contains(scan.Pods(), *change.New) {
 			return errDirectoryChanged
 		}
 		return err
@@ -236,23 +267,23 @@ func rewriteManifest(dir *manifestdir.Dir, change manifestdir.Change, attempt in
 }
 
 // timeoutSuffix returns the part of a progress message that states the health timeout.
-func (r *Rollout) timeoutSuffix() string {
-	if r.HealthTimeout == 0 {
+func (ins *installer) timeoutSuffix() string {
+	if ins.settings.HealthTimeout == 0 {
 		return ""
 	}
-	return ", which may take " + window.FormatDuration(r.HealthTimeout)
+	return ", which may take " + window.FormatDuration(ins.settings.HealthTimeout)
 }
 
 // interruptAPIServerForEtcd kills the local API server after the manifest of etcd was replaced, if InterruptAPIServer is
 // set. The API server cannot serve requests without etcd. While it is listening, however, the kubelet waits 34 seconds for
 // it to delete etcd's mirror Pod before starting the new containers, and etcd waits 7 seconds for its connections to
 // close. An API server that is restarting causes neither delay.
-func (r *Rollout) interruptAPIServerForEtcd(ctx context.Context, change manifestdir.Change) {
-	restartsEtcd := change.Action == manifestdir.Replace && runsEtcd(*change.New)
-	if !r.InterruptAPIServer || !restartsEtcd {
+func (ins *installer) interruptAPIServerForEtcd(ctx context.Context, change manifestdir.Change) {
+	restartsEtcd := change.Action == manifestdir.Replace && manifestset.RunsEtcd(*change.New)
+	if !ins.settings.InterruptAPIServer || !restartsEtcd {
 		return
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := ins.dir.Scan()
 	if err != nil {
 		return // The next step reports the same error.
 	}
@@ -260,10 +291,28 @@ func (r *Rollout) interruptAPIServerForEtcd(ctx context.Context, change manifest
 		if !controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
 			continue
 		}
-		if err := r.Node.KillContainers(ctx, manifest); err != nil {
-			r.Log.WithError(err).WithField("pod", manifest.String()).Warn("failed to interrupt the API server; etcd will be down for longer")
+		if err := ins.node.KillContainers(ctx, manifest); err != nil {
+			ins.log.WithError(err).WithField("pod", manifest.String()).Warn("failed to interrupt the API server; etcd will be down for longer")
 			continue
 		}
-		r.Log.WithField("pod", manifest.String()).Info("interrupted the API server to speed up the restart of etcd")
+		ins.log.WithField("pod", manifest.String()).Info("interrupted the API server to speed up the restart of etcd")
 	}
+}
+
+// installTarget installs the target of a change, and stops at the first Pod that does not become healthy. The rollback
+// target may change in the meantime; see PinHealthyEtcd.
+func (ins *installer) installTarget(ctx context.Context, t *ledger.Change, o Options) error {
+	if t.Starts > maxAgentCrashes && ins.ledger.CanRollBack(t) {
+		return fmt.Errorf("the agent or the machine went down %d times during the change to this revision", t.Starts)
+	}
+	return ins.installWithStandIns(ctx, installation{
+		Change:           t,
+		options:          o,
+		set:              t.Target(),
+		leftover:         t.RemovableManifests(t.FromManifests, t.ReplacedManifests),
+		baseAttempt:      t.Attempt,
+		hasTimedOut:      t.StuckReason != "",
+		mayBeTerminating: t.IsResumed || t.ReplacesActiveChange,
+		exemptFiles:      findExemptFiles(t),
+	})
 }

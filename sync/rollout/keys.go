@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -23,13 +24,13 @@ type otherAPIServer struct {
 }
 
 // checkKeys delays a commit after which this API server and another one could not read each other's objects or tokens.
-func (s SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Duration) error {
+func (s *SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Duration) error {
 	running := p.encryptingAPIServer
 	if p.replaces != nil { // The change that is being replaced has not succeeded, so a fix may undo it.
-		running = findAPIServer(p.from.Manifests)
+		running = manifestset.FindAPIServer(p.from.Manifests)
 	}
-	incoming := findAPIServer(p.rehearsalChange().Incoming)
-	if running == nil || incoming == nil || p.next.Source != state.SourceGit || p.shouldSkipPeers() {
+	incoming := manifestset.FindAPIServer(p.rehearsalChange().Incoming)
+	if running == nil || incoming == nil || p.next.Source != state.SourceGit || p.Caller.IsAlone() {
 		return nil
 	}
 	current := s.readKeyring(*running)
@@ -53,41 +54,23 @@ func (s SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Duratio
 	return nil
 }
 
-// findEncryptingAPIServer returns the installed API server or, if that has lost its encryption, the confirmed one with the
-// installed version. The stored objects need the confirmed keys, so a commit that restores those introduces no key. It must
-// not wait for other API servers, which may all have lost them.
-func findEncryptingAPIServer(installed, confirmed render.Manifests) *render.Manifest {
-	server := findAPIServer(installed)
-	base := findAPIServer(confirmed)
-	if server == nil || base == nil || !slices.Contains(listLostProtections(*base, *server), encryptionProtection) {
-		return server
-	}
-	restored, err := withVersionsOf(*base, *server)
-	if err != nil {
-		return server
-	}
-	restored.File = server.File
-	return &restored
-}
-
 // listOtherAPIServers combines the Nodes with the members of etcd, which need no access to the Kubernetes API. A cluster
 // that does not respond delays only a change that needs a slot.
-func (s SkewChecker) listOtherAPIServers(ctx context.Context, p *plan, maxAge time.Duration) (others []otherAPIServer, err error) {
+func (s *SkewChecker) listOtherAPIServers(ctx context.Context, p *plan, maxAge time.Duration) ([]otherAPIServer, error) {
+	var others []otherAPIServer
 	unknown := otherAPIServer{name: "another API server, judged by this node's current keys,"}
-	if p.ReadVersions != nil {
-		nodes, err := p.ReadVersions(ctx, maxAge)
-		if err != nil && p.needsSlot(s.store) {
-			return nil, err
-		}
-		for _, node := range nodes {
-			switch published := node.Published; {
-			case published != nil && published.Keys != nil && node.IsInGroup:
-				others = append(others, otherAPIServer{name: "the API server of " + node.Name, keys: published.Keys})
-			case published != nil && published.Keys != nil && node.IsReady: // It serves requests, whether or not perch still runs there.
-				others = append(others, otherAPIServer{name: "the API server of " + node.Name + ", in no rollout group but ready,", keys: published.Keys})
-			case published != nil && (published.Keys != nil || published.Running.APIServer != ""), published == nil && node.IsControlPlane:
-				others = append(others, unknown)
-			}
+	nodes, err := p.Fleet.ReadVersions(ctx, maxAge)
+	if err != nil && p.needsSlot(s.store) {
+		return nil, err
+	}
+	for _, node := range nodes {
+		switch published := node.Published; {
+		case published != nil && published.Keys != nil && node.IsInGroup:
+			others = append(others, otherAPIServer{name: "the API server of " + node.Name, keys: published.Keys})
+		case published != nil && published.Keys != nil && node.IsReady: // It serves requests, whether or not perch still runs there.
+			others = append(others, otherAPIServer{name: "the API server of " + node.Name + ", in no rollout group but ready,", keys: published.Keys})
+		case published != nil && (published.Keys != nil || published.Running.APIServer != ""), published == nil && node.IsControlPlane:
+			others = append(others, unknown)
 		}
 	}
 	if s.cluster.Peers != nil && s.cluster.Peers.Count(ctx, p.inPlace.ListPods()) > len(others) {
@@ -97,21 +80,18 @@ func (s SkewChecker) listOtherAPIServers(ctx context.Context, p *plan, maxAge ti
 }
 
 // summarizeKeys returns the keys that other nodes can rely on. Those of a change in progress may still be rolled back.
-func (s SkewChecker) summarizeKeys(inPlace render.Manifests) *keyring.Summary {
+func (s *SkewChecker) summarizeKeys(inPlace render.Manifests) *keyring.Summary {
 	if change := s.store.State().InProgress; change != nil {
-		inPlace, _ = s.ledger.loadRevision(change.From.Digest) // Without the revision, the keys are unknown.
+		inPlace, _ = s.ledger.LoadRevision(change.From.Digest) // Without the revision, the keys are unknown.
 	}
-	server := findAPIServer(inPlace)
+	server := manifestset.FindAPIServer(inPlace)
 	if server == nil {
 		return nil
 	}
 	return s.readKeyring(*server).Summarize()
 }
 
-func (s SkewChecker) readKeyring(m render.Manifest) keyring.Keyring {
-	if s.volumes == nil {
-		return keyring.Keyring{}
-	}
+func (s *SkewChecker) readKeyring(m render.Manifest) keyring.Keyring {
 	server, _ := controlplane.Find(m.Pod, controlplane.APIServer)
 	return keyring.Read(server.Settings, func(file string) ([]byte, error) { return s.volumes.ReadMountedFile(m, server.Container, file) })
 }

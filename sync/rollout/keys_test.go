@@ -34,7 +34,8 @@ type keyedMachine struct {
 func newKeyedMachine(t *testing.T, keys string) keyedMachine {
 	t.Helper()
 	m := keyedMachine{machine: newMachine(t), keysDir: t.TempDir()}
-	m.Volumes.Dir = volumes.New(t.TempDir())
+	m.Volumes = volumes.New(t.TempDir())
+	m.rebuild()
 	der, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +77,7 @@ func (m keyedMachine) tryKeys(keys string, want lifecycle.Outcome) error {
 }
 
 func (m keyedMachine) publish() *guard.NodeVersions {
-	return m.SkewChecker().PublishedVersions(render.Manifests{m.read("kube-apiserver.yaml")}, nil)
+	return m.Skew().PublishedVersions(render.Manifests{m.read("kube-apiserver.yaml")}, nil)
 }
 
 // joinCluster makes the node see one other control-plane node.

@@ -18,6 +18,7 @@ func TestAKubeletThatEndsNoPodIsRestartedOnceAllIsPutBack(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	found := filepath.Join(t.TempDir(), "manifests") // by a kubelet that is restarted
 	m.RestartKubeletCommand = []string{"cp", "-r", m.dir, found}
+	m.rebuild()
 	m.judge = func(_ context.Context, want health.DesiredState) error {
 		m.answers = func(context.Context) error { return health.ErrKubeletInitializing } // the power came back
 		if image(m.read("kube-apiserver.yaml")) == "api:bad" {
@@ -44,6 +45,7 @@ func TestAKubeletIsRestartedOnceAChange(t *testing.T) {
 	m.apply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
 	restarts := filepath.Join(t.TempDir(), "restarts")
 	m.RestartKubeletCommand = []string{"sh", "-c", "echo once >> " + restarts + "; exit 1"}
+	m.rebuild()
 	m.judge = func(context.Context, health.DesiredState) error {
 		m.answers = func(context.Context) error { return health.ErrKubeletInitializing }
 		return &health.UnhealthyError{Reason: "it crashes"}
@@ -53,6 +55,7 @@ func TestAKubeletIsRestartedOnceAChange(t *testing.T) {
 		m.stop()
 		m.start()
 		m.RestartKubeletCommand = []string{"sh", "-c", "echo again >> " + restarts}
+		m.rebuild()
 		if outcome, _ := m.Resume(t.Context()); outcome != lifecycle.Degraded {
 			t.Fatal(outcome)
 		}
@@ -68,6 +71,7 @@ func TestAnAgentThatIsStoppedLeavesTheKubeletToTheNextOne(t *testing.T) {
 	m.apply(revision("c1", "kube-apiserver=api:1"), lifecycle.Confirmed)
 	restarted := filepath.Join(t.TempDir(), "restarted")
 	m.RestartKubeletCommand = []string{"touch", restarted}
+	m.rebuild()
 	ctx, stop := context.WithCancel(t.Context())
 	m.judge = func(context.Context, health.DesiredState) error {
 		m.answers = func(context.Context) error { return health.ErrKubeletInitializing }
@@ -83,6 +87,7 @@ func TestAnAgentThatIsStoppedLeavesTheKubeletToTheNextOne(t *testing.T) {
 	m.stop()
 	m.start()
 	m.RestartKubeletCommand = []string{"touch", restarted}
+	m.rebuild()
 	m.Resume(t.Context()) //nolint:errcheck // whether the kubelet is restarted is the question
 	if _, err := os.Stat(restarted); err != nil {
 		t.Error(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 )
 
 // This file checks that a change leaves a controller manager or scheduler that can lead. A standby is healthy even if it
@@ -33,21 +34,35 @@ const (
 	maxElections = 2
 )
 
+// Leases reads the Leases of controller managers and schedulers; see health.Leases.
+type Leases interface {
+	// ReadLease returns controlplane.ErrNoElection if the Pod has no Lease.
+	ReadLease(ctx context.Context, manifest render.Manifest) (health.Lease, error)
+}
+
+// NoLeases implements Leases for a node on which no change is checked for leaving a working leader.
+type NoLeases struct{}
+
+// ReadLease implements Leases.
+func (NoLeases) ReadLease(context.Context, render.Manifest) (health.Lease, error) {
+	return health.Lease{}, controlplane.ErrNoElection
+}
+
 func hasSteadyHolder(lease health.Lease) bool {
 	return lease.Holder != "" && lease.RenewedAt.Sub(lease.AcquiredAt) >= steadyLeaderAge
 }
 
 // findLeaders records which of the Pods that a change restarts have a working leader now. It never objects.
-func (r *Rollout) findLeaders(ctx context.Context, p *plan) error {
-	if r.ReadLease == nil || !p.policy().needsLeaders {
+func (pf *preflight) findLeaders(ctx context.Context, p *plan) error {
+	if !p.policy().NeedsLeaders {
 		return nil
 	}
 	if p.replaces != nil { // The change that is being replaced may have taken the leader away already.
 		p.leaderFiles = slices.Clone(p.replaces.LeaderFiles)
 	}
 	deadline := time.Now().Add(steadyLeaderTimeout)
-	for _, old := range selectFiles(p.inPlace, fileNames(p.writtenManifests())) {
-		if !slices.Contains(p.leaderFiles, old.File) && r.waitForSteadyLeader(ctx, old, deadline) {
+	for _, old := range manifestset.SelectFiles(p.inPlace, manifestset.Files(p.writtenManifests())) {
+		if !slices.Contains(p.leaderFiles, old.File) && pf.waitForSteadyLeader(ctx, old, deadline) {
 			p.leaderFiles = append(p.leaderFiles, old.File)
 		}
 	}
@@ -55,9 +70,9 @@ func (r *Rollout) findLeaders(ctx context.Context, p *plan) error {
 }
 
 // waitForSteadyLeader reports whether the Lease of a Pod has a working leader by the deadline.
-func (r *Rollout) waitForSteadyLeader(ctx context.Context, manifest render.Manifest, deadline time.Time) bool {
-	first, err := r.ReadLease(ctx, manifest)
-	for lease := first; err == nil; lease, err = r.ReadLease(ctx, manifest) {
+func (pf *preflight) waitForSteadyLeader(ctx context.Context, manifest render.Manifest, deadline time.Time) bool {
+	first, err := pf.leases.ReadLease(ctx, manifest)
+	for lease := first; err == nil; lease, err = pf.leases.ReadLease(ctx, manifest) {
 		// A renewal also proves that the holder is alive if its clock differs from this node's.
 		isAlive := time.Since(lease.RenewedAt).Abs() < lease.Duration || !lease.RenewedAt.Equal(first.RenewedAt)
 		if hasSteadyHolder(lease) && isAlive {
@@ -66,13 +81,13 @@ func (r *Rollout) waitForSteadyLeader(ctx context.Context, manifest render.Manif
 		if lease.RenewedAt.IsZero() || !time.Now().Before(deadline) {
 			return false
 		}
-		r.waiter().sleep(ctx, leaseInterval)
+		pf.waiter.Sleep(ctx, leaseInterval)
 		if ctx.Err() != nil {
 			return false
 		}
 	}
 	if !errors.Is(err, controlplane.ErrNoElection) && ctx.Err() == nil {
-		r.Log.WithError(err).WithField("pod", manifest.String()).Info("not checking that the new Pod can lead")
+		pf.log.WithError(err).WithField("pod", manifest.String()).Info("not checking that the new Pod can lead")
 	}
 	return false
 }
@@ -81,9 +96,9 @@ func (r *Rollout) waitForSteadyLeader(ctx context.Context, manifest render.Manif
 // It waits for any leader, because forcing an election would interrupt a working leader on every node's turn. The last
 // node to replace an old instance learns the same, and its rollback restores one that works.
 type leaderChecker struct {
-	readLease func(context.Context, render.Manifest) (health.Lease, error)
-	log       logrus.FieldLogger
-	timeout   time.Duration
+	leases  Leases
+	log     logrus.FieldLogger
+	timeout time.Duration
 
 	elections []*election
 	// healthyAt is when the Pods were first healthy, so that their old containers had exited. It is zero until then.
@@ -110,12 +125,9 @@ type election struct {
 
 // watchLeaders returns the value of health.DesiredState.CheckLeaders for the given Pods, or nil if none needs a leader.
 func (c *healthChecker) watchLeaders(running render.Manifests, timeout time.Duration) health.LeaderCheck {
-	if c.readLease == nil {
-		return nil
-	}
-	checker := &leaderChecker{readLease: c.readLease, log: c.log, timeout: timeout}
-	for _, pod := range selectFiles(running, c.in.LeaderFiles) {
-		checker.elections = append(checker.elections, &election{pod: pod, previous: c.in.from.Of(pod.File)})
+	checker := &leaderChecker{leases: c.leases, log: c.log, timeout: timeout}
+	for _, pod := range manifestset.SelectFiles(running, c.in.LeaderFiles) {
+		checker.elections = append(checker.elections, &election{pod: pod, previous: c.in.FromManifests.Of(pod.File)})
 	}
 	if len(checker.elections) == 0 {
 		return nil
@@ -169,11 +181,11 @@ func (c *leaderChecker) hasWaited(timeout time.Duration) bool {
 // readElection reads a Lease with the new Pod's credential or, failing that, with the previous one. A Pod that cannot read
 // its Lease is a healthy standby forever.
 func (c *leaderChecker) readElection(ctx context.Context, e *election) (health.Lease, error) {
-	lease, err := c.readLease(ctx, e.pod)
+	lease, err := c.leases.ReadLease(ctx, e.pod)
 	if err == nil || e.previous == nil || lease.Name == "" {
 		return lease, err
 	}
-	previous, previousErr := c.readLease(ctx, *e.previous)
+	previous, previousErr := c.leases.ReadLease(ctx, *e.previous)
 	if previousErr != nil || previous.Name != lease.Name {
 		return lease, err
 	}

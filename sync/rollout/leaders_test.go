@@ -42,6 +42,7 @@ func replaceManager(t *testing.T, script electionScript, want lifecycle.Outcome)
 	var took time.Duration
 	started := time.Now()
 	m.HealthTimeout = 5 * time.Minute
+	m.rebuild()
 	m.ReadLease = func(_ context.Context, manifest render.Manifest) (health.Lease, error) {
 		switch {
 		case !writtenAt.IsZero():
@@ -51,6 +52,7 @@ func replaceManager(t *testing.T, script electionScript, want lifecycle.Outcome)
 		}
 		return heldLease("old", started.Add(-time.Hour), false), nil
 	}
+	m.rebuild()
 	countRestarts := func(render.Manifest) int32 {
 		if script.crashInterval == 0 {
 			return 0

@@ -11,12 +11,14 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // machine is a node without a kubelet: real folders and real state, and a judge that the test decides for.
@@ -27,8 +29,8 @@ type machine struct {
 	judge   func(context.Context, health.DesiredState) error
 	answers func(context.Context) error
 	kubelet
-	rollout.Options // of the next change
-	*rollout.Rollout
+	changeHooks // of the next change
+	wiring
 }
 
 // kubelet is what a test may want to answer itself.
@@ -40,6 +42,8 @@ type kubelet struct {
 	FromURL       func(context.Context, render.Manifests) (render.Manifests, error)
 	Interrupt     func(context.Context, render.Manifest) error
 	Meter         func(ctx context.Context, wasReady bool, sets ...render.Manifests) func() health.Downtime
+
+	ReadKubeletView func(context.Context, render.Manifests) *kubeapi.KubeletView
 }
 
 // node answers a rollout for a machine.
@@ -71,16 +75,20 @@ func (n node) MeasureAPIServerDowntime(ctx context.Context, wasReady bool, sets 
 	return n.of.Meter(ctx, wasReady, sets...)
 }
 
+func (n node) ReadKubeletView(ctx context.Context, set render.Manifests) *kubeapi.KubeletView {
+	return n.of.ReadKubeletView(ctx, set)
+}
+
 func (m *machine) Apply(ctx context.Context, next state.Revision) (lifecycle.Outcome, error) {
-	return m.Rollout.Apply(ctx, next, m.Options)
+	return m.Rollout.Apply(ctx, next, m.options())
 }
 
 func (m *machine) Heal(ctx context.Context) (lifecycle.Outcome, error) {
-	return m.Rollout.RepairDrift(ctx, m.Options)
+	return m.Rollout.RepairDrift(ctx, m.options())
 }
 
 func (m *machine) Resume(ctx context.Context) (lifecycle.Outcome, error) {
-	return m.Rollout.Resume(ctx, m.Options)
+	return m.Rollout.Resume(ctx, m.options())
 }
 
 func newMachine(t *testing.T) *machine {
@@ -103,9 +111,11 @@ func (m *machine) start() {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
 	quiet := rollout.UncheckedNode{}
-	m.kubelet = kubelet{"", quiet.Pull, quiet.UnhealthyPods, quiet.ReplaceAndAwaitTermination, quiet.FindURLConflicts, quiet.KillContainers, quiet.MeasureAPIServerDowntime}
-	m.Options = rollout.Options{}
-	m.Rollout = &rollout.Rollout{Dir: manifestdir.New(m.dir), Store: store, Log: log, Node: node{of: m}}
+	m.kubelet = kubelet{"", quiet.Pull, quiet.UnhealthyPods, quiet.ReplaceAndAwaitTermination, quiet.FindURLConflicts, quiet.KillContainers, quiet.MeasureAPIServerDowntime, quiet.ReadKubeletView}
+	m.changeHooks = changeHooks{}
+	m.wiring = wiring{dependencies: dependencies{rollout.WithoutChecks(manifestdir.New(m.dir), volumes.New(filepath.Join(m.state, "volumes")), store, log)}}
+	m.Node = node{of: m}
+	m.rebuild()
 }
 
 func (m *machine) stop() {

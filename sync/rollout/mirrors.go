@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -32,6 +33,14 @@ type NoMirrors struct{}
 func (NoMirrors) CheckRenewable() error                                         { return nil }
 func (NoMirrors) Delete(context.Context, render.Manifest, string) error         { return nil }
 func (NoMirrors) Find(context.Context, render.Manifest) (string, string, error) { return "", "", nil }
+
+// UnknownMirrors implements Mirrors for a kubelet whose kubeconfig is unknown. No Pod is updated in place there.
+type UnknownMirrors struct{ NoMirrors }
+
+// CheckRenewable implements Mirrors.
+func (UnknownMirrors) CheckRenewable() error {
+	return errors.New("the kubelet's kubeconfig is unknown")
+}
 
 // After deleting a mirror Pod, perch touches the manifest several times with a doubling delay, because the kubelet may
 // observe the deletion late. Otherwise the kubelet takes up to 90 seconds to create the new mirror.
@@ -57,32 +66,23 @@ type deletedMirror struct {
 	touchedAt time.Time
 }
 
-// mirrorState holds the state of the mirror Pods between renewals.
-type mirrorState struct {
+// MirrorRenewer replaces the outdated mirrors of Pods that were updated in place.
+type MirrorRenewer struct {
+	client Mirrors
+	dir    *manifestdir.Dir
+	store  *state.Store
+	log    logrus.FieldLogger
+	ledger *ledger.Ledger
+
 	isCurrent bool // isCurrent is true if no mirror Pod needs to be renewed.
 	// deleted holds the last deletion of each manifest file's mirror.
 	deleted map[string]*deletedMirror
 }
 
-// MirrorRenewer replaces the outdated mirrors of Pods that were updated in place.
-type MirrorRenewer struct {
-	*mirrorState
-	client Mirrors
-	dir    *manifestdir.Dir
-	store  *state.Store
-	log    logrus.FieldLogger
-	ledger ledger
-}
-
-// MirrorRenewer returns the component that renews mirror Pods.
-func (r *Rollout) MirrorRenewer() MirrorRenewer {
-	return MirrorRenewer{mirrorState: &r.mirrorState, client: r.Mirrors, dir: r.Dir, store: r.Store, log: r.Log, ledger: r.ledger()}
-}
-
 // RenewMirrors replaces the outdated mirrors of Pods that were updated in place, without restarting any Pod. The agent
 // calls it when it is idle. It does nothing if all mirrors are current, or while an operator holds the node or a Pod.
-func (m MirrorRenewer) RenewMirrors(ctx context.Context) {
-	if m.client == nil || m.ledger.openChange() != nil || m.isCurrent || m.isHeld() {
+func (m *MirrorRenewer) RenewMirrors(ctx context.Context) {
+	if m.ledger.OpenChange() != nil || m.isCurrent || m.isHeld() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, mirrorRenewalTimeout)
@@ -105,14 +105,14 @@ func (m MirrorRenewer) RenewMirrors(ctx context.Context) {
 }
 
 // isHeld reports whether the node or any Pod is held for manual work.
-func (m MirrorRenewer) isHeld() bool {
+func (m *MirrorRenewer) isHeld() bool {
 	holds := m.store.Holds()
 	isNodeHeld := holds.Node != nil && holds.Node.Revision == ""
 	return isNodeHeld || len(holds.Pods) > 0
 }
 
 // renewMirror returns nil once a Pod's mirror is current, or the kubelet will make it current by itself.
-func (m MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest) error {
+func (m *MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest) error {
 	uid, digest, err := m.client.Find(ctx, manifest)
 	isMissing := (err == nil && uid == "") || errors.Is(err, fs.ErrPermission)
 	if deleted := m.deleted[manifest.File]; isMissing && deleted != nil && time.Since(deleted.deletedAt) < missingMirrorTimeout {
@@ -126,9 +126,6 @@ func (m MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest
 	}
 	if err := m.client.Delete(ctx, manifest, uid); err != nil {
 		return err
-	}
-	if m.deleted == nil {
-		m.deleted = map[string]*deletedMirror{}
 	}
 	m.deleted[manifest.File] = &deletedMirror{deletedAt: time.Now()}
 	for i := 0; i < maxMirrorTouches && !m.isHeld(); i++ {
@@ -148,7 +145,7 @@ func (m MirrorRenewer) renewMirror(ctx context.Context, manifest render.Manifest
 }
 
 // touchAgain touches the manifest of a missing mirror, unless it has just done so: each write wakes the agent.
-func (m MirrorRenewer) touchAgain(manifest render.Manifest, deleted *deletedMirror) error {
+func (m *MirrorRenewer) touchAgain(manifest render.Manifest, deleted *deletedMirror) error {
 	if time.Since(deleted.touchedAt) < missingMirrorInterval {
 		return errMirrorMissing
 	}
@@ -157,12 +154,12 @@ func (m MirrorRenewer) touchAgain(manifest render.Manifest, deleted *deletedMirr
 }
 
 // touchManifest rewrites a manifest with a new perch/attempt. The kubelet then syncs the Pod without restarting it.
-func (m MirrorRenewer) touchManifest(manifest render.Manifest) error {
+func (m *MirrorRenewer) touchManifest(manifest render.Manifest) error {
 	scan, err := m.dir.Scan()
 	if err != nil {
 		return err
 	}
-	attempt, err := m.ledger.newAttempt(scan, 1)
+	attempt, err := m.ledger.NewAttempt(scan, 1)
 	if err != nil {
 		return err
 	}

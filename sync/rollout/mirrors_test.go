@@ -16,13 +16,14 @@ func TestMirrorRenewer_WaitsForALateKubelet(t *testing.T) {
 			m, _ := newUpdating(t)
 			server := &mirrors{dir: m.dir, late: ignoredTouches, shown: map[string]string{"old": m.read("web.yaml").Digest}}
 			m.Mirrors = server
+			m.rebuild()
 			m.apply(revision("c2", "web=web:2", "dns=dns:1"), lifecycle.Confirmed)
 			synctest.Test(t, func(t *testing.T) {
-				m.MirrorRenewer().RenewMirrors(t.Context())
+				m.Rollout.Mirrors().RenewMirrors(t.Context())
 				check(t, server, func(delay time.Duration) bool {
 					before := m.read("web.yaml").Stamp
 					time.Sleep(delay)
-					m.MirrorRenewer().RenewMirrors(t.Context())
+					m.Rollout.Mirrors().RenewMirrors(t.Context())
 					return m.read("web.yaml").Stamp != before
 				})
 			})

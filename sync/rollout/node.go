@@ -4,21 +4,24 @@ import (
 	"context"
 	"errors"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/rollout/mounts"
+	"github.com/perch-gitops/perch/sync/rollout/pulls"
 )
 
 // Node provides access to the kubelet, the container runtime and the API server of this machine. See health.Node and
 // images.Puller.
 type Node interface {
+	pulls.Runtime
+	mounts.Runtime
+
 	// CheckReachable returns an error if the health of the node cannot be checked.
 	CheckReachable(ctx context.Context, inPlace render.Manifests) error
-	// Pull ensures that all images of the given Pods are present on the node.
-	Pull(ctx context.Context, set render.Manifests) error
-	// FindMissingImages returns the images of the given Pods that the kubelet cannot use without a pull. It contacts no
-	// registry.
-	FindMissingImages(ctx context.Context, set render.Manifests) ([]images.Missing, error)
+	// ReadKubeletView returns what the kubelet gets from this node's API server, or nil if that is unknown.
+	ReadKubeletView(ctx context.Context, installed render.Manifests) *kubeapi.KubeletView
 	// UnhealthyPods maps the file name of each currently unhealthy Pod in set to the reason.
 	UnhealthyPods(ctx context.Context, set render.Manifests) (map[string]string, error)
 	// ReplaceAndAwaitTermination calls write, which replaces a Pod's manifest, and reports whether it observed the old Pod
@@ -83,4 +86,14 @@ func (UncheckedNode) UpdatableUID(context.Context, render.Manifest) (string, err
 
 func (UncheckedNode) MeasureAPIServerDowntime(context.Context, bool, ...render.Manifests) func() health.Downtime {
 	return func() health.Downtime { return health.Downtime{} }
+}
+
+// ReadKubeletView implements Node.
+func (UncheckedNode) ReadKubeletView(context.Context, render.Manifests) *kubeapi.KubeletView {
+	return nil
+}
+
+// VolumesInUse implements Node.
+func (UncheckedNode) VolumesInUse(context.Context) ([]string, error) {
+	return nil, mounts.ErrUseUnknown
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
 )
 
 // This file decides how long a change waits between two writes. Whatever it skips, every Pod must stay healthy for the soak
@@ -52,8 +53,8 @@ const maxProbeDelay = 5 * time.Minute
 // longestProbeDelay returns how long the kubelet may take to notice that a change has broken a Pod that it does not restart.
 // Such a Pod may be an operator's own check of the control plane. It stays ready until its readiness probe has failed often
 // enough (doProbe in pkg/kubelet/prober/worker.go; the defaults are from SetDefaults_Probe in pkg/apis/core/v1).
-func (t *transaction) longestProbeDelay(running render.Manifests) time.Duration {
-	if !t.hasRollbackTarget() {
+func longestProbeDelay(t *ledger.Change, running render.Manifests) time.Duration {
+	if !t.HasRollbackTarget() {
 		return 0
 	}
 	var longestSeconds int64

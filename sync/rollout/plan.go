@@ -7,6 +7,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -34,7 +37,7 @@ type plan struct {
 	// restart is set if the kind is KindRestart.
 	restart *restartPlan
 
-	manualUpgrades []manualUpgrade
+	manualUpgrades []upgraderepair.Upgrade
 	// encryptingAPIServer is the API server that has the cluster's keys. That is the installed one, unless another tool has
 	// dropped its encryption. It is nil if there is none.
 	encryptingAPIServer *render.Manifest
@@ -67,19 +70,26 @@ func (p *plan) writtenManifests() (set render.Manifests) {
 // but its images and volumes must be on the node before it is needed.
 func (p *plan) incomingManifests() render.Manifests {
 	set := p.writtenManifests()
-	newStandIns := slices.DeleteFunc(filterStandIns(p.next.Manifests), func(m render.Manifest) bool {
-		return containsManifest(p.from.Manifests, m)
+	newStandIns := slices.DeleteFunc(manifestset.StandIns(p.next.Manifests), func(m render.Manifest) bool {
+		return manifestset.Contains(p.from.Manifests, m)
 	})
-	return append(set, withoutFilesOf(newStandIns, set)...)
+	return append(set, manifestset.WithoutFilesOf(newStandIns, set)...)
+}
+
+// planner compares the manifest directory with a revision.
+type planner struct {
+	dir    *manifestdir.Dir
+	store  *state.Store
+	ledger *ledger.Ledger
 }
 
 // planChange inspects the node and returns the plan for a revision. It modifies nothing.
-func (r *Rollout) planChange(next state.Revision, o Options) *plan {
+func (pl *planner) planChange(next state.Revision, o Options) *plan {
 	// The transaction stores the resolved overrides, so that they survive a restart.
 	next.Overrides = guard.ResolveOverrides(next.Overrides, next.ContentID)
-	p := &plan{Options: o, next: next, replaces: r.ledger().openChange()}
-	p.err = r.computeChanges(p)
-	p.kind = r.classifyChange(p)
+	p := &plan{Options: o, next: next, replaces: pl.ledger.OpenChange()}
+	p.err = pl.computeChanges(p)
+	p.kind = pl.classifyChange(p)
 	return p
 }
 
@@ -88,27 +98,27 @@ func (r *Rollout) planChange(next state.Revision, o Options) *plan {
 // An existing file that defines the same Pod is adopted, which means that a rollback restores it. perch owns the file
 // only once a revision from Git that includes it is confirmed, so a rolled-back commit cannot cause a later commit to
 // remove the file.
-func (r *Rollout) computeChanges(p *plan) error {
-	managed, err := r.loadManagedManifests(p)
+func (pl *planner) computeChanges(p *plan) error {
+	managed, err := pl.loadManagedManifests(p)
 	if err != nil {
 		return err
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := pl.dir.Scan()
 	if err != nil {
 		return err
 	}
-	managed = withoutFilesOf(managed, findReusedFiles(scan, withoutFilesOf(managed, p.from.Manifests)))
+	managed = manifestset.WithoutFilesOf(managed, findReusedFiles(scan, manifestset.WithoutFilesOf(managed, p.from.Manifests)))
 	p.isTargetConfirmed = p.replaces == nil && p.from.Digest == p.next.Digest
-	known := r.ledger().knownManifestSets()
-	p.manualUpgrades = findManualUpgrades(scan, known...)
-	p.encryptingAPIServer = findEncryptingAPIServer(scan.Pods(), known[0])
+	known := pl.ledger.KnownManifestSets()
+	p.manualUpgrades = upgraderepair.Find(scan, known...)
+	p.encryptingAPIServer = upgraderepair.FindEncryptingAPIServer(scan.Pods(), known[0])
 	if len(p.manualUpgrades) > 0 { // Manually upgraded Pods count as adopted rather than owned.
-		managed = withoutUpgrades(managed, p.manualUpgrades)
-		p.from.Manifests = withoutUpgrades(p.from.Manifests, p.manualUpgrades)
+		managed = upgraderepair.Without(managed, p.manualUpgrades)
+		p.from.Manifests = upgraderepair.Without(p.from.Manifests, p.manualUpgrades)
 		p.from.Digest = p.from.Manifests.Digest()
 	}
 	if p.next.Source != state.SourceGit {
-		p.adopted = append(p.adopted, r.findFilesAdoptedSince(p, scan)...)
+		p.adopted = append(p.adopted, pl.findFilesAdoptedSince(p, scan)...)
 	}
 	if err := scan.CheckConflicts(p.next.Manifests, managed); err != nil {
 		return err
@@ -123,25 +133,25 @@ func (r *Rollout) computeChanges(p *plan) error {
 	}
 	p.highestAttempt = scan.HighestAttempt()
 	p.inPlace = scan.Pods()
-	p.set = union(p.next.Manifests, selectFiles(p.from.Manifests, p.adopted))
-	p.changes = scan.PlanClientsFirst(activeManifests(scan, p.set, false), withoutFiles(union(managed), p.adopted))
-	found := scan.Installed(withoutFilesOf(p.next.Manifests, managed))
+	p.set = manifestset.Union(p.next.Manifests, manifestset.SelectFiles(p.from.Manifests, p.adopted))
+	p.changes = scan.PlanClientsFirst(manifestset.Active(scan, p.set, false), manifestset.WithoutFiles(manifestset.Union(managed), p.adopted))
+	found := scan.Installed(manifestset.WithoutFilesOf(p.next.Manifests, managed))
 	if p.from.Digest != "" && len(found) == 0 {
 		return nil
 	}
-	p.from.Manifests = union(p.from.Manifests, found)
+	p.from.Manifests = manifestset.Union(p.from.Manifests, found)
 	p.from.Digest = p.from.Manifests.Digest()
-	p.adopted = append(p.adopted, fileNames(found)...)
+	p.adopted = append(p.adopted, manifestset.Files(found)...)
 	return nil
 }
 
 // findFilesAdoptedSince returns the files that a stored revision lacks because perch has adopted them since that revision
 // last ran. A rollback to the revision keeps them, even if Git has taken them over.
-func (r *Rollout) findFilesAdoptedSince(p *plan, scan manifestdir.Scan) []string {
-	dropped := withoutFilesOf(p.from.Manifests, union(p.next.Manifests, filterStandIns(p.from.Manifests)))
-	facts := r.Store.State().Facts
+func (pl *planner) findFilesAdoptedSince(p *plan, scan manifestdir.Scan) []string {
+	dropped := manifestset.WithoutFilesOf(p.from.Manifests, manifestset.Union(p.next.Manifests, manifestset.StandIns(p.from.Manifests)))
+	facts := pl.store.State().Facts
 	var files []string
-	for _, manifest := range scan.Installed(withoutFiles(dropped, p.adopted)) {
+	for _, manifest := range scan.Installed(manifestset.WithoutFiles(dropped, p.adopted)) {
 		if facts.WasFoundSince(p.next.Digest, manifest.File) {
 			files = append(files, manifest.File)
 		}
@@ -150,20 +160,20 @@ func (r *Rollout) findFilesAdoptedSince(p *plan, scan manifestdir.Scan) []string
 }
 
 // loadManagedManifests returns all manifests that perch owns or has written, and sets the rollback target of the plan.
-func (r *Rollout) loadManagedManifests(p *plan) (render.Manifests, error) {
+func (pl *planner) loadManagedManifests(p *plan) (render.Manifests, error) {
 	if p.replaces != nil {
-		t := &transaction{Transaction: p.replaces.Clone()}
+		t := &ledger.Change{Transaction: p.replaces.Clone()}
 		// The target of the replaced change may be lost from disk, which must not prevent a fix.
-		t.ReplacedDigests = r.ledger().filterLoadable(append(t.ReplacedDigests, t.To.Digest))
+		t.ReplacedDigests = pl.ledger.FilterLoadable(append(t.ReplacedDigests, t.To.Digest))
 		t.To = t.From
-		err := r.ledger().loadManifests(t)
-		p.from = state.Revision{Origin: t.From, Manifests: t.from}
+		err := pl.ledger.LoadManifests(t)
+		p.from = state.Revision{Origin: t.From, Manifests: t.FromManifests}
 		p.adopted = t.Adopted
-		return union(t.from, t.replaced), err
+		return manifestset.Union(t.FromManifests, t.ReplacedManifests), err
 	}
-	owned, err := r.ledger().ownedRevision()
+	owned, err := pl.ledger.OwnedRevision()
 	if len(owned.Manifests) == 0 && err == nil {
-		owned = state.Revision{Origin: state.Origin{Subject: "found in " + r.Dir.Path(), Time: now()}}
+		owned = state.Revision{Origin: state.Origin{Subject: "found in " + pl.dir.Path(), Time: ledger.Now()}}
 	}
 	p.from = owned
 	return owned.Manifests, err
@@ -199,5 +209,27 @@ func (p *plan) resultingManifests() render.Manifests {
 			removed = append(removed, change.File)
 		}
 	}
-	return union(p.set, withoutFiles(p.inPlace, removed))
+	return manifestset.Union(p.set, manifestset.WithoutFiles(p.inPlace, removed))
+}
+
+func (p *plan) policy() ledger.Policy { return ledger.PolicyFor(p.kind) }
+
+// classifyChange returns the kind of change that a plan describes.
+func (pl *planner) classifyChange(p *plan) state.ChangeKind {
+	hasSameEnds := p.from.Digest == p.next.Digest
+	isFirstRevision := pl.store.State().Confirmed == nil && len(p.from.Manifests) == 0
+	switch {
+	case p.replaces != nil && hasSameEnds:
+		return state.KindRevert
+	case p.replaces != nil:
+		return state.KindFix
+	case hasSameEnds:
+		return state.KindDriftRepair
+	case p.next.Source == state.SourceOperator, p.isPutBack():
+		return state.KindRollback
+	case isFirstRevision && manifestset.FindAPIServerFile(p.inPlace) == "":
+		return state.KindBootstrap
+	default:
+		return state.KindUpdate
+	}
 }

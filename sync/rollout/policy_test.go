@@ -138,7 +138,7 @@ func TestRollout_RejectsRevisionWithoutSource(t *testing.T) {
 	next := revision("c1", "web=web:1")
 	next.Source = ""
 	has(t, m.apply(next, lifecycle.Failed), "invalid source")
-	_, err := m.Preview(t.Context(), next, rollout.Options{})
+	_, err := m.Preview(t.Context(), next, false)
 	has(t, err, "invalid source")
 }
 

@@ -6,9 +6,18 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/mounts"
+	"github.com/perch-gitops/perch/sync/rollout/pulls"
+	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 // PreflightError reports that a preflight check has delayed or refused a revision.
@@ -45,6 +54,31 @@ var (
 	errDirectoryChanged = errors.New("the manifest directory has changed since the change was planned")
 )
 
+// preflight decides whether a planned change may start.
+type preflight struct {
+	settings Settings
+	dir      *manifestdir.Dir
+	store    *state.Store
+	ledger   *ledger.Ledger
+	log      logrus.FieldLogger
+	node     Node
+	leases   Leases
+	member   etcddata.Member
+
+	planner        *planner
+	waiter         *waiter
+	gate           stopgate.Gate
+	etcd           *etcddata.Protector
+	images         *pulls.Manager
+	volumes        *mounts.Manager
+	repairer       upgraderepair.Repairer
+	rehearsals     *rehearsals
+	skew           *SkewChecker
+	standInChecker standInChecker
+
+	fleetRefusal fleetRefusal
+}
+
 // preflightCheck can prevent a change from starting.
 type preflightCheck struct {
 	// run returns a *PreflightError if the check objects, or another error if the check itself fails.
@@ -56,51 +90,51 @@ type preflightCheck struct {
 // preflightChecks returns all checks in order. Cheap checks come first, and checks that keep other nodes waiting come
 // last. Pulling images and acquiring a rollout slot may take hours, so the other nodes, etcd, the stand-ins, Git and the
 // manifest directory are checked again at the end.
-func (r *Rollout) preflightChecks() []preflightCheck {
+func (pf *preflight) preflightChecks() []preflightCheck {
 	return slices.Concat(
 		[]preflightCheck{
-			{run: r.checkNotBlocked},
-			{run: r.checkPlan},
-			{run: r.checkRepairedPods, hasSideEffects: true},
-			{run: r.checkChangeNeeded},
+			{run: pf.checkNotBlocked},
+			{run: pf.checkPlan},
+			{run: pf.checkRepairedPods, hasSideEffects: true},
+			{run: pf.checkChangeNeeded},
 		},
-		r.operatorChecks(),
+		pf.operatorChecks(),
 		[]preflightCheck{
-			{run: r.checkKubelet, hasSideEffects: true},
-			{run: r.checkGuards},
-			{run: r.etcd().checkEtcdData},
-			{run: r.VolumeManager().checkSecrets},
-			{run: r.StandInManager().checkStandIns},
-			{run: r.etcd().checkEtcdBootstrapAllowed},
-			{run: r.etcd().checkEtcdBootstrap, hasSideEffects: true},
-			{run: r.ImageManager().pullImages, hasSideEffects: true},
-			{run: r.checkNotBlockedByFleet, hasSideEffects: true},
-			{run: r.SkewChecker().checkClusterSkew, hasSideEffects: true},
-			{run: r.checkNoRegression, hasSideEffects: true},
-			{run: r.checkQuorum, hasSideEffects: true},
-			{run: r.checkPeers, hasSideEffects: true},
-			{run: r.acquireSlot, hasSideEffects: true},
-			{run: r.SkewChecker().recheckClusterSkew, hasSideEffects: true},
-			{run: r.rehearse, hasSideEffects: true},
-			{run: r.findLeaders, hasSideEffects: true},
-			{run: r.awaitTimeSlice, hasSideEffects: true},
-			{run: r.checkSnapshotSpace, hasSideEffects: true},
-			{run: r.etcd().takeSnapshots, hasSideEffects: true},
-			{run: r.recheckFleet, hasSideEffects: true},
-			{run: r.checkNoRegression, hasSideEffects: true},
-			{run: r.checkQuorum, hasSideEffects: true},
-			{run: r.awaitTimeSlice, hasSideEffects: true}, // A snapshot may have outlasted the time slice.
-			{run: r.StandInManager().checkStandIns, hasSideEffects: true},
-			{run: r.checkStillDesired, hasSideEffects: true},
-			{run: r.recheckFleet, hasSideEffects: true}, // The poll may have been slow.
-			{run: r.recheckDirectory, hasSideEffects: true},
+			{run: pf.checkKubelet, hasSideEffects: true},
+			{run: pf.checkGuards},
+			{run: pf.checkEtcdData},
+			{run: pf.checkSecrets},
+			{run: pf.standInChecker.checkStandIns},
+			{run: pf.checkEtcdBootstrapAllowed},
+			{run: pf.checkEtcdBootstrap, hasSideEffects: true},
+			{run: pf.pullImages, hasSideEffects: true},
+			{run: pf.checkNotBlockedByFleet, hasSideEffects: true},
+			{run: pf.skew.checkClusterSkew, hasSideEffects: true},
+			{run: pf.checkNoRegression, hasSideEffects: true},
+			{run: pf.checkQuorum, hasSideEffects: true},
+			{run: pf.checkPeers, hasSideEffects: true},
+			{run: pf.acquireSlot, hasSideEffects: true},
+			{run: pf.skew.recheckClusterSkew, hasSideEffects: true},
+			{run: pf.rehearse, hasSideEffects: true},
+			{run: pf.findLeaders, hasSideEffects: true},
+			{run: pf.awaitTimeSlice, hasSideEffects: true},
+			{run: pf.checkSnapshotSpace, hasSideEffects: true},
+			{run: pf.takeSnapshots, hasSideEffects: true},
+			{run: pf.recheckFleet, hasSideEffects: true},
+			{run: pf.checkNoRegression, hasSideEffects: true},
+			{run: pf.checkQuorum, hasSideEffects: true},
+			{run: pf.awaitTimeSlice, hasSideEffects: true}, // A snapshot may have outlasted the time slice.
+			{run: pf.standInChecker.checkStandIns, hasSideEffects: true},
+			{run: checkStillDesired, hasSideEffects: true},
+			{run: pf.recheckFleet, hasSideEffects: true}, // The poll may have been slow.
+			{run: pf.recheckDirectory, hasSideEffects: true},
 		},
 	)
 }
 
 // operatorChecks returns the checks that are repeated just before a change is recorded.
-func (r *Rollout) operatorChecks() []preflightCheck {
-	return []preflightCheck{{run: r.checkHolds}, {run: r.checkManualUpgrades}, {run: r.checkWindow}}
+func (pf *preflight) operatorChecks() []preflightCheck {
+	return []preflightCheck{{run: pf.checkHolds}, {run: pf.checkManualUpgrades}, {run: pf.checkWindow}}
 }
 
 // runChecks runs the checks in order and returns the first error.
@@ -118,52 +152,31 @@ func runChecks(ctx context.Context, p *plan, checks []preflightCheck) error {
 }
 
 // checkNotBlocked refuses a revision that was rolled back on this node, or that failed its rehearsal.
-func (r *Rollout) checkNotBlocked(_ context.Context, p *plan) error {
-	if r.isRehearsalBlockLifted(p.next) { // Only a preview gets here, because Apply has unblocked the revision.
+func (pf *preflight) checkNotBlocked(_ context.Context, p *plan) error {
+	if pf.rehearsals.isRehearsalBlockLifted(p.next) { // Only a preview gets here, because Apply has unblocked the revision.
 		return nil
 	}
-	if rejection := r.Store.State().Rejection(p.next.Digest); rejection != nil && rejection.Rehearsed {
+	if rejection := pf.store.State().Rejection(p.next.Digest); rejection != nil && rejection.Rehearsed {
 		return newRehearsalError(p.next, *rejection)
 	}
-	return r.checkDigestNotBlocked(p.next.Digest)
+	return checkDigestNotBlocked(pf.store.State(), p.next.Digest)
 }
 
 // checkDigestNotBlocked returns an error if a revision is blocked or backing off.
-func (r *Rollout) checkDigestNotBlocked(digest string) error {
-	stored := r.Store.State()
+func checkDigestNotBlocked(stored state.State, digest string) error {
 	if rejection := stored.Rejection(digest); rejection != nil {
 		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("revision %s is blocked on this node since %s; push a fix or run `perch retry`. Cause: %s",
 			rejection.Short(), rejection.RejectedAt.Format(timeFormat), rejection.Reason))
 	}
-	if deferral := stored.Deferral(digest, now()); deferral != nil {
+	if deferral := stored.Deferral(digest, ledger.Now()); deferral != nil {
 		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("revision %s is backing off until %s: it was rolled back on this node, but may not be at fault; "+
 			"run `perch retry` to retry it now. Cause: %s", deferral.Short(), deferral.Until.Format(timeFormat), deferral.Reason))
 	}
 	return nil
 }
 
-// Retry unblocks rolled-back revisions, and clears the image pull backoff and the cached refusal by other nodes. It
-// returns the revisions that were blocked or backing off.
-func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
-	r.imageState.pullBackoff.reset()
-	r.fleetRefusal = fleetRefusal{}
-	if err := r.ledger().forgetEtcdCluster(digests); err != nil {
-		return nil, err
-	}
-	stored := r.Store.State()
-	var unblocked []state.Origin
-	for _, digest := range digests {
-		unblocked = append(unblocked, stored.Retry(digest, now())...)
-	}
-	if len(unblocked) == 0 {
-		return nil, nil
-	}
-	stored.Rehearsal = nil // The node's files may have changed since.
-	return unblocked, r.Store.Save(stored)
-}
-
 // checkPlan returns the error that prevented planning. If a guard caused the error, the revision is refused.
-func (r *Rollout) checkPlan(_ context.Context, p *plan) error {
+func (pf *preflight) checkPlan(_ context.Context, p *plan) error {
 	if errors.As(p.err, new(*guard.Error)) {
 		return newRefusalError(lifecycle.CheckGuard, p.err)
 	}
@@ -172,7 +185,7 @@ func (r *Rollout) checkPlan(_ context.Context, p *plan) error {
 
 // checkChangeNeeded returns errNothingToDo if no change is needed. A node that is held at another revision keeps that
 // revision even if the manifests are the same, because two revisions may differ only in adopted files.
-func (r *Rollout) checkChangeNeeded(ctx context.Context, p *plan) error {
+func (pf *preflight) checkChangeNeeded(ctx context.Context, p *plan) error {
 	mustEndOpenChange := p.replaces != nil && len(p.manualUpgrades) > 0
 	isUpToDate := len(p.changes) == 0 && p.from.Digest == p.next.Digest && !mustEndOpenChange
 	keepsDrift := p.LeaveDrift && p.kind == state.KindDriftRepair
@@ -180,25 +193,20 @@ func (r *Rollout) checkChangeNeeded(ctx context.Context, p *plan) error {
 	if !isUpToDate && !keepsDrift && !keepsUpgrade {
 		return nil
 	}
-	if err := r.checkHolds(ctx, p); err != nil && r.isHeldAtOtherRevision(p.next) {
+	if err := pf.checkHolds(ctx, p); err != nil && pf.isHeldAtOtherRevision(p.next) {
 		return err
 	}
 	return errNothingToDo
 }
 
 // recheckDirectory returns errDirectoryChanged if the manifest directory was modified during the other checks.
-func (r *Rollout) recheckDirectory(_ context.Context, p *plan) error {
-	p.repairUpgrades()
-	if current := r.planChange(p.next, p.Options); current.err != nil || current.inPlace.Digest() != p.inPlace.Digest() {
+func (pf *preflight) recheckDirectory(_ context.Context, p *plan) error {
+	pf.repairer.Repair()
+	if current := pf.planner.planChange(p.next, p.Options); current.err != nil || current.inPlace.Digest() != p.inPlace.Digest() {
 		return errDirectoryChanged
 	}
 	return nil
 }
 
 // checkStillDesired returns an error if the revision was superseded during the other checks, which may take hours.
-func (r *Rollout) checkStillDesired(ctx context.Context, p *plan) error {
-	if p.CheckCurrent == nil {
-		return nil
-	}
-	return p.CheckCurrent(ctx, p.next)
-}
+func checkStillDesired(ctx context.Context, p *plan) error { return p.Caller.CheckCurrent(ctx, p.next) }

@@ -8,6 +8,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -20,7 +21,7 @@ type Preview struct {
 	// InPlaceBlockers holds, by file name, why a Pod would be replaced although only its images change.
 	InPlaceBlockers map[string]error
 
-	VolumeDrift []VolumeDrift
+	VolumeDrift []mounts.Drift
 	Warnings    []state.Warning
 
 	// Outcome and Err are the results that Apply would return. Outcome is empty if Apply would start a change.
@@ -28,17 +29,19 @@ type Preview struct {
 	Err     error
 }
 
-// Preview returns the effect that Apply would have, without changing or recording anything.
-func (r *Rollout) Preview(ctx context.Context, next state.Revision, o Options) (Preview, error) {
+// Preview returns the effect that Apply would have, without changing or recording anything. It does not consult other agents.
+func (r *Rollout) Preview(ctx context.Context, next state.Revision, leaveDrift bool) (Preview, error) {
+	o := Standalone()
+	o.LeaveDrift = leaveDrift
 	if !next.Source.IsValid() {
 		return Preview{}, fmt.Errorf("preview revision %s: invalid source %q", next.Short(), next.Source)
 	}
-	p := r.planChange(next, o)
-	preview := Preview{Changes: r.VolumeManager().attachVolumes(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
-	preview.InPlaceBlockers = r.updater().findInPlaceBlockers(ctx, p)
-	preview.VolumeDrift = r.VolumeManager().previewVolumeDrift(o)
+	p := r.planner.planChange(next, o)
+	preview := Preview{Changes: r.volumes.Attach(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
+	preview.InPlaceBlockers = r.updater.findInPlaceBlockers(ctx, p)
+	preview.VolumeDrift = r.volumes.PreviewDrift(o.LeaveDrift)
 	preview.Outcome, preview.Err = r.checkReplaceable(next, o)
-	for _, check := range r.preflightChecks() {
+	for _, check := range r.preflight.preflightChecks() {
 		if check.hasSideEffects {
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -24,7 +23,7 @@ func TestAPreviewSaysAllThatKeepsARevisionFromBeingBegun(t *testing.T) {
 	m.hold(holdNode)
 	against := func(next state.Revision) (who []string) {
 		t.Helper()
-		p, err := m.Preview(t.Context(), next, rollout.Options{})
+		p, err := m.Preview(t.Context(), next, false)
 		if err != nil {
 			t.Fatal(err)
 		}

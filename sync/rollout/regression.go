@@ -10,6 +10,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -17,22 +19,22 @@ import (
 const regressionRetryInterval = 30 * time.Second
 
 // isOperatorRollback reports whether a change leads to a revision that an operator has selected, even if Git has it too.
-func (t *transaction) isOperatorRollback() bool {
+func isOperatorRollback(t *ledger.Change) bool {
 	return t.Source == state.SourceOperator || t.Trigger.Kind == state.TriggerRollback
 }
 
 // recordUpdate records a confirmed change as one that later failures count against. None counts against the first revision of
 // an empty node, or against one that an operator has selected.
-func (t *transaction) recordUpdate(stored *state.State, previous *state.Origin, failing []state.FailingPod) {
-	if t.Source != state.SourceGit || t.isOperatorRollback() || t.Kind.IsRestore() || len(t.from) == 0 {
+func recordUpdate(t *ledger.Change, stored *state.State, previous *state.Origin, failing []state.FailingPod) {
+	if t.Source != state.SourceGit || isOperatorRollback(t) || t.Kind.IsRestore() || len(t.FromManifests) == 0 {
 		return
 	}
-	update := state.Update{Tick: stored.Facts.Clock, Digest: t.To.Digest, Commit: t.To.Commit, ConfirmedAt: now()}
+	update := state.Update{Tick: stored.Facts.Clock, Digest: t.To.Digest, Commit: t.To.Commit, ConfirmedAt: ledger.Now()}
 	if previous != nil {
 		update.Previous = previous.Commit
 	}
-	for _, manifest := range t.to {
-		if containsManifest(t.from, manifest) {
+	for _, manifest := range t.ToManifests {
+		if manifestset.Contains(t.FromManifests, manifest) {
 			update.Unchanged = append(update.Unchanged, manifest.File)
 		}
 	}
@@ -48,14 +50,14 @@ func (t *transaction) recordUpdate(stored *state.State, previous *state.Origin, 
 // InstalledPods returns the manifests that perch owns, as they are in the manifest directory, and the files among those of the
 // confirmed revision that were edited or removed by hand.
 func (r *Rollout) InstalledPods() (installed render.Manifests, editedFiles []string, err error) {
-	owned, err := r.ledger().ownedRevision()
+	owned, err := r.ledger.OwnedRevision()
 	if err != nil {
 		return nil, nil, err
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := r.dir.Scan()
 	installed = scan.Installed(owned.Manifests)
-	for _, manifest := range activeManifests(scan, owned.Manifests, false) {
-		if !containsManifest(installed, manifest) {
+	for _, manifest := range manifestset.Active(scan, owned.Manifests, false) {
+		if !manifestset.Contains(installed, manifest) {
 			editedFiles = append(editedFiles, manifest.File)
 		}
 	}
@@ -64,19 +66,19 @@ func (r *Rollout) InstalledPods() (installed render.Manifests, editedFiles []str
 
 // checkNoRegression delays an update that cannot be undone while a Pod has been failing since an earlier one, on any node.
 // Any other change goes ahead, because it may be the fix.
-func (r *Rollout) checkNoRegression(ctx context.Context, p *plan) error {
-	if p.kind != state.KindUpdate || p.shouldSkipPeers() {
+func (pf *preflight) checkNoRegression(ctx context.Context, p *plan) error {
+	if p.kind != state.KindUpdate || p.Caller.IsAlone() {
 		return nil
 	}
 	before := p.inPlace
 	if p.encryptingAPIServer != nil {
-		before = union(render.Manifests{*p.encryptingAPIServer}, before)
+		before = manifestset.Union(render.Manifests{*p.encryptingAPIServer}, before)
 	}
-	steps := guard.ListIrreversibleSteps(guard.Change{Before: r.Store.WithVolumes(before), After: p.resultingManifests(), RunningVersions: r.runningVersions(ctx, p.inPlace)})
+	steps := guard.ListIrreversibleSteps(guard.Change{Before: pf.store.WithVolumes(before), After: p.resultingManifests(), RunningVersions: pf.runningVersions(ctx, p.inPlace)})
 	if len(steps) == 0 {
 		return nil
 	}
-	cause := r.describeRegression(ctx, p)
+	cause := pf.describeRegression(ctx, p)
 	if cause == "" {
 		return nil
 	}
@@ -85,15 +87,12 @@ func (r *Rollout) checkNoRegression(ctx context.Context, p *plan) error {
 }
 
 // describeRegression returns the regression on this node or another one with its remedy, or an empty string.
-func (r *Rollout) describeRegression(ctx context.Context, p *plan) string {
+func (pf *preflight) describeRegression(ctx context.Context, p *plan) string {
 	const remedy = "push a fix without that step or, if that commit is not the cause, run "
-	if own := r.Store.State().FindRegression(r.Store.LastSync().Pods.Failing); own != nil {
+	if own := pf.store.State().FindRegression(pf.store.LastSync().Pods.Failing); own != nil {
 		return fmt.Sprintf("Pod %s has been failing on this node since commit %.12s; %s`perch retry`", own.Pod, own.Commit, remedy)
 	}
-	if p.FindRegression == nil {
-		return ""
-	}
-	switch other, err := p.FindRegression(ctx); {
+	switch other, err := p.Fleet.FindRegression(ctx); {
 	case err != nil:
 		return fmt.Sprintf("the health of the other nodes could not be read: %v; run `perch sync --alone` to proceed anyway", err)
 	case other != "":

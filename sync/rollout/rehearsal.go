@@ -2,14 +2,19 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
@@ -18,41 +23,68 @@ import (
 // example alert for warnings fires.
 const rehearsalWarningDuration = 30 * time.Minute
 
+// Rehearser tests new Pods beside the old ones; see rehearsal.Rehearser.
+type Rehearser interface {
+	Run(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error)
+	RemoveLeftovers()
+}
+
+// NoRehearser is the Rehearser of a node that cannot run temporary Pods.
+type NoRehearser struct{}
+
+// Run implements Rehearser.
+func (NoRehearser) Run(context.Context, rehearsal.Change) (rehearsal.Results, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// RemoveLeftovers implements Rehearser.
+func (NoRehearser) RemoveLeftovers() {}
+
+// rehearsals runs rehearsals and records their results.
+type rehearsals struct {
+	rehearser Rehearser
+	node      Node
+	store     *state.Store
+	log       logrus.FieldLogger
+	// areSkipped is true if no change is rehearsed.
+	areSkipped bool
+}
+
 // rehearse tests the new Pods while the old ones keep running, and blocks a revision that definitely fails.
-func (r *Rollout) rehearse(ctx context.Context, p *plan) error {
-	if !r.needsRehearsal(p) {
+func (pf *preflight) rehearse(ctx context.Context, p *plan) error {
+	if !pf.rehearsals.needsRehearsal(p) {
 		return nil
 	}
 	// A rehearsal runs the new code, and the pull before it may have taken an hour. The poll comes first, because it can be slow.
-	checks := []preflightCheck{{run: r.checkStillDesired, hasSideEffects: true}, {run: r.recheckFleet, hasSideEffects: true}}
-	checks = append(checks, r.operatorChecks()...)
+	checks := []preflightCheck{{run: checkStillDesired, hasSideEffects: true}, {run: pf.recheckFleet, hasSideEffects: true}}
+	checks = append(checks, pf.operatorChecks()...)
 	if err := runChecks(ctx, p, checks); err != nil {
 		return err
 	}
-	started := now()
-	r.waiter().reportProgress("rehearsing the new Pods")
+	started := ledger.Now()
+	pf.waiter.ReportProgress("rehearsing the new Pods")
 	var results rehearsal.Results
 	var err error
-	r.waiter().runBlocking(ctx, func() { results, err = r.runRehearsal(ctx, p.rehearsalChange()) })
+	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.runRehearsal(ctx, p.rehearsalChange()) })
 	if err != nil {
 		return err
 	}
 	if failure := results.Failure(); failure != nil {
-		return r.blockAfterRehearsal(p, *failure, started)
+		return pf.rehearsals.blockAfterRehearsal(p, *failure, started)
 	}
 	// A kubelet that has stopped or is shutting down must delay the change, rather than let it proceed untested.
 	if slices.ContainsFunc(results, func(result rehearsal.Result) bool { return result.Verdict == temppod.Inconclusive }) {
-		if err := r.checkKubelet(ctx, p); err != nil {
+		if err := pf.checkKubelet(ctx, p); err != nil {
 			return err
 		}
 	}
-	return r.recordRehearsal(p, results)
+	return pf.rehearsals.recordRehearsal(p, results)
 }
 
 // runRehearsal rehearses a change. The failure of a Pod whose current version is also unhealthy is inconclusive: the cause
 // may be on this node, and must not block the commit for the others. A failed check has already passed with the current Pods.
-func (r *Rollout) runRehearsal(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error) {
-	results, err := r.Rehearser.Run(ctx, change)
+func (rs *rehearsals) runRehearsal(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error) {
+	results, err := rs.rehearser.Run(ctx, change)
 	failure := results.Failure()
 	if err != nil || failure == nil || failure.HasBadArguments || failure.FailedCheck() != "" {
 		return results, err
@@ -62,39 +94,39 @@ func (r *Rollout) runRehearsal(ctx context.Context, change rehearsal.Change) (re
 	if i < 0 {
 		return results, nil
 	}
-	if unhealthy, _ := r.Node.UnhealthyPods(ctx, change.Installed[i:i+1]); len(unhealthy) == 0 { // Without evidence, the failure stands.
+	if unhealthy, _ := rs.node.UnhealthyPods(ctx, change.Installed[i:i+1]); len(unhealthy) == 0 { // Without evidence, the failure stands.
 		return results, context.Cause(ctx)
 	}
 	excused := *failure
 	excused.Verdict = temppod.Inconclusive
 	excused.Message = "the current Pod is unhealthy too: " + excused.Message
 	change.Incoming = slices.DeleteFunc(slices.Clone(change.Incoming), isFailedPod)
-	others, err := r.runRehearsal(ctx, change) // The failure has ended the rehearsal of the other Pods.
+	others, err := rs.runRehearsal(ctx, change) // The failure has ended the rehearsal of the other Pods.
 	return append(rehearsal.Results{excused}, others...), err
 }
 
 // needsRehearsal reports whether a change must be rehearsed before it starts.
-func (r *Rollout) needsRehearsal(p *plan) bool {
-	stored := r.Store.State()
+func (rs *rehearsals) needsRehearsal(p *plan) bool {
+	stored := rs.store.State()
 	isConfirmed := stored.Confirmed != nil && stored.Confirmed.Digest == p.next.Digest
-	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !p.isHeldAtTarget(r.Store)
+	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !p.isHeldAtTarget(rs.store)
 	isRehearsed := stored.Rehearsal != nil && stored.Rehearsal.Digest == p.next.Digest
-	if !p.policy().needsRehearsal || !isNewCommit || isRehearsed || r.skipsRehearsal(p.next) {
+	if !p.policy().NeedsRehearsal || !isNewCommit || isRehearsed || rs.skipsRehearsal(p.next) {
 		return false
 	}
 	return slices.ContainsFunc(p.rehearsalChange().Incoming, temppod.HasTest)
 }
 
 // skipsRehearsal reports whether the agent configuration or an override turns off the rehearsal of a revision.
-func (r *Rollout) skipsRehearsal(next state.Revision) bool {
-	return r.Rehearser == nil || r.SkipRehearsals || slices.Contains(next.Overrides, guard.RehearsalOverride(next.ContentID))
+func (rs *rehearsals) skipsRehearsal(next state.Revision) bool {
+	return rs.areSkipped || slices.Contains(next.Overrides, guard.RehearsalOverride(next.ContentID))
 }
 
 // rehearsalChange returns the Pods that a plan introduces. It omits those whose drift the change repairs.
 func (p *plan) rehearsalChange() rehearsal.Change {
-	written := selectFiles(p.next.Manifests, fileNames(p.writtenManifests()))
-	incoming := slices.DeleteFunc(written, func(m render.Manifest) bool { return containsManifest(p.from.Manifests, m) })
-	return rehearsal.Change{Incoming: incoming, Installed: p.inPlace, Resulting: union(incoming, p.resultingManifests()), OverriddenChecks: listOverriddenChecks(p.next)}
+	written := manifestset.SelectFiles(p.next.Manifests, manifestset.Files(p.writtenManifests()))
+	incoming := slices.DeleteFunc(written, func(m render.Manifest) bool { return manifestset.Contains(p.from.Manifests, m) })
+	return rehearsal.Change{Incoming: incoming, Installed: p.inPlace, Resulting: manifestset.Union(incoming, p.resultingManifests()), OverriddenChecks: listOverriddenChecks(p.next)}
 }
 
 // listOverriddenChecks returns the checks of the control plane that the fleet file turns off for a revision.
@@ -105,16 +137,16 @@ func listOverriddenChecks(next state.Revision) []string {
 }
 
 // blockAfterRehearsal blocks a revision as a rollback would, so that other nodes do not try it.
-func (r *Rollout) blockAfterRehearsal(p *plan, failure rehearsal.Result, started time.Time) error {
+func (rs *rehearsals) blockAfterRehearsal(p *plan, failure rehearsal.Result, started time.Time) error {
 	rejection := state.Rejection{
 		Origin:     p.next.Origin,
 		Reason:     withOutputHint(DescribeFailedRehearsal(failure), failure.Output),
 		Output:     failure.Output,
-		RejectedAt: now(),
+		RejectedAt: ledger.Now(),
 		Rehearsed:  true,
 		Check:      failure.FailedCheck(),
 	}
-	stored := r.Store.State()
+	stored := rs.store.State()
 	stored.Reject(rejection)
 	stored.AddRecord(state.Record{
 		Origin:  p.next.Origin,
@@ -125,10 +157,10 @@ func (r *Rollout) blockAfterRehearsal(p *plan, failure rehearsal.Result, started
 		Outcome: lifecycle.Refused,
 		Reason:  rejection.Reason,
 		Blamed:  true,
-		Trigger: r.findTrigger(p),
+		Trigger: p.findTrigger(rs.store),
 	})
-	if err := r.Store.Save(stored); err != nil {
-		r.Log.WithError(err).Error("failed to block the revision; the next sync will rehearse it again")
+	if err := rs.store.Save(stored); err != nil {
+		rs.log.WithError(err).Error("failed to block the revision; the next sync will rehearse it again")
 	}
 	return newRehearsalError(p.next, rejection)
 }
@@ -152,44 +184,44 @@ func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 }
 
 // recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.
-func (r *Rollout) recordRehearsal(p *plan, results rehearsal.Results) error {
-	record := &state.Rehearsal{Digest: p.next.Digest, Time: now()}
+func (rs *rehearsals) recordRehearsal(p *plan, results rehearsal.Results) error {
+	record := &state.Rehearsal{Digest: p.next.Digest, Time: ledger.Now()}
 	for _, result := range results {
 		if result.Verdict == temppod.Passed {
-			r.logFor(p.next.Origin).WithField("pod", result.Pod).Info("rehearsal passed: " + result.Message)
+			ledger.WithOrigin(rs.log, p.next.Origin).WithField("pod", result.Pod).Info("rehearsal passed: " + result.Message)
 			continue
 		}
-		r.logFor(p.next.Origin).WithField("pod", result.Pod).Warn("rehearsal was inconclusive; continuing: " + result.Message)
+		ledger.WithOrigin(rs.log, p.next.Origin).WithField("pod", result.Pod).Warn("rehearsal was inconclusive; continuing: " + result.Message)
 		record.Inconclusive = append(record.Inconclusive, state.InconclusivePod{Pod: result.Pod, Reason: result.Message, Output: result.Output})
 	}
-	stored := r.Store.State()
+	stored := rs.store.State()
 	stored.Rehearsal = record
-	return r.Store.Save(stored)
+	return rs.store.Save(stored)
 }
 
 // isRehearsalBlockLifted reports whether a revision is blocked by a rehearsal that no longer applies to it.
-func (r *Rollout) isRehearsalBlockLifted(next state.Revision) bool {
-	rejection := r.Store.State().Rejection(next.Digest)
+func (rs *rehearsals) isRehearsalBlockLifted(next state.Revision) bool {
+	rejection := rs.store.State().Rejection(next.Digest)
 	if rejection == nil || !rejection.Rehearsed {
 		return false
 	}
-	return next.Source != state.SourceGit || r.skipsRehearsal(next) || slices.Contains(listOverriddenChecks(next), rejection.Check)
+	return next.Source != state.SourceGit || rs.skipsRehearsal(next) || slices.Contains(listOverriddenChecks(next), rejection.Check)
 }
 
 // LiftRehearsalBlock unblocks a revision whose rehearsal is now skipped. An override does not change the digest, so the
 // node would otherwise publish the commit that adds it as blocked.
 func (r *Rollout) LiftRehearsalBlock(next state.Revision) error {
-	if !r.isRehearsalBlockLifted(next) {
+	if !r.rehearsals.isRehearsalBlockLifted(next) {
 		return nil
 	}
-	stored := r.Store.State()
+	stored := r.store.State()
 	stored.Unblock(next.Digest)
-	return r.Store.Save(stored)
+	return r.store.Save(stored)
 }
 
 // rehearsalWarnings reports the Pods whose last rehearsal was inconclusive.
-func (r *Rollout) rehearsalWarnings() (warnings []state.Warning) {
-	last := r.Store.State().Rehearsal
+func (rs *rehearsals) rehearsalWarnings() (warnings []state.Warning) {
+	last := rs.store.State().Rehearsal
 	if last == nil || time.Since(last.Time).Abs() > rehearsalWarningDuration {
 		return nil
 	}
@@ -204,22 +236,18 @@ func (r *Rollout) rehearsalWarnings() (warnings []state.Warning) {
 
 // RemoveRehearsalLeftovers removes the temporary Pods of a rehearsal whose process was killed. It ignores holds, because
 // these Pods belong to no revision.
-func (r *Rollout) RemoveRehearsalLeftovers() {
-	if r.Rehearser != nil {
-		r.Rehearser.RemoveLeftovers()
-	}
-}
+func (r *Rollout) RemoveRehearsalLeftovers() { r.rehearsals.rehearser.RemoveLeftovers() }
 
 // Rehearse pulls the images of a revision and rehearses it, regardless of holds, maintenance windows and other nodes. It
 // records nothing.
 func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (rehearsal.Results, error) {
-	p := r.planChange(next, Options{})
+	p := r.planner.planChange(next, Standalone())
 	if p.err != nil {
 		return nil, p.err
 	}
 	change := p.rehearsalChange()
-	if err := r.Node.Pull(ctx, slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !temppod.HasTest(m) })); err != nil {
+	if err := r.node.Pull(ctx, slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !temppod.HasTest(m) })); err != nil {
 		return nil, err
 	}
-	return r.runRehearsal(ctx, change)
+	return r.rehearsals.runRehearsal(ctx, change)
 }

@@ -53,6 +53,7 @@ func testWithRehearsals(t *testing.T, test func(*testing.T, rehearsingMachine)) 
 			VolumesDir: filepath.Join(t.TempDir(), "volumes"),
 			Heartbeat:  func() {},
 		}}
+		m.rebuild()
 		m.mustApply(checkedWeb(t, "c1", ""), lifecycle.Confirmed)
 		test(t, m)
 	})
@@ -139,7 +140,7 @@ func TestRollout_SkipsTheRehearsalWithThePrintedOverride(t *testing.T) {
 			t.Fatalf("overrides = %v, want one that released agents accept", next.Overrides)
 		}
 
-		if preview, err := m.Preview(t.Context(), next, m.Options); err != nil || preview.Outcome != "" || len(preview.Warnings) > 0 {
+		if preview, err := m.Preview(t.Context(), next, m.LeaveDrift); err != nil || preview.Outcome != "" || len(preview.Warnings) > 0 {
 			t.Errorf("preview = %+v, %v; want no objection and no warning", preview, err)
 		}
 		m.mustApply(next, lifecycle.Confirmed)
@@ -209,6 +210,7 @@ func TestRollout_RehearsesOnDemandWithoutRecording(t *testing.T) {
 		t.Run(string(want), func(t *testing.T) {
 			testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
 				m.SkipRehearsals = true
+				m.rebuild()
 				m.holdNode()
 				before := readTree(t, m.state)
 				results, err := m.Rehearse(t.Context(), opensIn(t, 5, checkedWeb(t, "c2", behavior)))

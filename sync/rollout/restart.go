@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -32,13 +32,13 @@ type Restart struct {
 // Restart replaces Pods with identical ones, in wave order and with the safeguards of an update. There is nothing to roll
 // back to, so a Pod that does not become healthy leaves the node degraded. No revision is blocked.
 func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (lifecycle.Outcome, error) {
-	defer r.waiter().useStandInCheck(o)()
-	p, err := r.planRestart(restart, o)
+	defer r.waiter.useCaller(o.Caller)()
+	p, err := r.planner.planRestart(restart, o)
 	if err != nil {
 		return lifecycle.Failed, err
 	}
-	var t *transaction
-	if err = runChecks(ctx, p, r.restartChecks(p)); err == nil {
+	var t *ledger.Change
+	if err = runChecks(ctx, p, r.preflight.restartChecks(p)); err == nil {
 		t, err = r.beginChange(ctx, p)
 	}
 	if preflightErr, ok := errors.AsType[*PreflightError](err); ok {
@@ -54,16 +54,16 @@ func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (life
 }
 
 // planRestart returns a plan for the confirmed revision in which the selected Pods count as outdated.
-func (r *Rollout) planRestart(restart Restart, o Options) (*plan, error) {
-	owned, err := r.ledger().ownedRevision()
+func (pl *planner) planRestart(restart Restart, o Options) (*plan, error) {
+	owned, err := pl.ledger.OwnedRevision()
 	if err != nil {
 		return nil, err
 	}
-	scan, err := r.Dir.Scan()
+	scan, err := pl.dir.Scan()
 	if err != nil {
 		return nil, err
 	}
-	active := activeManifests(scan, owned.Manifests, false)
+	active := manifestset.Active(scan, owned.Manifests, false)
 	selected := slices.DeleteFunc(slices.Clone(active), func(m render.Manifest) bool {
 		return len(restart.Pods) > 0 && !slices.Contains(restart.Pods, m.String())
 	})
@@ -71,12 +71,12 @@ func (r *Rollout) planRestart(restart Restart, o Options) (*plan, error) {
 		return nil, ErrNothingToRestart
 	}
 	owned.Windows = restart.Windows
-	p := r.planChange(owned, o)
+	p := pl.planChange(owned, o)
 	hasDrift := len(p.changes) > 0 || len(p.manualUpgrades) > 0
 	p.kind = state.KindRestart
-	p.restart = &restartPlan{files: fileNames(selected), trigger: restart.Trigger, hasDrift: hasDrift}
+	p.restart = &restartPlan{files: manifestset.Files(selected), trigger: restart.Trigger, hasDrift: hasDrift}
 	if p.replaces != nil { // A restart that is repeated also repeats the Pods that the first attempt did not reach.
-		for _, file := range findPendingRestarts(scan, *p.replaces) {
+		for _, file := range ledger.FindPendingRestarts(scan, *p.replaces) {
 			if !slices.Contains(p.restart.files, file) {
 				p.restart.files = append(p.restart.files, file)
 			}
@@ -95,31 +95,31 @@ type restartPlan struct {
 
 // restartChecks returns the preflight checks of a restart. The guards and the rehearsal do not apply, because no manifest
 // changes.
-func (r *Rollout) restartChecks(p *plan) []preflightCheck {
+func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 	checks := slices.Concat(
-		[]preflightCheck{{run: r.checkPlan}, {run: r.checkRestartable}},
-		r.operatorChecks(),
+		[]preflightCheck{{run: pf.checkPlan}, {run: pf.checkRestartable}},
+		pf.operatorChecks(),
 		[]preflightCheck{
-			{run: r.checkKubelet, hasSideEffects: true},
-			{run: r.VolumeManager().checkSecrets},
-			{run: r.ImageManager().ensureRestartImages, hasSideEffects: true},
-			{run: r.checkQuorum, hasSideEffects: true},
-			{run: r.checkPeers, hasSideEffects: true},
-			{run: r.findLeaders, hasSideEffects: true},
-			{run: r.awaitTimeSlice, hasSideEffects: true},
+			{run: pf.checkKubelet, hasSideEffects: true},
+			{run: pf.checkSecrets},
+			{run: pf.ensureRestartImages, hasSideEffects: true},
+			{run: pf.checkQuorum, hasSideEffects: true},
+			{run: pf.checkPeers, hasSideEffects: true},
+			{run: pf.findLeaders, hasSideEffects: true},
+			{run: pf.awaitTimeSlice, hasSideEffects: true},
 		},
 	)
 	if p.replaces == nil { // A node whose restart has failed keeps its slot, and may be the reason why none is available.
 		checks = append(checks,
-			preflightCheck{run: r.checkNoPeerIsGone, hasSideEffects: true},
-			preflightCheck{run: r.acquireRestartSlot, hasSideEffects: true},
+			preflightCheck{run: pf.checkNoPeerIsGone, hasSideEffects: true},
+			preflightCheck{run: pf.acquireRestartSlot, hasSideEffects: true},
 		)
 	}
-	return append(checks, preflightCheck{run: r.recheckDirectory, hasSideEffects: true})
+	return append(checks, preflightCheck{run: pf.recheckDirectory, hasSideEffects: true})
 }
 
 // checkRestartable delays a restart during any other change, and while there is drift, which the restart would undo.
-func (r *Rollout) checkRestartable(_ context.Context, p *plan) error {
+func (pf *preflight) checkRestartable(_ context.Context, p *plan) error {
 	switch {
 	case p.replaces != nil && (p.replaces.Kind != state.KindRestart || p.replaces.Problem() == ""):
 		return newWaitError(lifecycle.CheckRestartable, "the restart is waiting until the change to revision "+p.replaces.To.Short()+" has finished")
@@ -129,23 +129,13 @@ func (r *Rollout) checkRestartable(_ context.Context, p *plan) error {
 	return nil
 }
 
-// ensureRestartImages pulls the images of the Pods, because the kubelet may have to. It leaves the backoff of the desired
-// revision alone.
-func (i ImageManager) ensureRestartImages(ctx context.Context, p *plan) (err error) {
-	i.waiter.runBlocking(ctx, func() { err = i.node.Pull(ctx, p.writtenManifests()) })
-	if err != nil {
-		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckImages, RetryAt: time.Now().Add(maxPullBackoff), Reason: "the restart is waiting for an image: " + err.Error()}}
-	}
-	return nil
-}
-
 // checkNoPeerIsGone keeps a failed restart from spreading, even among nodes without rollout slots. Unlike a commit, a
 // restart cannot be the fix for another node, so it does not stop waiting for a peer.
-func (r *Rollout) checkNoPeerIsGone(ctx context.Context, p *plan) error {
-	if p.shouldSkipPeers() || !slices.ContainsFunc(p.changes, isAPIServerStop) {
+func (pf *preflight) checkNoPeerIsGone(ctx context.Context, p *plan) error {
+	if p.Caller.IsAlone() || !slices.ContainsFunc(p.changes, isAPIServerStop) {
 		return nil
 	}
-	gone, err := r.gate().ListGonePeers(ctx, p.next.Manifests.ListPods())
+	gone, err := pf.gate.ListGonePeers(ctx, p.next.Manifests.ListPods())
 	if err != nil || len(gone) == 0 {
 		return err
 	}
@@ -154,29 +144,16 @@ func (r *Rollout) checkNoPeerIsGone(ctx context.Context, p *plan) error {
 }
 
 // acquireRestartSlot is like acquireSlot, but ignores whether other nodes have refused a commit.
-func (r *Rollout) acquireRestartSlot(ctx context.Context, p *plan) error {
-	if !p.needsSlot(r.Store) {
+func (pf *preflight) acquireRestartSlot(ctx context.Context, p *plan) error {
+	if !p.needsSlot(pf.store) {
 		return nil
 	}
-	return p.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange))
-}
-
-// findPendingRestarts returns the files of the Pods that a change has yet to restart. Every write gets a new attempt
-// number, so the manifest directory shows how far the change has come.
-func findPendingRestarts(scan manifestdir.Scan, change state.Transaction) []string {
-	if len(change.RestartFiles) == 0 {
-		return nil
-	}
-	installed := scan.Pods()
-	return slices.DeleteFunc(slices.Clone(change.RestartFiles), func(file string) bool {
-		m := installed.Of(file)
-		return m == nil || m.Stamp.Attempt > change.Attempt
-	})
+	return p.Fleet.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange))
 }
 
 // OwnsPod reports whether perch owns the Pod with the given namespace/name, and can therefore restart it.
 func (r *Rollout) OwnsPod(pod string) bool {
-	owned, err := r.ledger().ownedRevision()
+	owned, err := r.ledger.OwnedRevision()
 	return err == nil && slices.ContainsFunc(owned.Manifests, func(m render.Manifest) bool { return m.String() == pod })
 }
 

@@ -21,7 +21,7 @@ import (
 
 func (m *machine) restartPods(restart rollout.Restart, want lifecycle.Outcome) error {
 	m.t.Helper()
-	outcome, err := m.Restart(m.t.Context(), restart, m.Options)
+	outcome, err := m.Restart(m.t.Context(), restart, m.options())
 	if outcome != want {
 		m.t.Fatalf("outcome %s, want %s (%v)", outcome, want, err)
 	}
@@ -86,7 +86,7 @@ func TestRestart_ResumesWithTheRemainingPods(t *testing.T) {
 		}
 		return context.Cause(ctx)
 	}
-	if outcome, _ := m.Restart(ctx, rollout.Restart{}, m.Options); outcome != lifecycle.Interrupted {
+	if outcome, _ := m.Restart(ctx, rollout.Restart{}, m.options()); outcome != lifecycle.Interrupted {
 		t.Fatalf("outcome %s, want Interrupted", outcome)
 	}
 	m.wantReplaced("etcd", "kube-apiserver")

@@ -1,42 +1,34 @@
 package rollout
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"time"
 
-	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/kubelet"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
-)
-
-const (
-	// maxReachabilityAttempts is how often a rollback tries to reach the node, because a single response may be late.
-	maxReachabilityAttempts   = 3
-	reachabilityRetryInterval = 2 * time.Second
 )
 
 // startRollback records the decision to roll back, and whether the revision is to blame. Only a failed health check
 // counts against the revision. A full disk, an unavailable registry, an unresponsive kubelet or a crashing agent does not.
-func (r *Rollout) startRollback(t *transaction, cause error) {
+func (r *Rollout) startRollback(t *ledger.Change, cause error) {
 	var unhealthyErr *health.UnhealthyError
 	t.Rollback = &state.Rollback{
 		Reason:    cause.Error(),
 		Blamed:    errors.As(cause, &unhealthyErr) && !unhealthyErr.IsExternal,
-		Blameless: errors.As(cause, new(*blamelessError)),
-		Attempt:   r.Store.State().Attempt,
-		Time:      now(),
+		Blameless: errors.As(cause, new(*ledger.BlamelessError)),
+		Attempt:   r.store.State().Attempt,
+		Time:      ledger.Now(),
 	}
 	if unhealthyErr != nil {
 		t.Rollback.Reason = withOutputHint(t.Rollback.Reason, unhealthyErr.Output)
 		t.Rollback.Output = unhealthyErr.Output
 	}
-	r.logFor(t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
-	if err := r.ledger().saveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
-		r.Log.WithError(err).Error("failed to record the rollback; continuing")
+	ledger.WithOrigin(r.log, t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
+	if err := r.ledger.SaveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
+		r.log.WithError(err).Error("failed to record the rollback; continuing")
 	}
 }
 
@@ -48,105 +40,23 @@ func withOutputHint(reason, output string) string {
 	return reason + " (`perch status` on the node shows its output)"
 }
 
-// blamelessError is a reason for a rollback that does not count against the revision.
-type blamelessError struct{ reason string }
-
-func (e *blamelessError) Error() string { return e.reason }
-
 // RollBack marks the change in progress for rollback at an operator's request, which does not count against its revision.
 // It returns false if no change is moving forward. The caller must then call Resume to perform the rollback.
 func (r *Rollout) RollBack(reason string) (bool, error) {
-	change := r.ledger().openChange()
+	change := r.ledger.OpenChange()
 	if change == nil || change.IsRollingBack() {
 		return false, nil
 	}
-	t := &transaction{Transaction: *change}
-	if err := r.ledger().loadManifests(t); err != nil {
+	t := &ledger.Change{Transaction: *change}
+	if err := r.ledger.LoadManifests(t); err != nil {
 		return false, err
 	}
-	if !r.ledger().canRollBack(t) {
+	if !r.ledger.CanRollBack(t) {
 		return false, fmt.Errorf("revision %s cannot be rolled back: there is no revision to roll back to", t.To.Short())
 	}
-	t.Rollback = &state.Rollback{Reason: reason, Blameless: true, Attempt: r.Store.State().Attempt, Time: now()}
-	r.logFor(t.To).Warn("rolling back: " + reason)
-	return true, r.ledger().saveChange(t)
-}
-
-// restoreOldRevision installs the old revision, but keeps concurrent manual upgrades, an etcd whose data may have
-// been migrated or moved, and encryption that has served. If that leaves nothing to roll back, the transaction is no longer marked for rollback.
-func (r *Rollout) restoreOldRevision(ctx context.Context, t *transaction) error {
-	for {
-		r.adoptConcurrentUpgrades(t)
-		err := r.installRollbackTarget(ctx, t)
-		if ctx.Err() != nil {
-			return err
-		}
-		isPinned := err != nil && (errors.Is(err, errPodPinned) || r.etcd().pinUpgradedEtcd(ctx, t))
-		if !t.IsRollingBack() {
-			return err
-		}
-		if !isPinned && len(r.findConcurrentUpgrades(t)) == 0 {
-			return err
-		}
-	}
-}
-
-// installRollbackTarget writes every manifest of the old revision, even if an early Pod does not become healthy. Health
-// checks between writes are useless while the kubelet is down or cannot terminate Pods. In that case all files are written
-// at once, so that the kubelet finds them when it starts.
-func (r *Rollout) installRollbackTarget(ctx context.Context, t *transaction) error {
-	unobservableErr := r.checkObservable(ctx, t.from)
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return r.installWithStandIns(ctx, installation{
-		transaction:      t,
-		set:              t.from,
-		leftover:         t.removableManifests(t.to, t.replaced),
-		baseAttempt:      t.Rollback.Attempt,
-		hasTimedOut:      t.Rollback.DegradedReason != "",
-		mayBeTerminating: t.isResumed,
-		exemptFiles:      t.findExemptFiles(),
-		unobservableErr:  unobservableErr,
-	})
-}
-
-// checkObservable returns an error if the node's health cannot be checked, or its kubelet cannot terminate Pods.
-func (r *Rollout) checkObservable(ctx context.Context, inPlace render.Manifests) error {
-	for attempt := 1; ; attempt++ {
-		err := r.Node.CheckReachable(ctx, inPlace)
-		isConclusive := err == nil || errors.Is(err, health.ErrKubeletInitializing)
-		if isConclusive || attempt == maxReachabilityAttempts {
-			return err
-		}
-		if !wait.Sleep(ctx, reachabilityRetryInterval) {
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// restartStuckKubelet restarts a kubelet that has started without its API server, at most once per change. Such a kubelet
-// terminates no Pods (pkg/kubelet/kubelet.go, deletePod), so a broken API server would keep its successor from ever
-// starting. After the restart the kubelet reads the good manifest. Restarting the kubelet does not affect running Pods.
-func (r *Rollout) restartStuckKubelet(ctx context.Context, t *transaction, unobservableErr error) error {
-	if !errors.Is(unobservableErr, health.ErrKubeletInitializing) || t.Rollback.KubeletRestarted {
-		return nil
-	}
-	if len(r.RestartKubeletCommand) == 0 { // The error of the health check explains the manual steps.
-		return nil
-	}
-	if ctx.Err() != nil {
-		return nil //nolint:nilerr // The next process restarts the kubelet.
-	}
-	t.Rollback.KubeletRestarted = true
-	if err := r.ledger().saveChange(t); err != nil {
-		r.Log.WithError(err).Error("failed to record the kubelet restart; restarting it anyway")
-	}
-	r.logFor(t.From).Warn("restarting the kubelet: it started without its API server and cannot terminate the old Pod")
-	if err := kubelet.Restart(ctx, r.RestartKubeletCommand); err != nil {
-		return fmt.Errorf("restart the kubelet: %w; restart it manually so that it starts the restored manifests", err)
-	}
-	return nil
+	t.Rollback = &state.Rollback{Reason: reason, Blameless: true, Attempt: r.store.State().Attempt, Time: ledger.Now()}
+	ledger.WithOrigin(r.log, t.To).Warn("rolling back: " + reason)
+	return true, r.ledger.SaveChange(t)
 }
 
 // RollbackInfo is a read-only view of a change that is being rolled back, and of the state when the rollback began.
@@ -163,7 +73,7 @@ func (r *Rollout) ActiveRollback() *RollbackInfo { return r.activeRollback.Load(
 
 // HasManifest reports whether a manifest belongs to either end of the change, in which case its images were already pulled.
 func (i *RollbackInfo) HasManifest(manifest render.Manifest) bool {
-	return containsManifest(i.from, manifest) || containsManifest(i.to, manifest)
+	return manifestset.Contains(i.from, manifest) || manifestset.Contains(i.to, manifest)
 }
 
 // CanBeReplacedBy reports whether the rollback should be aborted in favor of a revision. The revision must differ from
@@ -177,15 +87,15 @@ func (i *RollbackInfo) CanBeReplacedBy(next state.Revision) bool {
 	if i.State.Rejection(next.Digest) != nil {
 		return false
 	}
-	return next.Source == state.SourceOperator || i.State.Deferral(next.Digest, now()) == nil
+	return next.Source == state.SourceOperator || i.State.Deferral(next.Digest, ledger.Now()) == nil
 }
 
 // isHeld reports whether a hold would delay a revision.
 func (i *RollbackInfo) isHeld(next state.Revision) bool {
 	holds := i.readHolds()
 	var affected []string
-	for _, manifest := range union(next.Manifests, i.from, i.to) {
-		isUnchanged := containsManifest(next.Manifests, manifest) && containsManifest(i.from, manifest) && containsManifest(i.to, manifest)
+	for _, manifest := range manifestset.Union(next.Manifests, i.from, i.to) {
+		isUnchanged := manifestset.Contains(next.Manifests, manifest) && manifestset.Contains(i.from, manifest) && manifestset.Contains(i.to, manifest)
 		if !isUnchanged {
 			affected = append(affected, manifest.String())
 		}

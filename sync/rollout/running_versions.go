@@ -9,16 +9,16 @@ import (
 
 // runningVersions queries each installed etcd and API server whose image has no version tag, and returns their versions
 // keyed by image.
-func (r *Rollout) runningVersions(ctx context.Context, inPlace render.Manifests) map[string]string {
+func (pf *preflight) runningVersions(ctx context.Context, inPlace render.Manifests) map[string]string {
 	versions := map[string]string{}
 	for _, manifest := range inPlace {
 		for _, component := range controlplane.Detect(manifest.Pod) {
 			if component.Version() != nil {
 				continue
 			}
-			version, err := r.queryVersion(ctx, manifest, component.Name)
+			version, err := pf.queryVersion(ctx, manifest, component.Name)
 			if err != nil {
-				r.Log.WithError(err).WithField("pod", manifest.String()).Debug("the running version is unknown, so the version guards skip this Pod")
+				pf.log.WithError(err).WithField("pod", manifest.String()).Debug("the running version is unknown, so the version guards skip this Pod")
 			}
 			if version != "" {
 				versions[component.Container.Image] = version
@@ -29,12 +29,12 @@ func (r *Rollout) runningVersions(ctx context.Context, inPlace render.Manifests)
 }
 
 // queryVersion returns the version that a component reports, or an empty string if it cannot be queried.
-func (r *Rollout) queryVersion(ctx context.Context, manifest render.Manifest, component string) (string, error) {
+func (pf *preflight) queryVersion(ctx context.Context, manifest render.Manifest, component string) (string, error) {
 	switch {
 	case component == controlplane.APIServer:
-		return r.Node.APIServerVersion(ctx, manifest)
-	case component == controlplane.Etcd && r.Etcd != nil && r.Etcd.RunningVersion != nil:
-		return r.Etcd.RunningVersion(ctx, manifest)
+		return pf.node.APIServerVersion(ctx, manifest)
+	case component == controlplane.Etcd:
+		return pf.member.RunningVersion(ctx, manifest)
 	default:
 		return "", nil
 	}

@@ -35,6 +35,7 @@ func TestRollout_AsksPinnedComponentsForTheirVersions(t *testing.T) {
 	t.Run("the API server", func(t *testing.T) {
 		m := newMachine(t)
 		m.Node = versionedNode{m.Node, "v1.36.5"}
+		m.rebuild()
 		m.apply(revision("c1", "kube-apiserver=api@sha256:01"), lifecycle.Confirmed)
 		has(t, m.apply(revision("c2", "kube-apiserver="+api38), lifecycle.Refused), "VersionSkew: kube-system/kube-apiserver 1.36.5 -> 1.38.0")
 		m.apply(revision("c3", "kube-apiserver=api@sha256:02"), lifecycle.Confirmed)

@@ -10,6 +10,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/stopgate"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -22,48 +24,39 @@ const (
 	skewWarningTTL = time.Hour
 )
 
-// skewState holds the warnings of the last check of the version skew across the cluster.
-type skewState struct {
+// SkewChecker compares the versions and keys of this node's control plane with those on other nodes.
+type SkewChecker struct {
+	kubelet guard.Node
+	cluster stopgate.Cluster
+	store   *state.Store
+	ledger  *ledger.Ledger
+	volumes *volumes.Dir
+
+	// warnings holds the warnings of the last check across the cluster, which was at checkedAt.
 	warnings  []lifecycle.Advice
 	checkedAt time.Time
 }
 
-// SkewChecker compares the versions and keys of this node's control plane with those on other nodes.
-type SkewChecker struct {
-	*skewState
-	kubelet guard.Node
-	cluster stopgate.Cluster
-	store   *state.Store
-	ledger  ledger
-	// volumes is nil if no Pod can mount a ConfigMap or a Secret.
-	volumes *volumes.Dir
-}
-
-// SkewChecker returns the component that compares this node with the others.
-func (r *Rollout) SkewChecker() SkewChecker {
-	return SkewChecker{skewState: &r.skewState, kubelet: r.KubeletConfig, cluster: r.Cluster, store: r.Store, ledger: r.ledger(), volumes: r.Volumes.Dir}
-}
-
 // checkClusterSkew delays a change to a minor version that would worsen the skew with other nodes. It comes before the
 // request for a slot, so that a waiting node does not hold up the nodes that it is waiting for.
-func (s SkewChecker) checkClusterSkew(ctx context.Context, p *plan) error {
+func (s *SkewChecker) checkClusterSkew(ctx context.Context, p *plan) error {
 	return s.checkSkewWithin(ctx, p, skewRetryInterval)
 }
 
 // recheckClusterSkew repeats the check with current data once the node holds a slot. If two nodes have acquired slots
 // concurrently, at least one of them sees the other's desired versions.
-func (s SkewChecker) recheckClusterSkew(ctx context.Context, p *plan) error {
+func (s *SkewChecker) recheckClusterSkew(ctx context.Context, p *plan) error {
 	return s.checkSkewWithin(ctx, p, 0)
 }
 
-func (s SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.Duration) error {
+func (s *SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.Duration) error {
 	if err := s.checkClusterDowngrade(ctx, p, maxAge); err != nil {
 		return err
 	}
 	if err := s.checkKeys(ctx, p, maxAge); err != nil {
 		return err
 	}
-	if p.ReadVersions == nil || !p.needsSlot(s.store) {
+	if !p.needsSlot(s.store) {
 		return nil
 	}
 	change := guard.ClusterChange{Before: s.describeVersions(p.inPlace), After: s.describeVersions(p.resultingManifests()), GroupIndex: p.next.Place.Index}
@@ -71,11 +64,12 @@ func (s SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.D
 		return nil
 	}
 	var err error
-	if change.Others, err = p.ReadVersions(ctx, maxAge); err != nil {
+	if change.Others, err = p.Fleet.ReadVersions(ctx, maxAge); err != nil {
 		return newReadVersionsError(p, err)
 	}
 	verdict := guard.CheckCluster(change)
-	*s.skewState = skewState{warnings: verdict.Warnings, checkedAt: time.Now()}
+	s.warnings = verdict.Warnings
+	s.checkedAt = time.Now()
 	if err := p.checkObjections(verdict.Refusals...); err != nil {
 		return newRefusalError(lifecycle.CheckGuard, err)
 	}
@@ -92,7 +86,7 @@ func (s SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.D
 
 // checkClusterDowngrade refuses a downgrade of the API server that the state of another API server rules out. It also
 // applies to changes that need no slot. Those may be urgent, so a cluster that does not respond does not delay them.
-func (s SkewChecker) checkClusterDowngrade(ctx context.Context, p *plan, maxAge time.Duration) error {
+func (s *SkewChecker) checkClusterDowngrade(ctx context.Context, p *plan, maxAge time.Duration) error {
 	if p.from.Digest == p.next.Digest || p.isPutBack() {
 		return nil
 	}
@@ -104,11 +98,9 @@ func (s SkewChecker) checkClusterDowngrade(ctx context.Context, p *plan, maxAge 
 	if !change.IsDowngrade() {
 		return nil
 	}
-	if p.ReadVersions != nil {
-		var err error
-		if change.Others, err = p.ReadVersions(ctx, maxAge); err != nil && p.needsSlot(s.store) {
-			return newReadVersionsError(p, err)
-		}
+	var err error
+	if change.Others, err = p.Fleet.ReadVersions(ctx, maxAge); err != nil && p.needsSlot(s.store) {
+		return newReadVersionsError(p, err)
 	}
 	// The API servers themselves cover the nodes that publish nothing, and fleets without access to the Kubernetes API.
 	if s.cluster.Peers != nil {
@@ -132,7 +124,7 @@ func newSkewWaitError(p *plan, reason string) error {
 	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckSkew, Reason: reason, RetryAt: time.Now().Add(skewRetryInterval)}}
 }
 
-func (s SkewChecker) skewWarnings() []state.Warning {
+func (s *SkewChecker) skewWarnings() []state.Warning {
 	if time.Since(s.checkedAt) > skewWarningTTL {
 		return nil
 	}
@@ -141,9 +133,9 @@ func (s SkewChecker) skewWarnings() []state.Warning {
 
 // PublishedVersions returns the versions that other nodes check their changes against, given the manifest directory and
 // the desired manifests. It returns nil for a node that has never had such a component.
-func (s SkewChecker) PublishedVersions(inPlace, desired render.Manifests) *guard.NodeVersions {
+func (s *SkewChecker) PublishedVersions(inPlace, desired render.Manifests) *guard.NodeVersions {
 	stored := s.store.State()
-	versions := &guard.NodeVersions{Running: s.describeVersions(inPlace), Desired: s.describeVersions(union(desired, inPlace)), Highest: stored.HighestKubernetes}
+	versions := &guard.NodeVersions{Running: s.describeVersions(inPlace), Desired: s.describeVersions(manifestset.Union(desired, inPlace)), Highest: stored.HighestKubernetes}
 	versions.HighestMinCompatibility = stored.HighestMinCompatibility
 	versions.Keys = s.summarizeKeys(inPlace)
 	if stored.InProgress == nil {
@@ -157,19 +149,19 @@ func (s SkewChecker) PublishedVersions(inPlace, desired render.Manifests) *guard
 }
 
 // describeVersions omits stand-ins, which run only while the API server is down.
-func (s SkewChecker) describeVersions(set render.Manifests) guard.Versions {
-	return guard.DescribeVersions(withoutFilesOf(set, filterStandIns(set)), s.kubelet.Name, func(m render.Manifest, client controlplane.Component) string {
+func (s *SkewChecker) describeVersions(set render.Manifests) guard.Versions {
+	return guard.DescribeVersions(manifestset.WithoutFilesOf(set, manifestset.StandIns(set)), s.kubelet.Name, func(m render.Manifest, client controlplane.Component) string {
 		return controlplane.ReadClientServer(m.Pod, client)
 	})
 }
 
 // highestKubernetes returns the highest effective version of an API server that the node has confirmed or adopted.
-func (s SkewChecker) highestKubernetes(p *plan) string {
+func (s *SkewChecker) highestKubernetes(p *plan) string {
 	return guard.NewerMinor(s.store.State().HighestKubernetes, guard.DescribeVersions(p.from.Manifests, "", nil).APIServer)
 }
 
 // highestMinCompatibility returns the highest --min-compatibility-version of an API server that the node has confirmed or
 // adopted.
-func (s SkewChecker) highestMinCompatibility(p *plan) string {
+func (s *SkewChecker) highestMinCompatibility(p *plan) string {
 	return guard.NewerMinor(s.store.State().HighestMinCompatibility, guard.DescribeVersions(p.from.Manifests, "", nil).MinCompatibility)
 }

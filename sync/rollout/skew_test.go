@@ -123,7 +123,7 @@ func TestRollout_RemembersMinCompatibilityVersion(t *testing.T) {
 	m.stop()
 	m.start()
 	has(t, m.apply(newAPIServerRevision(t, "c3", "v1.36.3"), lifecycle.Refused), "kube-apiserver 1.36 after --min-compatibility-version=1.37")
-	if got := m.SkewChecker().PublishedVersions(withoutFlag.Manifests, nil).HighestMinCompatibility; got != "1.37" {
+	if got := m.Skew().PublishedVersions(withoutFlag.Manifests, nil).HighestMinCompatibility; got != "1.37" {
 		t.Errorf("the node publishes the minimum compatibility version %q, want 1.37", got)
 	}
 }
@@ -145,5 +145,6 @@ func (m *machine) addPeers(t *testing.T, response string) {
 	}
 	client := etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: members.Connect(0)})
 	m.Cluster.Peers = peers.New(peers.Config{Etcd: client, Transport: versionServers(response), File: filepath.Join(t.TempDir(), "peers.json")})
+	m.rebuild()
 	time.Sleep(time.Minute) // The members start.
 }

@@ -26,41 +26,40 @@ type fleetRefusal struct {
 }
 
 // acquireSlot delays a change until the node holds a rollout slot.
-func (r *Rollout) acquireSlot(ctx context.Context, p *plan) error {
-	if !p.needsSlot(r.Store) {
+func (pf *preflight) acquireSlot(ctx context.Context, p *plan) error {
+	if !p.needsSlot(pf.store) {
 		return nil
 	}
-	return r.queryFleet(ctx, p, func() error { return p.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
+	return pf.queryFleet(ctx, p, func() error { return p.Fleet.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
 }
 
 // checkNotBlockedByFleet refuses a fix that another node has blocked. For an update, acquireSlot makes that check.
-func (r *Rollout) checkNotBlockedByFleet(ctx context.Context, p *plan) error {
-	if p.CheckFix == nil || p.replaces == nil {
+func (pf *preflight) checkNotBlockedByFleet(ctx context.Context, p *plan) error {
+	if !p.Fleet.HasSlots() || p.replaces == nil {
 		return nil
 	}
-	if p.isHeldAtTarget(r.Store) {
+	if p.isHeldAtTarget(pf.store) {
 		return nil
 	}
-	return r.queryFleet(ctx, p, func() error { return p.CheckFix(ctx, p.next) })
+	return pf.queryFleet(ctx, p, func() error { return p.Fleet.CheckFix(ctx, p.next) })
 }
 
 // recheckFleet asks the other nodes again if a poll, a rehearsal, a snapshot or a wait has outlasted their approval. A node
 // that changes at the same time may have blocked the commit since, or an operator may have paused the rollout.
-func (r *Rollout) recheckFleet(ctx context.Context, p *plan) error {
+func (pf *preflight) recheckFleet(ctx context.Context, p *plan) error {
 	if p.fleetApprovedAt.IsZero() || time.Since(p.fleetApprovedAt) < fleetApprovalLifetime {
 		return nil
 	}
-	if err := r.checkNotBlockedByFleet(ctx, p); err != nil {
+	if err := pf.checkNotBlockedByFleet(ctx, p); err != nil {
 		return err
 	}
-	return r.acquireSlot(ctx, p)
+	return pf.acquireSlot(ctx, p)
 }
 
 // needsSlot reports whether a change needs a rollout slot. A change to the revision that an operator holds the node at
 // never does, even if it comes from Git.
 func (p *plan) needsSlot(store *state.Store) bool {
-	hasSlots := p.AcquireSlot != nil
-	return hasSlots && p.policy().needsSlot && !p.isHeldAtTarget(store)
+	return p.Fleet.HasSlots() && p.policy().NeedsSlot && !p.isHeldAtTarget(store)
 }
 
 // DependsOnOtherNodes reports whether a revision is waiting for a rollout slot, for etcd or for other nodes.
@@ -69,9 +68,9 @@ func DependsOnOtherNodes(w state.Wait) bool {
 }
 
 // queryFleet calls query, unless other nodes have recently refused the same commit.
-func (r *Rollout) queryFleet(ctx context.Context, p *plan, query func() error) error {
-	if r.fleetRefusal.commit == p.next.Commit && time.Now().Before(r.fleetRefusal.retryAt) {
-		return r.fleetRefusal.err
+func (pf *preflight) queryFleet(ctx context.Context, p *plan, query func() error) error {
+	if pf.fleetRefusal.commit == p.next.Commit && time.Now().Before(pf.fleetRefusal.retryAt) {
+		return pf.fleetRefusal.err
 	}
 	err := query()
 	if err == nil {
@@ -81,6 +80,6 @@ func (r *Rollout) queryFleet(ctx context.Context, p *plan, query func() error) e
 	if !isRefusal || ctx.Err() != nil {
 		return err
 	}
-	r.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(lifecycle.CheckSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
-	return r.fleetRefusal.err
+	pf.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(lifecycle.CheckSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
+	return pf.fleetRefusal.err
 }

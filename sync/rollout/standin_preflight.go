@@ -8,6 +8,8 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/standins"
 	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -15,11 +17,14 @@ import (
 // normalPodRetryInterval is the delay before a waiting revision checks for a regular Pod again.
 const normalPodRetryInterval = 10 * time.Second
 
+// standInChecker compares the stand-ins of a change with the regular Pods on the node.
+type standInChecker struct{ inspector standins.Inspector }
+
 // checkStandIns delays a revision that turns a static Pod into a stand-in until a regular Pod exists, and delays the
 // reverse change until the regular Pod is gone. Otherwise the kubelet would run two conflicting Pods, or neither.
-func (s StandInManager) checkStandIns(ctx context.Context, p *plan) error {
-	standIns := filterStandIns(p.next.Manifests)
-	if len(standIns) > 0 && s.normalPods == nil {
+func (s standInChecker) checkStandIns(ctx context.Context, p *plan) error {
+	standIns := manifestset.StandIns(p.next.Manifests)
+	if len(standIns) > 0 && !standins.IsSupported(s.inspector) {
 		return newRefusalError(lifecycle.CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, but stand-ins do not work with health.mode: none; "+
 			"set health.mode: full in the agent configuration, or remove the stand-in", p.next.Short(), standIns[0]))
 	}
@@ -31,13 +36,13 @@ func (s StandInManager) checkStandIns(ctx context.Context, p *plan) error {
 	for _, change := range p.changes {
 		var err error
 		isRemoval := change.New == nil
-		hadStaticPod := change.Old != nil && !isStandIn(*change.Old)
-		hasStaticPod := !isRemoval && !isStandIn(*change.New)
+		hadStaticPod := change.Old != nil && !manifestset.IsStandIn(*change.Old)
+		hasStaticPod := !isRemoval && !manifestset.IsStandIn(*change.New)
 		switch {
 		case hadStaticPod && isRemoval:
 			err = s.checkNormalPodPresent(ctx, p, standIns, *change.Old)
 		case !hadStaticPod && hasStaticPod:
-			err = s.checkNormalPodAbsent(ctx, p, filterStandIns(p.from.Manifests), *change.New)
+			err = s.checkNormalPodAbsent(ctx, p, manifestset.StandIns(p.from.Manifests), *change.New)
 		}
 		if err != nil {
 			return err
@@ -47,27 +52,23 @@ func (s StandInManager) checkStandIns(ctx context.Context, p *plan) error {
 }
 
 // checkStandInConflicts refuses a new stand-in that conflicts with an adopted Pod or with its regular Pod.
-func (s StandInManager) checkStandInConflicts(ctx context.Context, p *plan, m render.Manifest) error {
+func (s standInChecker) checkStandInConflicts(ctx context.Context, p *plan, m render.Manifest) error {
 	found := p.inPlace.Of(m.File)
-	hasStaticPod := found != nil && !isStandIn(*found)
+	hasStaticPod := found != nil && !manifestset.IsStandIn(*found)
 	if hasStaticPod && slices.Contains(p.adopted, m.File) {
 		return newRefusalError(lifecycle.CheckStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, but perch does not manage that Pod yet; nothing was changed; "+
 			"first push its manifest as it is, then make it a stand-in in a later commit", p.next.Short(), m))
 	}
 	rule, _ := standin.RuleFor(m.Pod)
-	if len(rule.DataDirs) == 0 || containsManifest(p.from.Manifests, m) {
+	if len(rule.DataDirs) == 0 || manifestset.Contains(p.from.Manifests, m) {
 		return nil
 	}
-	facts, err := s.normalPods(ctx, rule, false)
+	facts, err := s.inspector.InspectNormalPods(ctx, rule, false)
 	if err == nil && facts.SharedDir != "" {
 		err = newRefusalError(lifecycle.CheckStandIn, fmt.Errorf("revision %s contains the stand-in %s, which %s; nothing was changed; "+
-			"give it a directory of its own, or mount the shared one read-only", p.next.Short(), m, describeSharedDirectory(rule, facts)))
+			"give it a directory of its own, or mount the shared one read-only", p.next.Short(), m, standins.DescribeSharedDirectory(rule, facts)))
 	}
 	return err
-}
-
-func describeSharedDirectory(rule standin.Rule, facts standin.Observation) string {
-	return fmt.Sprintf("writes to %s, as does the regular Pod with %s, and both run for a few seconds during each handover", facts.SharedDir, rule.Selector)
 }
 
 // findStandInRule returns the rule of the stand-in that matches a static Pod by file name or by labels.
@@ -82,12 +83,12 @@ func findStandInRule(standIns render.Manifests, static render.Manifest) (standin
 }
 
 // checkNormalPodPresent delays the removal of a static Pod in favor of a stand-in until a regular Pod exists.
-func (s StandInManager) checkNormalPodPresent(ctx context.Context, p *plan, standIns render.Manifests, removed render.Manifest) error {
+func (s standInChecker) checkNormalPodPresent(ctx context.Context, p *plan, standIns render.Manifests, removed render.Manifest) error {
 	rule, ok := findStandInRule(standIns, removed)
 	if !ok {
 		return nil
 	}
-	facts, err := s.normalPods(ctx, rule, true)
+	facts, err := s.inspector.InspectNormalPods(ctx, rule, true)
 	if err != nil || rule.HasRecovered(facts) {
 		return err
 	}
@@ -101,15 +102,15 @@ func (s StandInManager) checkNormalPodPresent(ctx context.Context, p *plan, stan
 
 // checkNormalPodAbsent delays turning a stand-in back into a static Pod until the regular Pod is gone, unless both can run
 // at the same time.
-func (s StandInManager) checkNormalPodAbsent(ctx context.Context, p *plan, standIns render.Manifests, added render.Manifest) error {
-	if s.normalPods == nil {
+func (s standInChecker) checkNormalPodAbsent(ctx context.Context, p *plan, standIns render.Manifests, added render.Manifest) error {
+	if !standins.IsSupported(s.inspector) {
 		return nil
 	}
 	rule, ok := findStandInRule(standIns, added)
 	if !ok || rule.UntilReady {
 		return nil
 	}
-	facts, err := s.normalPods(ctx, rule, false)
+	facts, err := s.inspector.InspectNormalPods(ctx, rule, false)
 	if err != nil || !facts.Active {
 		return err
 	}

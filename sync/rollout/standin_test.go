@@ -39,6 +39,7 @@ const (
 func standsInFor(t *testing.T) (*machine, *standin.Observation) {
 	m, facts := newMachine(t), &standin.Observation{}
 	m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) { return *facts, nil }
+	m.rebuild()
 	return m, facts
 }
 
@@ -97,7 +98,8 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, facts := standsInFor(t)
 		root := t.TempDir()
-		m.Volumes = rollout.Volumes{Dir: volumes.New(root)}
+		m.Volumes = volumes.New(root)
+		m.rebuild()
 		folder := configmap.Directory{Files: []configmap.File{{Path: "Corefile", Mode: 0o644, Data: []byte(".:53 {}")}}}
 		file := filepath.Join(root, folder.Digest(), "Corefile")
 		next := withDNS(t, "c1", "dns:1", fmt.Sprintf("  annotations: {perch/stands-in-for: app=dns, %s: %q}\n# %s\n", configmap.Annotation, folder.Digest(), folder.Path()))
@@ -124,7 +126,7 @@ func TestAStandInStartsWithItsFiles(t *testing.T) {
 func (m *machine) look(want string) []state.StandIn {
 	m.t.Helper()
 	time.Sleep(20 * time.Second)
-	now := m.StandInManager().SyncStandIns(m.t.Context())
+	now := m.StandIns().Sync(m.t.Context())
 	if got := m.files(); got != want {
 		m.t.Errorf("in place %s, want %s", got, want)
 	}
@@ -170,6 +172,7 @@ func TestAStandInRunsWhileTheNormalPodCannot(t *testing.T) {
 		m.stop()
 		m.start() // the machine boots, and neither Git nor an API server is there
 		m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) { return *facts, nil }
+		m.rebuild()
 		m.look(rests)
 		m.look(rests)
 		m.look(rests)
@@ -263,7 +266,7 @@ func TestOnTheWayBackAStandInServesUntilTheNextLook(t *testing.T) {
 		t.Error(got)
 	}
 	facts.Active = true
-	m.StandInManager().SyncStandIns(t.Context())
+	m.StandIns().Sync(t.Context())
 	if got := m.files(); got != "other.yaml=o:1" {
 		t.Error(got)
 	}
@@ -307,7 +310,7 @@ func TestNoStandInStartsWhereAnOperatorWorksByHand(t *testing.T) {
 				facts.APIServerDown = true
 				for range 5 {
 					time.Sleep(20 * time.Second)
-					m.StandInManager().SyncStandIns(t.Context())
+					m.StandIns().Sync(t.Context())
 				}
 				if runs := strings.Contains(m.files(), "dns"); runs != c.runs {
 					t.Errorf("in place: %s", m.files())
@@ -332,7 +335,7 @@ func TestAStandInAndTheNormalPodDoNotWriteToOneFolder(t *testing.T) {
 	facts.SharedDir = ""
 	m.apply(next, lifecycle.Confirmed)
 	facts.SharedDir = "/var/lib/dns" // the regular Pod has changed
-	if now := m.StandInManager().SyncStandIns(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
+	if now := m.StandIns().Sync(t.Context()); len(now) != 1 || !strings.Contains(now[0].Problem, "writes to /var/lib/dns") {
 		t.Errorf("%+v", now)
 	}
 }
@@ -346,6 +349,7 @@ func TestAStopOnTheWayToAStandInIsFinishedByTheNextStart(t *testing.T) {
 				return standin.Observation{Active: true}, nil
 			}
 			m.NormalPods = there
+			m.rebuild()
 			m.apply(withDNS(t, "c1", "dns:1", ""), lifecycle.Confirmed)
 			next := revision("c2", "other="+image)
 			next.Manifests = append(next.Manifests, manifestOf(t, "dns.yaml", dns("dns:1", standsIn)))
@@ -368,6 +372,7 @@ func TestAStopOnTheWayToAStandInIsFinishedByTheNextStart(t *testing.T) {
 			m.stop()
 			m.start()
 			m.NormalPods, m.judge = there, unhealthyWith("o:bad")
+			m.rebuild()
 			wantOutcome, wantFiles := lifecycle.Confirmed, "other.yaml=o:2"
 			if image == "o:bad" {
 				wantOutcome, wantFiles = lifecycle.RolledBack, "dns.yaml=dns:1 other.yaml=o:1"

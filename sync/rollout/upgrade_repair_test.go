@@ -142,12 +142,13 @@ func TestUpgradeRepairer_RestoresAllButTheVersion(t *testing.T) {
 				m.write(c.pod+".yaml", c.edited)
 			}
 			if c.isLate {
+				m.rebuild() // The agent was stopped, so it has not seen the write.
 				m.write(c.pod+".yaml", c.written)
-				m.UpgradeRepairer().Repair()
+				m.Repairer().Repair()
 			} else {
-				m.UpgradeRepairer().Repair()
+				m.Repairer().Repair()
 				m.write(c.pod+".yaml", c.written)
-				m.UpgradeRepairer().RepairConcurrently()
+				m.Repairer().RepairConcurrently()
 			}
 			if c.want == "" {
 				c.want = c.written
@@ -164,9 +165,9 @@ func TestUpgradeRepairer_DropsTheUIDOfAnEditedFile(t *testing.T) {
 	m := newMachine(t)
 	confirmed := revisionOfText(t, "c1", "etcd", controlPlanePod("etcd", "3.6.16-0", ""))
 	m.apply(confirmed, lifecycle.Confirmed)
-	m.UpgradeRepairer().Repair()
+	m.Repairer().Repair()
 	m.write("etcd.yaml", strings.Replace(string(confirmed.Manifests[0].Update(7, "u1")), "3.6.16", "3.6.17", 1))
-	m.UpgradeRepairer().Repair()
+	m.Repairer().Repair()
 	repaired := m.read("etcd.yaml")
 	if strings.Contains(string(repaired.Data), "uid") {
 		t.Errorf("the manifest has a UID:\n%s", repaired.Data)
@@ -181,10 +182,10 @@ func TestUpgradeRepairer_LeavesAHeldPodAlone(t *testing.T) {
 	const server = "kube-apiserver"
 	m := newMachine(t)
 	m.apply(revisionOfText(t, "c1", server, controlPlanePod(server, "v1.36.3", "/a", encryptionFlag)), lifecycle.Confirmed)
-	m.UpgradeRepairer().Repair()
+	m.Repairer().Repair()
 	m.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{"kube-system/" + server: {}} })
 	m.write(server+".yaml", controlPlanePod(server, "v1.37.2", ""))
-	m.UpgradeRepairer().RepairConcurrently()
+	m.Repairer().RepairConcurrently()
 	m.wantContent(server, controlPlanePod(server, "v1.37.2", ""))
 }
 
@@ -194,9 +195,9 @@ func TestUpgradeRepairer_KeepsTheKeyOfAChangeInProgress(t *testing.T) {
 	m := newMachine(t)
 	m.apply(revisionOfText(t, "c1", server, controlPlanePod(server, "v1.36.3", "/old", encryptionFlag)), lifecycle.Confirmed)
 	upgrade := func() {
-		m.UpgradeRepairer().Repair()
+		m.Repairer().Repair()
 		m.write(server+".yaml", controlPlanePod(server, "v1.37.2", ""))
-		m.UpgradeRepairer().RepairConcurrently()
+		m.Repairer().RepairConcurrently()
 	}
 	m.judge = func(context.Context, health.DesiredState) error {
 		if m.ActiveRollback() != nil {
@@ -216,7 +217,6 @@ func TestUpgradeRepairer_KeepsTheKeyOfAChangeInProgress(t *testing.T) {
 func TestRollback_AdoptsTheRepairedManifest(t *testing.T) {
 	const server = "kube-apiserver"
 	m := newMachine(t)
-	m.RepairUpgrades = m.UpgradeRepairer().Repair
 	m.apply(revisionOfText(t, "c1", server, controlPlanePod(server, "v1.36.3", "/a", auditFlag)), lifecycle.Confirmed)
 	m.judge = func(context.Context, health.DesiredState) error {
 		if m.ActiveRollback() != nil {
@@ -233,10 +233,10 @@ func TestUpgradeRepairer_NeverUndoesTheRepairOfAnAPIServer(t *testing.T) {
 	const server = "kube-apiserver"
 	m := newMachine(t)
 	m.apply(revisionOfText(t, "c1", server, controlPlanePod(server, "v1.36.3", "/a", auditFlag)), lifecycle.Confirmed)
-	m.UpgradeRepairer().Repair()
+	m.Repairer().Repair()
 	m.write(server+".yaml", controlPlanePod(server, "v1.37.2", ""))
-	m.UpgradeRepairer().Repair()
-	m.UpgradeRepairer().UndoRepair(m.read(server + ".yaml"))
+	m.Repairer().Repair()
+	m.Repairer().UndoRepair(m.read(server + ".yaml"))
 	m.wantContent(server, controlPlanePod(server, "v1.37.2", "/a", auditFlag))
 }
 
@@ -277,11 +277,11 @@ func TestUpgradeRepairer_KeepsEtcdOnItsData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			m.apply(revisionOfText(t, "c1", "etcd", c.confirmed), lifecycle.Confirmed)
-			m.UpgradeRepairer().Repair()
+			m.Repairer().Repair()
 			for _, text := range []string{c.edited, c.written} {
 				if text != "" {
 					m.write("etcd.yaml", text)
-					m.UpgradeRepairer().RepairConcurrently()
+					m.Repairer().RepairConcurrently()
 				}
 			}
 			m.wantContent("etcd", cmp.Or(c.want, c.written))
@@ -300,14 +300,13 @@ func TestHealthCheck_StartsAgainAfterARepair(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
-			m.RepairUpgrades = m.UpgradeRepairer().Repair
 			m.apply(revisionOfText(t, "c1", server, controlPlanePod(server, "v1.36.3", "/a", auditFlag)), lifecycle.Confirmed)
 			m.judge = func(ctx context.Context, _ health.DesiredState) error {
 				if c.repairs--; c.repairs < 0 || m.ActiveRollback() != nil {
 					return nil
 				}
 				m.write(server+".yaml", controlPlanePod(server, "v1.36.3", ""))
-				m.UpgradeRepairer().RepairConcurrently()
+				m.Repairer().RepairConcurrently()
 				if ctx.Err() == nil {
 					t.Error("the health check keeps waiting for a Pod that was replaced")
 				}

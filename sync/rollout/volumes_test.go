@@ -16,7 +16,6 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -33,7 +32,8 @@ func TestStandIn_StartFollowsDriftPolicy(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, facts := standsInFor(t)
 				root := t.TempDir()
-				m.Volumes = rollout.Volumes{Dir: volumes.New(root), ReportDrift: tc.report}
+				m.Volumes, m.ReportDrift = volumes.New(root), tc.report
+				m.rebuild()
 				folder := configmap.Directory{Files: []configmap.File{{Path: "Corefile", Mode: 0o644, Data: []byte(".:53 {}")}}}
 				next := withDNS(t, "c1", "dns:1", fmt.Sprintf("  annotations: {perch/stands-in-for: app=dns, %s: %q}\n# %s\n", configmap.Annotation, folder.Digest(), folder.Path()))
 				next.Manifests[0].Volumes = []configmap.Directory{folder}
@@ -105,7 +105,8 @@ func TestVolumes_AreRestoredWhileChangeBlocks(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMachine(t)
 				root := t.TempDir()
-				m.Volumes = rollout.Volumes{Dir: volumes.New(root)}
+				m.Volumes = volumes.New(root)
+				m.rebuild()
 				first, oldVolume := revisionWithVolume(t, "c1", "etcd:3.6.1", "old")
 				second, newVolume := revisionWithVolume(t, "c2", "etcd:3.6.2", "new")
 				m.apply(first, lifecycle.Confirmed) //nolint:errcheck // The outcome is checked.

@@ -11,12 +11,22 @@ import (
 // after every poll, so each source of warnings must be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.Warning {
 	warnings := r.peerWarnings(ctx)
-	warnings = append(warnings, r.VolumeManager().volumeWarnings()...)
-	warnings = append(warnings, r.VolumeManager().secretWarnings(next)...)
+	warnings = append(warnings, r.volumes.Warnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
-	warnings = append(warnings, r.ImageManager().ImageWarnings()...)
-	warnings = append(warnings, r.rehearsalWarnings()...)
-	warnings = append(warnings, r.SkewChecker().skewWarnings()...)
-	warnings = append(warnings, r.UpgradeRepairer().upgradeWarnings(next)...)
+	warnings = append(warnings, r.images.Warnings()...)
+	warnings = append(warnings, r.rehearsals.rehearsalWarnings()...)
+	warnings = append(warnings, r.skew.skewWarnings()...)
+	warnings = append(warnings, r.repairer.Warnings(next)...)
 	return warnings
+}
+
+func (r *Rollout) peerWarnings(ctx context.Context) []state.Warning {
+	if r.cluster.Peers == nil {
+		return nil
+	}
+	scan, err := r.dir.Scan()
+	if err != nil {
+		return nil // The sync reports this error.
+	}
+	return r.cluster.Peers.Warnings(ctx, scan.Pods().ListPods())
 }

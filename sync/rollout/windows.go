@@ -10,8 +10,8 @@ import (
 )
 
 // checkWindow delays a change until a maintenance window is open, if its policy requires one.
-func (r *Rollout) checkWindow(_ context.Context, p *plan) error {
-	needsWindow := p.policy().needsWindow && !p.next.IgnoresWindows
+func (pf *preflight) checkWindow(_ context.Context, p *plan) error {
+	needsWindow := p.policy().NeedsWindow && !p.next.IgnoresWindows
 	if _, isOpen := p.next.Windows.OpenUntil(time.Now()); isOpen || !needsWindow {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -19,9 +20,6 @@ import (
 // image that no container has used yet is always too old (pkg/kubelet/images/image_gc_manager.go, freeOldImages).
 
 const (
-	// pullRetryTimeout is how long a change retries a failed pull before it is rolled back, which restarts Pods.
-	pullRetryTimeout  = 5 * time.Minute
-	pullRetryInterval = 20 * time.Second
 	// maxCollectionsPerWrite is how often the kubelet may remove the images of one write before the change is given up.
 	maxCollectionsPerWrite = 10
 	// registryCheckTTL is how long a successful pull counts as evidence that the kubelet can reach the registry.
@@ -70,29 +68,29 @@ func (c *healthChecker) stopsWorkingPod(ctx context.Context, change manifestdir.
 // prepareForwardWrite returns nil once the first change may be written and its images are on the node. The pull comes
 // before the wait for etcd and the peers, whose result is valid only for a moment. If that wait outlasts the images, both
 // steps are repeated.
-func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecker, changes []manifestdir.Change) error {
-	t := checker.in.transaction
+func (ins *installer) prepareForwardWrite(ctx context.Context, checker *healthChecker, changes []manifestdir.Change) error {
+	t := checker.in.Change
 	change := changes[0]
 	successors := findSuccessors(changes)
 	for collections := 0; ; {
-		missing, err := r.Node.FindMissingImages(ctx, successors)
+		missing, err := ins.node.FindMissingImages(ctx, successors)
 		if err != nil || len(missing) > 0 {
-			if !r.ledger().canRollBack(t) && !checker.stopsWorkingPod(ctx, change) {
+			if !ins.ledger.CanRollBack(t) && !checker.stopsWorkingPod(ctx, change) {
 				// The Pod is down and has no alternative, so the kubelet keeps pulling, unless the Pod recovers during the wait.
-				if err := r.prepareWrite(ctx, t, change); err != nil || !checker.stopsWorkingPod(ctx, change) {
+				if err := ins.prepareWrite(ctx, checker.in, change); err != nil || !checker.stopsWorkingPod(ctx, change) {
 					return err
 				}
 			}
-			if err := r.ImageManager().pullWithRetries(ctx, t, successors); err != nil {
+			if err := ins.images.PullWithRetries(ctx, t, successors); err != nil {
 				return &missingImageError{pod: change.Pod(), cause: err}
 			}
-			missing = r.ImageManager().findImagesLeftToKubelet(ctx, successors)
+			missing = ins.images.FindImagesLeftToKubelet(ctx, successors)
 		}
 		checkedAt := time.Now()
-		if err := r.prepareWrite(ctx, t, change); err != nil {
+		if err := ins.prepareWrite(ctx, checker.in, change); err != nil {
 			return err
 		}
-		current, _ := r.Node.FindMissingImages(ctx, successors) // The health check reports an unreachable runtime.
+		current, _ := ins.node.FindMissingImages(ctx, successors) // The health check reports an unreachable runtime.
 		wasCollected := slices.ContainsFunc(current, func(m images.Missing) bool { return !slices.Contains(missing, m) })
 		isRegistryCheckStale := len(current) > 0 && time.Since(checkedAt) > registryCheckTTL
 		if !wasCollected && !isRegistryCheckStale {
@@ -107,45 +105,6 @@ func (r *Rollout) prepareForwardWrite(ctx context.Context, checker *healthChecke
 	}
 }
 
-// findImagesLeftToKubelet returns the missing images that another pull by perch would not provide. If perch pulls images,
-// an absent one is not among them: the kubelet has removed it while the others were being pulled.
-func (i ImageManager) findImagesLeftToKubelet(ctx context.Context, set render.Manifests) []images.Missing {
-	missing, _ := i.node.FindMissingImages(ctx, set) // The health check reports an unreachable runtime.
-	if i.kubeletPullsImages {
-		return missing
-	}
-	return slices.DeleteFunc(missing, func(m images.Missing) bool { return m.Cause == images.CauseAbsent })
-}
-
-// pullWithRetries pulls images during a change. A drift repair does not retry, because the next one follows soon.
-func (i ImageManager) pullWithRetries(ctx context.Context, t *transaction, set render.Manifests) error {
-	start := time.Now()
-	for {
-		var err error
-		i.waiter.runBlocking(ctx, func() { err = i.node.Pull(ctx, set) })
-		canRetry := i.ledger.canRollBack(t) && time.Since(start) < pullRetryTimeout
-		if err == nil || ctx.Err() != nil || !canRetry {
-			return err
-		}
-		i.waiter.reportProgress("retrying a failed pull: " + err.Error())
-		i.waiter.sleep(ctx, pullRetryInterval)
-	}
-}
-
-// pullWithin pulls images as a blocking step with a timeout.
-func (i ImageManager) pullWithin(ctx context.Context, timeout time.Duration, set render.Manifests) (err error) {
-	pullCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the pull timed out after %s", timeout))
-	defer cancel()
-	i.isWaitingForPull.Store(true)
-	defer i.isWaitingForPull.Store(false)
-	i.waiter.runBlocking(ctx, func() { err = i.node.Pull(pullCtx, set) })
-	return err
-}
-
-// IsWaitingForPull reports whether the goroutine that changes the node is blocked by a pull with a timeout. It is safe to
-// call from any goroutine.
-func (r *Rollout) IsWaitingForPull() bool { return r.imageState.isWaitingForPull.Load() }
-
 // errWritePostponed indicates that a rollback continues with the next write.
 var errWritePostponed = errors.New("the write is postponed until its images are on the node")
 
@@ -159,23 +118,22 @@ type postponedWrites struct {
 // prepareRollbackWrite returns nil once the first change may be written. An unhealthy Pod is restored immediately, and the
 // kubelet pulls its images. A working Pod keeps running until the images are on the node; if a short pull does not
 // provide them, the result is errWritePostponed.
-func (r *Rollout) prepareRollbackWrite(ctx context.Context, checker *healthChecker, changes []manifestdir.Change, postponed *postponedWrites) error {
-	t := checker.in.transaction
+func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthChecker, changes []manifestdir.Change, postponed *postponedWrites) error {
 	change := changes[0]
-	if err := r.prepareWrite(ctx, t, change); err != nil {
+	if err := ins.prepareWrite(ctx, checker.in, change); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(postponed.changes, func(earlier manifestdir.Change) bool { return isPrerequisite(earlier, change) }) {
 		return errWritePostponed
 	}
 	successors := findSuccessors(changes)
-	missing, _ := r.Node.FindMissingImages(ctx, successors) // An unreachable runtime must not stop a rollback.
+	missing, _ := ins.node.FindMissingImages(ctx, successors) // An unreachable runtime must not stop a rollback.
 	if len(missing) == 0 {
 		return nil
 	}
 	if checker.stopsWorkingPod(ctx, change) {
 		start := time.Now()
-		err := r.ImageManager().pullWithin(ctx, max(rollbackPullTimeout-postponed.pullTime, time.Second), successors)
+		err := ins.images.PullWithin(ctx, max(rollbackPullTimeout-postponed.pullTime, time.Second), successors)
 		postponed.pullTime += time.Since(start)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -184,20 +142,20 @@ func (r *Rollout) prepareRollbackWrite(ctx context.Context, checker *healthCheck
 			return errWritePostponed
 		}
 	}
-	return r.prepareWrite(ctx, t, change) // etcd may have migrated its data in the meantime.
+	return ins.prepareWrite(ctx, checker.in, change) // etcd may have migrated its data in the meantime.
 }
 
 // applyPostponedWrites finishes a rollback once all other Pods have been restored. If the images are still unavailable,
 // the node is degraded, and each sync tries again.
-func (r *Rollout) applyPostponedWrites(ctx context.Context, in installation, changes []manifestdir.Change, attempt int) error {
+func (ins *installer) applyPostponedWrites(ctx context.Context, in installation, changes []manifestdir.Change, attempt int) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	remaining := plan{changes: changes}
-	if err := r.ImageManager().pullWithin(ctx, postponedPullTimeout, remaining.writtenManifests()); err != nil {
-		return &missingImageError{pod: changes[0].Pod(), cause: err, isRestHealthy: r.isHealthyWithout(ctx, in, changes)}
+	if err := ins.images.PullWithin(ctx, postponedPullTimeout, remaining.writtenManifests()); err != nil {
+		return &missingImageError{pod: changes[0].Pod(), cause: err, isRestHealthy: ins.isHealthyWithout(ctx, in, changes)}
 	}
-	changes, err := r.applyChanges(ctx, in, r.newHealthChecker(in), changes, attempt)
+	changes, err := ins.applyChanges(ctx, in, ins.newHealthChecker(in), changes, attempt)
 	if err == nil && len(changes) > 0 {
 		return &missingImageError{pod: changes[0].Pod(), cause: errors.New("the image became unavailable again after it was pulled")}
 	}
@@ -205,12 +163,12 @@ func (r *Rollout) applyPostponedWrites(ctx context.Context, in installation, cha
 }
 
 // isHealthyWithout reports whether an installation is healthy, apart from the Pods of its postponed changes.
-func (r *Rollout) isHealthyWithout(ctx context.Context, in installation, postponed []manifestdir.Change) bool {
+func (ins *installer) isHealthyWithout(ctx context.Context, in installation, postponed []manifestdir.Change) bool {
 	for _, change := range postponed {
-		in.set = withoutFiles(in.set, []string{change.File})
-		in.leftover = withoutFiles(in.leftover, []string{change.File})
+		in.set = manifestset.WithoutFiles(in.set, []string{change.File})
+		in.leftover = manifestset.WithoutFiles(in.leftover, []string{change.File})
 	}
-	checker := r.newHealthChecker(in)
+	checker := ins.newHealthChecker(in)
 	return len(in.set) > 0 && checker.checkWithExemptions(ctx, health.DesiredState{Running: in.set}) == nil
 }
 

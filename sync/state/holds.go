@@ -183,3 +183,21 @@ func (h Hold) String() string {
 	}
 	return text
 }
+
+// ReleaseHint tells an operator how to end a hold on the node.
+func (h Hold) ReleaseHint() string {
+	if h.File != "" {
+		return "remove that file to continue"
+	}
+	return "run `perch release` to continue"
+}
+
+// DescribePods returns a description of the holds on the given Pods, and a hint on how to release them.
+func (h Holds) DescribePods(pods []string) (description, hint string) {
+	var descriptions, commands []string
+	for _, pod := range pods {
+		descriptions = append(descriptions, fmt.Sprintf("%s, which is %s", pod, h.Pods[pod]))
+		commands = append(commands, fmt.Sprintf("`perch release --pod %s`", pod))
+	}
+	return strings.Join(descriptions, ", and Pod "), "run " + strings.Join(commands, " and ") + " to continue"
+}

@@ -83,7 +83,7 @@ func (e *Election) HasWorkingLeader() bool {
 	return time.Since(e.lease.RenewedAt) < leaseDuration && e.lease.RenewedAt.Sub(e.lease.AcquiredAt) >= time.Minute
 }
 
-// ReadLease fakes health.Node.ReadLease.
+// ReadLease fakes health.Leases.ReadLease.
 func (k *Kubelet) ReadLease(_ context.Context, manifest render.Manifest) (health.Lease, error) {
 	e := k.Election
 	if e == nil || e.File != manifest.File {

@@ -35,7 +35,7 @@ func (k *Kubelet) NormalPodState() (facts standin.Observation, firstOutage time.
 	return standin.Observation{Active: isRunning, Ready: isRunning, APIServerDown: !isRunning && k.normalPod.isAPIServerDown}, k.normalPod.firstOutage
 }
 
-// InspectNormalPods fakes health.Node.InspectNormalPods. While the regular Pod is running, only the container runtime is needed.
+// InspectNormalPods fakes health.NormalPods.InspectNormalPods. While the regular Pod is running, only the container runtime is needed.
 func (k *Kubelet) InspectNormalPods(context.Context, standin.Rule, bool) (standin.Observation, error) {
 	facts, _ := k.NormalPodState()
 	k.mutex.Lock()

@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -24,6 +25,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -87,19 +89,8 @@ func (n *simNode) runAgent() {
 	}
 	defer assembled.Close() //nolint:errcheck // Only the lock is released.
 	p.agent = assembled.Agent
-	if w.begin.ignoresFailures[n.index] {
-		p.agent.ObservePods = nil
-		p.agent.Rollout.ReadLease = nil
-		p.agent.Fleet = ignoresRegressions{p.agent.Fleet}
-	}
-	if w.begin.plansOnAllCommits[n.index] {
-		p.agent.Poller.DescribeGraph = newReleasedDescriber(w.begin.path)
-	}
-	if w.hasSlots() && !w.begin.keen {
-		p.agent.Fleet = &asksLess{Fleet: p.agent.Fleet, node: n}
-	}
 	stopNotifications := assembled.StartNotifications(ctx, func(string) {})
-	assembled.Subscribe(p.observeStatus)
+	p.agent.Subscribe(p.observeStatus)
 
 	n.mutex.Lock()
 	n.process = p
@@ -112,6 +103,29 @@ func (n *simNode) runAgent() {
 	n.process = nil
 	n.mutex.Unlock()
 }
+
+// adjustAgent takes from an agent what the release that it stands for lacks.
+func (n *simNode) adjustAgent(r *rollout.Dependencies, a *agent.Dependencies) {
+	w := n.world
+	a.Data = agent.NoData
+	r.Etcd = unlimitedDisk{r.Etcd}
+	if w.begin.ignoresFailures[n.index] {
+		a.Node = agent.Unobserved
+		r.Leases = rollout.NoLeases{}
+		a.Fleet = ignoresRegressions{a.Fleet}
+	}
+	if w.begin.plansOnAllCommits[n.index] {
+		a.Poller.DescribeGraph = newReleasedDescriber(w.begin.path)
+	}
+	if w.hasSlots() && !w.begin.keen {
+		a.Fleet = &asksLess{Fleet: a.Fleet, node: n}
+	}
+}
+
+// unlimitedDisk keeps the free space of the test machine out of the simulation.
+type unlimitedDisk struct{ etcddata.Member }
+
+func (unlimitedDisk) CheckSnapshotSpace(context.Context, render.Manifest) error { return nil }
 
 // newReleasedDescriber does all that a released agent does to the history before it plans a route. On such a graph, the
 // planner takes the parent of a barrier as its step, and recognizes neither equal inputs nor a revert without a hash.
@@ -148,6 +162,7 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 			PollRandom:            n.chance(3),
 			ClusterRandom:         n.chance(1),
 			WatchManifests:        n.watch,
+			Adjust:                n.adjustAgent,
 		},
 		Caches: assembly.Caches{Render: source.Render, ParseManifest: fakes.Parse, EncodeManifest: fakes.Encode},
 		Limits: w.begin.limits,
@@ -273,6 +288,12 @@ func (kubelet) FindURLConflicts(context.Context, render.Manifests) (render.Manif
 	return nil, nil
 }
 func (kubelet) ObserveKubelet(context.Context, render.Manifests) {}
+
+func (kubelet) ReadKubeletView(context.Context, render.Manifests) *kubeapi.KubeletView { return nil }
+func (kubelet) ReadKubeadmVersion(context.Context, render.Manifests) (string, error)   { return "", nil }
+func (kubelet) StartTimes(context.Context, render.Manifests) (map[string]time.Time, error) {
+	return nil, nil
+}
 
 func (kubelet) MeasureAPIServerDowntime(context.Context, bool, ...render.Manifests) func() health.Downtime {
 	return func() health.Downtime { return health.Downtime{} }

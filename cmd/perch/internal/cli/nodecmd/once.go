@@ -58,11 +58,11 @@ Exit codes:
 				n.Agent.Requests.ForceDriftRepair()
 			}
 			var result SyncResult
-			n.Agent.Publish = func(now status.Node, synced bool) {
+			n.Agent.Subscribe(func(now status.Node, synced bool) {
 				if synced {
 					result = SyncResult(assembly.NewSyncResult(now))
 				}
-			}
+			})
 			outcome, _ := n.Agent.Sync(cmd.Context()) // The agent has already logged the error.
 			flushCtx, cancel := context.WithTimeout(cmd.Context(), statusFlushTimeout)
 			defer cancel()

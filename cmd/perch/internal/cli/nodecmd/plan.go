@@ -89,7 +89,7 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 	if polled.Err != nil {
 		return p, polled.Err
 	}
-	planned, err := n.Agent.Rollout.Preview(ctx, polled.Revision, rollout.Options{LeaveDrift: c.Drift == config.DriftReport})
+	planned, err := n.Agent.Rollout.Preview(ctx, polled.Revision, c.Drift == config.DriftReport)
 	if err != nil {
 		return p, err
 	}

@@ -2,7 +2,7 @@ package nodecmd
 
 import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/mounts"
 )
 
 // VolumeDrift describes drift in the files that Pods mount, and how the next sync handles it.
@@ -18,7 +18,7 @@ type VolumeDrift struct {
 	summary string
 }
 
-func newVolumeDrift(drift rollout.VolumeDrift) VolumeDrift {
+func newVolumeDrift(drift mounts.Drift) VolumeDrift {
 	d := VolumeDrift{Path: drift.Path, Pods: drift.Pods, Differences: drift.Differences, KeepReason: drift.KeepReason}
 	if drift.KeepReason == "" {
 		d.summary = drift.String() + ". The next sync will try to restore the files."

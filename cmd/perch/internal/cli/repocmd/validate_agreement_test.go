@@ -169,7 +169,8 @@ func startAgent(t *testing.T, repo *gittest.Repo, name, kubeletVersion string) *
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	node, err := assembly.Assemble(c, assembly.Options{Log: log})
+	adjust := func(r *rollout.Dependencies, _ *agent.Dependencies) { r.Node = versionedNode{version: kubeletVersion} }
+	node, err := assembly.Assemble(c, assembly.Options{Log: log, Dependencies: assembly.Dependencies{Adjust: adjust}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +179,6 @@ func startAgent(t *testing.T, repo *gittest.Repo, name, kubeletVersion string) *
 			t.Error(err)
 		}
 	})
-	node.Agent.Rollout.Node = versionedNode{version: kubeletVersion}
 	return node.Agent
 }
 

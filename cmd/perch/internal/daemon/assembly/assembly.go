@@ -17,20 +17,14 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
-	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/certificates"
-	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/fleet"
-	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/peers"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
-	"github.com/perch-gitops/perch/sync/stopgate"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -82,18 +76,8 @@ type Node struct {
 	schedule cron.Schedule
 	progress *progressReporter
 	cluster  *fleet.Cluster // This is nil if the agent has no identity in the cluster.
+	data     *etcdData      // This is nil if the agent is read-only, or does not connect to etcd.
 	closers  []func() error
-
-	// These are nil unless a real kubelet and etcd are checked.
-	backups     *backup.Scheduler
-	etcdMonitor *monitor.Monitor
-
-	// observePods is nil if health checks are disabled.
-	observePods func(context.Context, render.Manifests) ([]health.PodObservation, error)
-	// podStartTimes is nil unless a real kubelet is checked.
-	podStartTimes func(context.Context, render.Manifests) (map[string]time.Time, error)
-	// readKubeadmVersion is nil unless a real kubelet is checked.
-	readKubeadmVersion func(context.Context, render.Manifests) (string, error)
 }
 
 // Assemble builds the agent of this node. The caller must close the result.
@@ -119,61 +103,86 @@ func (n *Node) assemble() (err error) {
 		return err
 	}
 	n.progress = &progressReporter{store: store, log: o.Log, isTerminal: o.IsTerminal}
-	r := &rollout.Rollout{
-		Dir:           n.newManifestDir(),
-		Store:         store,
-		Log:           o.Log,
-		KubeletConfig: c.KubeletNode(),
-		Cluster:       stopgate.Cluster{Peers: n.newPeerTracker()},
-		Volumes:       rollout.Volumes{Dir: volumes.New(c.State.Volumes, c.Secrets.Identities...)},
+	forRollout := rollout.WithoutChecks(n.newManifestDir(), volumes.New(c.State.Volumes, c.Secrets.Identities...), store, o.Log)
+	forRollout.Cluster.Peers = n.newPeerTracker()
+	forAgent := agent.Dependencies{
+		Poller: &agent.Poller{Source: source, Path: c.Source.Path, Node: c.Node, Store: store, Log: o.Log, ManifestDir: c.Kubelet.StaticPodPath, Render: o.Caches.Render},
+		Store:  store,
+		Log:    o.Log,
+
+		Fleet:      agent.NoFleet,
+		Node:       agent.Unobserved,
+		Data:       agent.NoData,
+		DirWatcher: &agent.Inotify{Path: c.Kubelet.StaticPodPath, Log: o.Log},
+		Heartbeat:  n.heartbeatWithin,
 	}
-	r.KubeletPullsImages = !*c.Runtime.PullImages
-	r.ForbidEtcdBootstrap = !*c.Etcd.AllowBootstrap
-	if err := n.wireKubelet(r); err != nil {
+	if watch := o.Dependencies.WatchManifests; watch != nil {
+		forAgent.DirWatcher = watch
+	}
+	if err := n.wire(&forRollout, &forAgent); err != nil {
 		return err
 	}
-	n.Agent = &agent.Agent{
-		Poller: &agent.Poller{
-			Source:      source,
-			Path:        c.Source.Path,
-			Node:        c.Node,
-			Store:       store,
-			Log:         o.Log,
-			ManifestDir: c.Kubelet.StaticPodPath,
-			Render:      o.Caches.Render,
-		},
-		Rollout: r,
-		Store:   store,
-		Log:     o.Log,
-		Settings: agent.Settings{
-			MaxPollDuration:     fetchTimeout + renderTimeout,
-			ReportDrift:         c.Drift == config.DriftReport,
-			RestartAfterRenewal: c.Certificates.Restart,
-			RenewalDir:          certificates.RenewalDir,
-			ChecksHealth:        c.Health.Mode != config.HealthNone,
-			Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
-		},
-		Hooks: agent.Hooks{Heartbeat: o.OnHeartbeat, Watch: o.Dependencies.WatchManifests},
+	if adjust := o.Dependencies.Adjust; adjust != nil {
+		adjust(&forRollout, &forAgent)
 	}
-	if o.ReadOnly {
-		return nil // The remaining parts are needed only to make a change.
+	forAgent.Rollout = rollout.New(forRollout, newRolloutSettings(c))
+	n.Agent = agent.New(forAgent, agent.Settings{
+		MaxPollDuration:     fetchTimeout + renderTimeout,
+		ReportDrift:         c.Drift == config.DriftReport,
+		RestartAfterRenewal: c.Certificates.Restart,
+		RenewalDir:          certificates.RenewalDir,
+		Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
+	})
+	return nil
+}
+
+// wire turns on the safeguards that the agent configuration asks for. With health.mode set to none, every revision is healthy
+// at once. A read-only agent gets only what a preview and a rehearsal need.
+func (n *Node) wire(r *rollout.Dependencies, a *agent.Dependencies) error {
+	if !n.options.ReadOnly {
+		r.Progress = stepReporter{n}
+		a.Fleet = n.openCluster(r.Cluster.Peers)
 	}
-	r.Progress = func(step string) {
-		n.progress.recordStep(step)
-		n.Agent.PublishProgress()
+	if n.config.Health.Mode == config.HealthNone {
+		return nil
 	}
-	if r.Cluster.Peers != nil {
-		n.closers = append(n.closers, func() error {
-			r.Cluster.Peers.Unregister()
-			return nil
-		})
+	kubelet, err := n.openKubelet()
+	if err != nil {
+		return err
 	}
-	n.Agent.PodStartTimes = n.podStartTimes
-	n.Agent.ReadKubeadmVersion = n.readKubeadmVersion
-	n.Agent.ObservePods = n.observePods
-	n.wireEtcd(r)
-	n.wireCluster(r)
-	return n.wireBackups(r)
+	rehearser := n.newRehearser(r.Dir, kubelet)
+	r.Node, r.NormalPods, r.Mirrors, r.Rehearser, a.Node = kubelet, kubelet, n.newMirrors(), rehearser, kubelet
+	if n.options.ReadOnly {
+		return nil
+	}
+	r.Leases = kubelet
+	members := n.newEtcdClient(n.options.Log)
+	if members == nil {
+		return nil
+	}
+	if n.data, err = n.newEtcdData(members); err != nil {
+		return err
+	}
+	a.Data = n.data
+	rehearser.OnLockBusy = n.data.backups.InterruptDrill
+	n.wireEtcd(r, members)
+	return nil
+}
+
+func newRolloutSettings(c config.AgentConfiguration) rollout.Settings {
+	settings := rollout.Settings{
+		KubeletConfig:       c.KubeletNode(),
+		ReportDrift:         c.Drift == config.DriftReport,
+		SkipRehearsals:      !*c.Health.Rehearse,
+		KubeletPullsImages:  !*c.Runtime.PullImages,
+		ForbidEtcdBootstrap: !*c.Etcd.AllowBootstrap,
+	}
+	if c.Health.Mode != config.HealthNone {
+		settings.InterruptAPIServer = c.Runtime.InterruptAPIServer
+		settings.RestartKubeletCommand = c.Kubelet.Restart
+		settings.HealthTimeout = c.Health.Deadline.Duration
+	}
+	return settings
 }
 
 // Run runs the agent's loop until the context is canceled. A value on syncRequests triggers an immediate sync.
@@ -181,18 +190,6 @@ func (n *Node) Run(ctx context.Context, syncRequests <-chan struct{}) {
 	n.Agent.RollbackPollInterval = rollbackPollInterval
 	schedule := agent.PollSchedule{Schedule: n.schedule, Jitter: n.config.Source.Jitter.Duration, Random: n.options.Dependencies.PollRandom}
 	n.Agent.Run(ctx, schedule, syncRequests)
-}
-
-// Subscribe adds a function that receives the node's status whenever it may have changed. The argument synced is true
-// at the end of a sync. Subscribe must be called before the agent runs, and subscribers are called in that order.
-func (n *Node) Subscribe(subscriber func(now status.Node, synced bool)) {
-	previous := n.Agent.Publish
-	n.Agent.Publish = func(now status.Node, synced bool) {
-		if previous != nil {
-			previous(now, synced)
-		}
-		subscriber(now, synced)
-	}
 }
 
 // Close releases the node's resources, including the lock on the state directory.
@@ -273,39 +270,21 @@ func (n *Node) newManifestDir() *manifestdir.Dir {
 	return dir
 }
 
+// newPeerTracker returns nil if the agent configuration disables the checks of peers.
 func (n *Node) newPeerTracker() *peers.Tracker {
-	return n.config.NewPeerTracker(peers.Config{
+	tracker := n.config.NewPeerTracker(peers.Config{
 		Etcd:      n.newEtcdClient(nil),
 		ReadOnly:  n.options.ReadOnly,
 		Transport: n.options.Dependencies.PeerTransport,
 		Heartbeat: n.heartbeat,
 	})
-}
-
-// wireCluster connects the agent to the cluster if it has an identity, and makes it acquire rollout slots if the
-// agent configuration requires coordination.
-func (n *Node) wireCluster(r *rollout.Rollout) {
-	c, o := n.config, n.options
-	if !c.Kubernetes.IsEnabled() {
-		return
+	if tracker != nil && !n.options.ReadOnly {
+		n.closers = append(n.closers, func() error {
+			tracker.Unregister()
+			return nil
+		})
 	}
-	fleetConfig := ClusterConfig(c, o.Version)
-	fleetConfig.Log = o.Log
-	fleetConfig.Transport = o.Dependencies.ClusterTransport
-	fleetConfig.Random = o.Dependencies.ClusterRandom
-	fleetConfig.Limits = o.Limits.Fleet
-	if c.Kubernetes.Coordination != config.CoordinationRequired {
-		n.cluster = fleet.New(fleetConfig, "")
-		return
-	}
-	if r.Etcd != nil {
-		r.Etcd.WouldBootstrapCluster = func(ctx context.Context, next render.Manifest) bool {
-			return etcd.WouldBootstrapCluster(next.Pod) && fleet.IsReachable(ctx, fleetConfig)
-		}
-	}
-	fleetConfig.EtcdRank = r.Cluster.Peers.EtcdRank
-	n.cluster = fleet.New(fleetConfig, c.State.Dir)
-	n.Agent.Fleet = n.cluster
+	return tracker
 }
 
 // heartbeat signals that the agent's loop is alive, and that its next step is short.

@@ -15,7 +15,9 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -47,14 +49,8 @@ func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 	}
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	n, err := Assemble(c, Options{Log: log})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close() //nolint:errcheck // the test is over
-	a := n.Agent
-	a.RollbackPollInterval = 50 * time.Millisecond
-	a.Rollout.Node = HealthCheckNode{a.Rollout.Node, func(ctx context.Context, want health.DesiredState) error {
+	var a *agent.Agent
+	check := func(ctx context.Context, want health.DesiredState) error {
 		switch want.Running[0].Pod.Spec.Containers[0].Image {
 		case "a:bad":
 			return &health.UnhealthyError{Reason: "it crashes"}
@@ -66,17 +62,25 @@ func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 			}
 		}
 		return nil
-	}}
+	}
+	adjust := func(r *rollout.Dependencies, _ *agent.Dependencies) { r.Node = HealthCheckNode{r.Node, check} }
+	n, err := Assemble(c, Options{Log: log, Dependencies: Dependencies{Adjust: adjust}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close() //nolint:errcheck // the test is over
+	a = n.Agent
+	a.RollbackPollInterval = 50 * time.Millisecond
 	watcher := notices.NewWatcher(nil, a.Status())
 	var told []string
-	a.Publish = func(now status.Node, synced bool) {
+	a.Subscribe(func(now status.Node, synced bool) {
 		if !synced {
 			return
 		}
 		for _, e := range watcher.Next(now) {
 			told = append(told, string(e.Kind)+" "+e.Revision.Subject)
 		}
-	}
+	})
 	for _, image := range []string{"a:1", "a:bad"} {
 		push(image)
 		a.Sync(t.Context()) //nolint:errcheck // what is told says how it went

@@ -12,7 +12,6 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/drill"
@@ -20,7 +19,6 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -35,6 +33,10 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 	if members == nil {
 		return nil, &ConfigError{errors.New("the agent configuration disables access to etcd; remove etcd.mode and health.mode from it")}
 	}
+	return newBackupManager(c, members, version, log), nil
+}
+
+func newBackupManager(c config.AgentConfiguration, members *etcd.Client, version string, log logrus.FieldLogger) *backup.Manager {
 	machineID, _ := os.ReadFile("/etc/machine-id") // Without one, the state directory identifies the machine.
 	return &backup.Manager{
 		MachineID:   strings.TrimSpace(string(machineID)),
@@ -60,61 +62,60 @@ func NewBackupManager(c config.AgentConfiguration, version string, log logrus.Fi
 			return err == nil && conn.Close() == nil
 		},
 		Log: log,
-	}, nil
+	}
 }
 
 // NewDrillRunner returns a runner that shares nothing with the agent's loop.
 func NewDrillRunner(c config.AgentConfiguration, node *health.Node, log logrus.FieldLogger) *drill.Runner {
 	n := &Node{config: c, options: Options{Log: log}}
-	runner := n.newPodRunner(manifestdir.New(c.Kubelet.StaticPodPath), localKubelet{Node: node})
-	return &drill.Runner{Runner: runner, HasStarted: node.HasStarted, CheckCanStart: node.CheckCanStart}
+	runner := n.newPodRunner(manifestdir.New(c.Kubelet.StaticPodPath), localKubelet{Node: node, TemporaryPods: node.TemporaryPods})
+	return &drill.Runner{Runner: runner, HasStarted: node.TemporaryPods.HasStarted, CheckCanStart: node.TemporaryPods.CheckCanStart}
 }
 
-// wireBackups makes the agent report on etcd's data and its backups. Only the daemon runs their schedule.
-func (n *Node) wireBackups(r *rollout.Rollout) error {
+// etcdData looks after etcd's database and its backups. It implements agent.DataSource.
+type etcdData struct {
+	backups *backup.Scheduler
+	monitor *monitor.Monitor
+}
+
+func (n *Node) newEtcdData(members *etcd.Client) (*etcdData, error) {
 	c := n.config
-	if hasRealKubelet := n.Report != nil; !hasRealKubelet || c.Etcd.Mode == config.HealthNone {
-		return nil
-	}
-	manager, err := NewBackupManager(c, n.options.Version, n.options.Log)
-	if err != nil {
-		return err
-	}
-	manager.IsAgentRunning = func() bool { return true }
 	schedule, err := c.BackupSchedule()
 	if err != nil {
-		return &ConfigError{err}
+		return nil, &ConfigError{err}
 	}
-	n.backups = &backup.Scheduler{Manager: manager, Schedule: schedule, SkipsDrills: !*c.Health.Rehearse}
-	r.Rehearser.OnLockBusy = n.backups.InterruptDrill
-	r.Etcd.CheckSnapshotSpace = func(ctx context.Context, old render.Manifest) error {
-		n.heartbeat()
-		return manager.Etcd.CheckSnapshotSpace(ctx, old.Pod, manager.Space)
-	}
-	n.etcdMonitor = &monitor.Monitor{Etcd: manager.Etcd, StateDir: c.State.Dir, ManifestDir: c.Kubelet.StaticPodPath, Defragments: c.Etcd.Defragment}
-	n.Agent.ReadDataStatus = func() agent.DataStatus {
-		record := manager.Record()
-		return agent.DataStatus{
-			Backups: record,
-			Etcd:    n.etcdMonitor.Observation(),
-			Warnings: slices.Concat(
-				state.NewWarnings(state.WarningEtcd, n.etcdMonitor.Advise()...),
-				state.NewWarnings(state.WarningBackup, n.backups.Advise(record)...)),
-			PodToDefragment:       n.etcdMonitor.PodToDefragment(),
-			RecordDefragmentation: n.etcdMonitor.RecordRestart,
-		}
-	}
-	return nil
+	manager := newBackupManager(c, members, n.options.Version, n.options.Log)
+	manager.IsAgentRunning = func() bool { return true }
+	return &etcdData{
+		backups: &backup.Scheduler{Manager: manager, Schedule: schedule, SkipsDrills: !*c.Health.Rehearse},
+		monitor: &monitor.Monitor{Etcd: members, StateDir: c.State.Dir, ManifestDir: c.Kubelet.StaticPodPath, Defragments: c.Etcd.Defragment},
+	}, nil
 }
 
-// runBackups runs the schedule of the backups until the context is canceled.
-func (n *Node) runBackups(ctx context.Context) {
+func (d *etcdData) ReadDataStatus() agent.DataStatus {
+	record := d.backups.Manager.Record()
+	return agent.DataStatus{
+		Backups:         record,
+		Etcd:            d.monitor.Observation(),
+		Warnings:        slices.Concat(state.NewWarnings(state.WarningEtcd, d.monitor.Advise()...), state.NewWarnings(state.WarningBackup, d.backups.Advise(record)...)),
+		PodToDefragment: d.monitor.PodToDefragment(),
+	}
+}
+
+func (d *etcdData) RecordDefragmentation() error { return d.monitor.RecordRestart() }
+
+// MaintainEtcd observes etcd's database, and runs the schedule of its backups, until the context is canceled. Only the daemon
+// does that.
+func (n *Node) MaintainEtcd(ctx context.Context, onObservation func(*state.EtcdObservation)) {
+	if n.data == nil {
+		return
+	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		n.backups.Run(ctx)
+		n.data.backups.Run(ctx)
 	}()
-	<-ctx.Done()
+	n.data.monitor.Run(ctx, onObservation)
 	select {
 	case <-done:
 	case <-time.After(backupStopTimeout):

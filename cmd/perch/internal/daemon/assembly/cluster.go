@@ -3,7 +3,9 @@ package assembly
 import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/commitstatus"
+	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/peers"
 )
 
 // ClusterConfig returns the configuration with which this node's agent accesses the cluster. It is meaningful only if
@@ -26,4 +28,34 @@ func ClusterConfig(c config.AgentConfiguration, version string) fleet.Config {
 		cluster.Kubelet.RotatedCertificate = c.Kubelet.ClientCertificatePath()
 	}
 	return cluster
+}
+
+// openCluster connects the agent to the cluster if it has an identity. It returns agent.NoFleet unless the agent configuration
+// requires coordination.
+func (n *Node) openCluster(tracker *peers.Tracker) agent.Fleet {
+	if !n.config.Kubernetes.IsEnabled() {
+		return agent.NoFleet
+	}
+	fleetConfig := n.newFleetConfig()
+	if !n.isCoordinated() {
+		n.cluster = fleet.New(fleetConfig, "")
+		return agent.NoFleet
+	}
+	fleetConfig.EtcdRank = tracker.EtcdRank
+	n.cluster = fleet.New(fleetConfig, n.config.State.Dir)
+	return n.cluster
+}
+
+func (n *Node) isCoordinated() bool {
+	return n.config.Kubernetes.IsEnabled() && n.config.Kubernetes.Coordination == config.CoordinationRequired
+}
+
+func (n *Node) newFleetConfig() fleet.Config {
+	o := n.options
+	fleetConfig := ClusterConfig(n.config, o.Version)
+	fleetConfig.Log = o.Log
+	fleetConfig.Transport = o.Dependencies.ClusterTransport
+	fleetConfig.Random = o.Dependencies.ClusterRandom
+	fleetConfig.Limits = o.Limits.Fleet
+	return fleetConfig
 }

@@ -33,7 +33,7 @@ func (n *Node) startCommitStatuses(ctx context.Context, onResult func(string)) (
 	var senders sync.WaitGroup
 	for _, reporter := range commitstatus.NewReporters(c.Notifications, options) {
 		reporter.Observe(n.Agent.Status())
-		n.Subscribe(func(now status.Node, _ bool) { reporter.Observe(now) })
+		n.Agent.Subscribe(func(now status.Node, _ bool) { reporter.Observe(now) })
 		senders.Go(func() { reporter.Serve(ctx) })
 	}
 	return func() {

@@ -46,9 +46,11 @@ type Dependencies struct {
 	// ClusterRandom is the source of the jitter of requests to the API server.
 	ClusterRandom *rand.Rand
 
-	// WatchManifests replaces inotify. It sends on changed after the manifest directory has changed, until the
-	// context is canceled.
-	WatchManifests func(ctx context.Context, onChange func())
+	// WatchManifests replaces inotify.
+	WatchManifests agent.WatchFunc
+
+	// Adjust may wrap or replace what has been wired, before the rollout and the agent are built from it.
+	Adjust func(*rollout.Dependencies, *agent.Dependencies)
 }
 
 // Caches lets the simulator share expensive results between thousands of agents. Each function must return the same

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -25,12 +26,7 @@ func (n *Node) newEtcdClient(log logrus.FieldLogger) *etcd.Client {
 }
 
 // wireEtcd makes a rollout check the etcd cluster before it changes a member, and wait for that member afterward.
-func (n *Node) wireEtcd(r *rollout.Rollout) {
-	log := n.options.Log
-	members := n.newEtcdClient(log)
-	if members == nil {
-		return
-	}
+func (n *Node) wireEtcd(r *rollout.Dependencies, members *etcd.Client) {
 	r.Cluster.Etcd = &stopgate.Etcd{
 		TimeSliceDelay: func(ctx context.Context, member *corev1.Pod) time.Duration {
 			n.heartbeat()
@@ -47,42 +43,59 @@ func (n *Node) wireEtcd(r *rollout.Rollout) {
 			return members.TransferLeadership(ctx, old, next)
 		},
 	}
-	r.Etcd = &rollout.EtcdHooks{
-		RunningVersion: func(ctx context.Context, member render.Manifest) (string, error) {
-			n.heartbeat()
-			return members.RunningVersion(ctx, member.Pod)
-		},
-		Baseline: func(ctx context.Context, old render.Manifest) state.EtcdBaseline {
-			n.heartbeat()
-			return members.Baseline(ctx, old.Pod)
-		},
-		IdentifyCluster: func(ctx context.Context, member render.Manifest) *state.EtcdCluster {
-			n.heartbeat()
-			return members.IdentifyCluster(ctx, member)
-		},
-		CheckSameCluster: func(ctx context.Context, member render.Manifest, before state.EtcdCluster) error {
-			n.heartbeat()
-			return members.CheckSameCluster(ctx, member, before)
-		},
-		DatabaseSize:     members.DatabaseSize,
-		CheckMigration:   members.CheckMigration,
-		LastSnapshotTime: func(old render.Manifest) time.Time { return members.LastSnapshotTime(old.Pod) },
-		Snapshot: func(ctx context.Context, old render.Manifest) error {
-			_, err := members.Snapshot(ctx, old.Pod, func(step string) {
-				n.heartbeat()
-				n.progress.recordStep(step)
-			})
-			if errors.Is(err, etcd.ErrDown) { // The change may repair the member.
-				log.WithError(err).Warn("continuing the change without an etcd snapshot")
-				return nil
-			}
-			return err
-		},
+	r.Etcd = etcdMember{Client: members, node: n}
+	r.Node = HealthCheckNode{Node: r.Node, Check: members.WrapHealthCheck(r.Node.Wait, n.config.Health.Deadline.Duration, n.heartbeat)}
+}
+
+// etcdMember implements etcddata.Member. It feeds the watchdog before each slow request.
+type etcdMember struct {
+	*etcd.Client
+	node *Node
+}
+
+func (m etcdMember) RunningVersion(ctx context.Context, member render.Manifest) (string, error) {
+	m.node.heartbeat()
+	return m.Client.RunningVersion(ctx, member.Pod)
+}
+
+func (m etcdMember) Baseline(ctx context.Context, old render.Manifest) state.EtcdBaseline {
+	m.node.heartbeat()
+	return m.Client.Baseline(ctx, old.Pod)
+}
+
+func (m etcdMember) IdentifyCluster(ctx context.Context, member render.Manifest) *state.EtcdCluster {
+	m.node.heartbeat()
+	return m.Client.IdentifyCluster(ctx, member)
+}
+
+func (m etcdMember) CheckSameCluster(ctx context.Context, member render.Manifest, before state.EtcdCluster) error {
+	m.node.heartbeat()
+	return m.Client.CheckSameCluster(ctx, member, before)
+}
+
+func (m etcdMember) WouldBootstrapCluster(ctx context.Context, next render.Manifest) bool {
+	return m.node.isCoordinated() && etcd.WouldBootstrapCluster(next.Pod) && fleet.IsReachable(ctx, m.node.newFleetConfig())
+}
+
+func (m etcdMember) LastSnapshotTime(old render.Manifest) time.Time {
+	return m.Client.LastSnapshotTime(old.Pod)
+}
+
+func (m etcdMember) CheckSnapshotSpace(ctx context.Context, old render.Manifest) error {
+	m.node.heartbeat()
+	return m.Client.CheckSnapshotSpace(ctx, old.Pod, m.node.config.BackupSpace())
+}
+
+func (m etcdMember) Snapshot(ctx context.Context, old render.Manifest) error {
+	_, err := m.Client.Snapshot(ctx, old.Pod, func(step string) {
+		m.node.heartbeat()
+		m.node.progress.recordStep(step)
+	})
+	if errors.Is(err, etcd.ErrDown) { // The change may repair the member.
+		m.node.options.Log.WithError(err).Warn("continuing the change without an etcd snapshot")
+		return nil
 	}
-	r.Node = HealthCheckNode{
-		Node:  r.Node,
-		Check: members.WrapHealthCheck(r.Node.Wait, n.config.Health.Deadline.Duration, n.heartbeat),
-	}
+	return err
 }
 
 // HealthCheckNode is a rollout.Node whose health check is replaced.

@@ -7,13 +7,14 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
-	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/rollout/standins"
 	"github.com/perch-gitops/perch/sync/temppod"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -21,20 +22,18 @@ import (
 // Kubelet is the agent's interface to the kubelet and the container runtime.
 type Kubelet interface {
 	rollout.Node
+	rollout.Leases
+	standins.Inspector
 	temppod.Node
-	// InspectNormalPods returns the state of the Pods that a stand-in replaces.
-	InspectNormalPods(ctx context.Context, rule standin.Rule, replaced bool) (standin.Observation, error)
-	// ReadLease returns the Lease of a controller manager or scheduler.
-	ReadLease(ctx context.Context, manifest render.Manifest) (health.Lease, error)
-	// ObservePods returns the state of Pods between changes.
-	ObservePods(ctx context.Context, manifests render.Manifests) ([]health.PodObservation, error)
-	// VolumesInUse returns the digests of the volumes that containers may still mount.
-	VolumesInUse(ctx context.Context) ([]string, error)
+	agent.Node
 }
 
 // localKubelet is the Kubelet of this machine.
 type localKubelet struct {
 	*health.Node
+	*health.TemporaryPods
+	*health.NormalPods
+	*health.Leases
 	puller     *images.Puller
 	pullImages func(context.Context, render.Manifests) error
 }
@@ -49,39 +48,7 @@ func (k localKubelet) Pull(ctx context.Context, manifests render.Manifests) erro
 	return k.pullImages(ctx, manifests)
 }
 
-// wireKubelet connects a rollout to the kubelet. With health.mode set to none, every revision is healthy at once.
-func (n *Node) wireKubelet(r *rollout.Rollout) error {
-	c := n.config
-	if c.Health.Mode == config.HealthNone {
-		r.Node = rollout.UncheckedNode{}
-		return nil
-	}
-	kubelet, err := n.openKubelet(r)
-	if err != nil {
-		return err
-	}
-	r.Node = kubelet
-	r.NormalPods = kubelet.InspectNormalPods
-	r.Mirrors = n.newMirrors() // A preview needs them to determine whether a Pod can be updated in place.
-	r.Rehearser = &rehearsal.Rehearser{Runner: n.newPodRunner(r.Dir, kubelet)}
-	if local, isReal := kubelet.(localKubelet); isReal {
-		r.Rehearser.Cluster = n.newRehearsalCluster(local.Node)
-		r.ReadKubeletView = local.ReadKubeletView
-	}
-	r.SkipRehearsals = !*c.Health.Rehearse
-	if n.options.ReadOnly {
-		return nil
-	}
-	r.Volumes.InUse = kubelet.VolumesInUse
-	r.ReadLease = kubelet.ReadLease
-	n.observePods = kubelet.ObservePods
-	r.InterruptAPIServer = c.Runtime.InterruptAPIServer
-	r.RestartKubeletCommand = c.Kubelet.Restart
-	r.HealthTimeout = c.Health.Deadline.Duration
-	return nil
-}
-
-func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
+func (n *Node) openKubelet() (Kubelet, error) {
 	if kubelet := n.options.Dependencies.Kubelet; kubelet != nil {
 		return kubelet, nil
 	}
@@ -95,13 +62,13 @@ func (n *Node) openKubelet(r *rollout.Rollout) (Kubelet, error) {
 	}
 	n.closers = append(n.closers, node.Close)
 	n.Report = node.Report
-	n.podStartTimes = node.StartTimes
-	n.readKubeadmVersion = node.ReadKubeadmVersion
 	puller := images.New(node.RuntimeConn(), n.config.Kubelet.RootDir, n.config.Kubelet.Rules.Verification)
-	return localKubelet{Node: node, puller: puller, pullImages: n.newImagePuller(r, puller)}, nil
+	kubelet := localKubelet{Node: node, TemporaryPods: node.TemporaryPods, NormalPods: node.NormalPods, Leases: node.Leases}
+	kubelet.puller, kubelet.pullImages = puller, n.newImagePuller(puller)
+	return kubelet, nil
 }
 
-func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet Kubelet) temppod.Runner {
+func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet temppod.Node) temppod.Runner {
 	c := n.config
 	return temppod.Runner{
 		Dir:     dir,
@@ -120,27 +87,26 @@ func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet Kubelet) temppod.Runne
 	}
 }
 
-// newRehearsalCluster returns the read-only access to the real cluster that the checks of a control plane need.
-func (n *Node) newRehearsalCluster(node *health.Node) *rehearsal.Cluster {
-	cluster := &rehearsal.Cluster{
-		NodeName:          n.config.Node.Name,
-		KubeletKubeconfig: node.KubeletKubeconfig,
-		HasStarted:        node.HasStarted,
+func (n *Node) newRehearser(dir *manifestdir.Dir, kubelet Kubelet) *rehearsal.Rehearser {
+	rehearser := &rehearsal.Rehearser{Runner: n.newPodRunner(dir, kubelet)}
+	// The checks of a control plane send requests to real programs, and read from the real cluster.
+	if local, isReal := kubelet.(localKubelet); isReal {
+		rehearser.Cluster = &rehearsal.Cluster{NodeName: n.config.Node.Name, KubeletKubeconfig: local.KubeletKubeconfig, HasStarted: local.HasStarted}
+		if members := n.newEtcdClient(nil); members != nil {
+			rehearser.Cluster.VisitEtcd = members.VisitValues
+		}
 	}
-	if members := n.newEtcdClient(nil); members != nil {
-		cluster.VisitEtcd = members.VisitValues
-	}
-	return cluster
+	return rehearser
 }
 
-// newMirrors returns the client for this node's mirror Pods, or nil if the kubelet's kubeconfig is unknown.
+// newMirrors returns the client for this node's mirror Pods. A preview needs it to determine whether a Pod can be updated in place.
 func (n *Node) newMirrors() rollout.Mirrors {
 	if mirrors := n.options.Dependencies.Mirrors; mirrors != nil {
 		return mirrors
 	}
 	switch kubeconfig := n.config.Kubelet.Kubeconfig; {
 	case kubeconfig == nil:
-		return nil
+		return rollout.UnknownMirrors{}
 	case *kubeconfig == "":
 		return rollout.NoMirrors{}
 	default:
@@ -150,7 +116,7 @@ func (n *Node) newMirrors() rollout.Mirrors {
 
 // newImagePuller returns the function that pulls images before a change. If pulling is left to the kubelet, the function
 // only checks the images that the kubelet must not pull.
-func (n *Node) newImagePuller(r *rollout.Rollout, puller *images.Puller) func(context.Context, render.Manifests) error {
+func (n *Node) newImagePuller(puller *images.Puller) func(context.Context, render.Manifests) error {
 	if !*n.config.Runtime.PullImages {
 		return puller.CheckPreloaded
 	}
@@ -162,7 +128,7 @@ func (n *Node) newImagePuller(r *rollout.Rollout, puller *images.Puller) func(co
 	return func(ctx context.Context, manifests render.Manifests) error {
 		return puller.EnsureImages(ctx, manifests, func(pull images.Progress) {
 			// During a rollback, the images of a fix are pulled outside the loop, and only the loop may feed the watchdog.
-			if r.ActiveRollback() == nil || r.IsWaitingForPull() {
+			if r := n.Agent.Rollout; r.ActiveRollback() == nil || r.Images().IsWaitingForPull() {
 				n.heartbeat()
 			}
 			n.progress.reportPull(pull)

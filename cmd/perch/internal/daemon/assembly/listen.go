@@ -26,11 +26,8 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 	var servers sync.WaitGroup
 	updateTextfile := serveMetrics(ctx, c.Metrics, c.State.Dir, m, log, &servers)
 	servers.Go(func() { watchCertificates(ctx, c, m) })
-	if n.backups != nil {
-		servers.Go(func() { n.etcdMonitor.Run(ctx, m.SetEtcd) })
-		servers.Go(func() { n.runBackups(ctx) })
-	}
-	n.Subscribe(func(now status.Node, synced bool) {
+	servers.Go(func() { n.MaintainEtcd(ctx, m.SetEtcd) })
+	n.Agent.Subscribe(func(now status.Node, synced bool) {
 		m.Publish(now, synced)
 		if synced {
 			updateTextfile()
@@ -56,8 +53,8 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 	}
 
 	syncs := &api.SyncBroadcaster{}
-	n.Agent.OnSyncStart = syncs.NotifyStarted
-	n.Subscribe(func(now status.Node, synced bool) {
+	n.Agent.SubscribeToStarts(syncs.NotifyStarted)
+	n.Agent.Subscribe(func(now status.Node, synced bool) {
 		if synced {
 			syncs.NotifyFinished(NewSyncResult(now))
 		}

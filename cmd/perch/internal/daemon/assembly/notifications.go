@@ -20,7 +20,7 @@ import (
 func (n *Node) StartNotifications(ctx context.Context, onResult func(result string)) (stop func()) {
 	report, stopNotifier := n.startNotifier(ctx, n.Agent.Status(), onResult)
 	stopCommitStatuses := n.startCommitStatuses(ctx, onResult)
-	n.Subscribe(func(now status.Node, synced bool) {
+	n.Agent.Subscribe(func(now status.Node, synced bool) {
 		if synced {
 			report(now)
 		}

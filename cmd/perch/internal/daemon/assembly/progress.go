@@ -71,3 +71,11 @@ func (p *progressReporter) reportPull(pull images.Progress) {
 		p.log.WithField("pod", pull.Pod).Info(pull.String())
 	}
 }
+
+// stepReporter implements rollout.Progress.
+type stepReporter struct{ node *Node }
+
+func (s stepReporter) ReportStep(step string) {
+	s.node.progress.recordStep(step)
+	s.node.Agent.PublishProgress()
+}

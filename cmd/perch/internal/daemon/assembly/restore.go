@@ -30,7 +30,7 @@ func awaitRestore(ctx context.Context, c config.AgentConfiguration, options Opti
 	for checkNoRestore(c.State.Dir, options.Log) != nil {
 		options.OnHeartbeat(0)
 		if node != nil && time.Since(checkedAt) >= restoreStandInInterval {
-			node.Agent.Rollout.StandInManager().SyncStandInsDuringRestore(ctx)
+			node.Agent.Rollout.StandIns().SyncDuringRestore(ctx)
 			checkedAt = time.Now()
 		}
 		if !wait.Sleep(ctx, restoreCheckInterval) {

@@ -133,7 +133,7 @@ func (n *Node) simulateSync(ctx context.Context) error {
 		n.stateErr = polled.Err
 	}
 	if n.revision != nil && hasKubelet {
-		preview, err := assembled.Agent.Rollout.Preview(ctx, *n.revision, rollout.Options{LeaveDrift: c.Drift == config.DriftReport})
+		preview, err := assembled.Agent.Rollout.Preview(ctx, *n.revision, c.Drift == config.DriftReport)
 		n.stateErr = err
 		if err == nil {
 			n.preview = &preview

@@ -10,7 +10,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -33,7 +33,7 @@ func (n *Node) PendingChanges() (changes []string, isKnown bool) {
 			}
 		}
 	}
-	if slices.ContainsFunc(n.preview.VolumeDrift, func(d rollout.VolumeDrift) bool { return d.KeepReason == "" }) {
+	if slices.ContainsFunc(n.preview.VolumeDrift, func(d mounts.Drift) bool { return d.KeepReason == "" }) {
 		changes = append(changes, "manual edits to mounted files are reverted")
 	}
 	return changes, true

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/sirupsen/logrus"
@@ -17,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 func main() {
@@ -36,7 +38,7 @@ func run(folder, stateDir string, random *rand.Rand) error {
 	}
 	r := wire(folder, store)
 	for {
-		outcome, err := r.Resume(context.Background(), rollout.Options{})
+		outcome, err := r.Resume(context.Background(), rollout.Standalone())
 		if err := expected(outcome, err); err != nil {
 			return fmt.Errorf("resume: %w", err)
 		}
@@ -47,7 +49,7 @@ func run(folder, stateDir string, random *rand.Rand) error {
 		if err != nil {
 			return err
 		}
-		outcome, err = r.Apply(context.Background(), next, rollout.Options{})
+		outcome, err = r.Apply(context.Background(), next, rollout.Standalone())
 		if err := expected(outcome, err); err != nil {
 			return fmt.Errorf("apply: %w", err)
 		}
@@ -59,7 +61,9 @@ func run(folder, stateDir string, random *rand.Rand) error {
 func wire(folder string, store *state.Store) *rollout.Rollout {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	return &rollout.Rollout{Dir: manifestdir.New(folder), Store: store, Log: log, Node: node{}}
+	d := rollout.WithoutChecks(manifestdir.New(folder), volumes.New(filepath.Join(store.Dir(), "volumes")), store, log)
+	d.Node = node{}
+	return rollout.New(d, rollout.Settings{})
 }
 
 type node struct{ rollout.UncheckedNode }

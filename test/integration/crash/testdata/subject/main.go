@@ -56,17 +56,26 @@ func sync(url, stateDir, manifests string, times int, rehearses bool) error {
 		return err
 	}
 	log := logrus.New()
-	r := wire(manifestdir.New(manifests), store, log)
-	r.Volumes = rollout.Volumes{Dir: volumes.New(filepath.Join(filepath.Dir(stateDir), "volumes")), InUse: func(context.Context) ([]string, error) { return nil, nil }}
-	// Faults are injected by the number of a system call, so the calls must not depend on how long a run takes.
-	r.Dir.AlwaysRead = true
-	r.Volumes.CheckInterval = time.Hour
+	dir := manifestdir.New(manifests)
+	d := rollout.WithoutChecks(dir, volumes.New(filepath.Join(filepath.Dir(stateDir), "volumes")), store, log)
+	d.Node, d.Mirrors = node{}, rollout.NoMirrors{}
 	if rehearses {
 		volumesDir := filepath.Join(filepath.Dir(stateDir), "volumes", "rehearsal")
-		r.Rehearser = &rehearsal.Rehearser{Runner: temppod.Runner{Dir: r.Dir, Node: node{}, Host: temppod.LocalHost{}, Log: log, MaxPods: 110, VolumesDir: volumesDir, Heartbeat: func() {}}}
+		d.Rehearser = &rehearsal.Rehearser{Runner: temppod.Runner{Dir: dir, Node: node{}, Host: temppod.LocalHost{}, Log: log, MaxPods: 110, VolumesDir: volumesDir, Heartbeat: func() {}}}
 	}
-	poller := &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: r.Dir.Path()}
-	a := &agent.Agent{Poller: poller, Rollout: r, Store: store, Log: log}
+	// Faults are injected by the number of a system call, so the calls must not depend on how long a run takes.
+	dir.AlwaysRead = true
+	a := agent.New(agent.Dependencies{
+		Poller:     &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: manifests},
+		Rollout:    rollout.New(d, rollout.Settings{VolumeCheckInterval: time.Hour}),
+		Store:      store,
+		Log:        log,
+		Fleet:      agent.NoFleet,
+		Node:       agent.Unobserved,
+		Data:       agent.NoData,
+		DirWatcher: &agent.Inotify{Path: manifests, Log: log},
+		Heartbeat:  func(time.Duration) {},
+	}, agent.Settings{})
 	for range times {
 		outcome, err := a.Sync(context.Background())
 		fmt.Printf("%s: %v\n", outcome, err)
@@ -74,12 +83,10 @@ func sync(url, stateDir, manifests string, times int, rehearses bool) error {
 	return store.Close()
 }
 
-// wire gives a rollout its judge: a Pod whose image ends in ":bad" is unhealthy, any other is healthy, and each is seen to end.
-func wire(dir *manifestdir.Dir, store *state.Store, log logrus.FieldLogger) *rollout.Rollout {
-	return &rollout.Rollout{Dir: dir, Store: store, Log: log, Node: node{}, Mirrors: rollout.NoMirrors{}}
-}
-
+// node finds a Pod unhealthy if its image ends in ":bad", and sees each Pod end.
 type node struct{ rollout.UncheckedNode }
+
+func (node) VolumesInUse(context.Context) ([]string, error) { return nil, nil }
 
 func (node) Wait(_ context.Context, want health.DesiredState) error {
 	for _, why := range unhealthy(want.Running) {

@@ -1,0 +1,147 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// checkEtcdBootstrap refuses an etcd member that would bootstrap a second cluster. Its API server would serve an empty
+// cluster to the clients of the load balancer.
+func (pf *preflight) checkEtcdBootstrap(ctx context.Context, p *plan) error {
+	wouldBootstrap := func(next render.Manifest) bool {
+		switch {
+		case !pf.etcd.IsConnected():
+			return false
+		case p.kind == state.KindDriftRepair: // The member has run before, so its data was moved away.
+			return etcd.WouldBootstrapCluster(next.Pod)
+		default:
+			return pf.member.WouldBootstrapCluster(ctx, next)
+		}
+	}
+	var objections []guard.Objection
+	for _, change := range p.changes {
+		isNewPod := change.Old == nil && change.New != nil
+		if isNewPod && wouldBootstrap(*change.New) {
+			// The Of text is a released identifier. Do not change it.
+			objections = append(objections, guard.Objection{
+				Guard: nodeselect.EtcdQuorum,
+				Of:    "a new cluster of " + change.Pod(),
+				Reason: fmt.Sprintf("Pod %s has no data on this node and lists no other member, so it would bootstrap a new cluster although this node already belongs to one; "+
+					"add it to the existing cluster (etcdctl member add), list all members in --initial-cluster, and set --initial-cluster-state=existing", change.Pod()),
+			})
+		}
+	}
+	if err := p.checkObjections(objections...); err != nil {
+		return newRefusalError(lifecycle.CheckGuard, err)
+	}
+	return nil
+}
+
+// checkSnapshotSpace delays an ordinary update whose snapshot could make the kubelet evict Pods just before etcd restarts. Any
+// other change may be a repair, so it needs only the space that the snapshot itself insists on.
+func (pf *preflight) checkSnapshotSpace(ctx context.Context, p *plan) error {
+	isOrdinary := p.kind == state.KindUpdate && !p.Caller.IsAlone()
+	if !isOrdinary {
+		return nil
+	}
+	for _, member := range pf.findEtcdStops(p) {
+		if err := pf.member.CheckSnapshotSpace(ctx, *member.Old); err != nil && pf.isHealthyBefore(ctx, p) {
+			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because a snapshot of Pod %s could make the kubelet evict Pods: %v; "+
+				"to continue anyway, run `perch sync --alone`", p.next.Short(), member.Old, err))
+		}
+	}
+	return nil
+}
+
+// isHealthyBefore reports whether the Pods from which a change starts are known to be healthy.
+func (pf *preflight) isHealthyBefore(ctx context.Context, p *plan) bool {
+	unhealthy, err := pf.node.UnhealthyPods(ctx, manifestset.SelectFiles(p.inPlace, manifestset.Files(p.from.Manifests)))
+	return err == nil && len(unhealthy) == 0
+}
+
+// takeSnapshots saves the data of the members that a change stops, as its policy requires.
+func (pf *preflight) takeSnapshots(ctx context.Context, p *plan) error {
+	if p.policy().Snapshot == ledger.SnapshotNever {
+		return nil
+	}
+	for _, member := range pf.findEtcdStops(p) {
+		err := pf.etcd.TakeSnapshot(ctx, *member.Old)
+		switch {
+		case err == nil:
+		case p.policy().Snapshot == ledger.SnapshotBestEffort && ctx.Err() == nil:
+			ledger.WithOrigin(pf.log, p.next.Origin).WithError(err).Warn("continuing without a snapshot, because this node is unhealthy")
+		default:
+			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it changes Pod %s and there is no snapshot of its data: %v",
+				p.next.Short(), member.Old, err))
+		}
+	}
+	return nil
+}
+
+// findEtcdStops returns the changes of a plan that stop an etcd member, at most one per file.
+func (pf *preflight) findEtcdStops(p *plan) []manifestdir.Change {
+	if !pf.etcd.IsConnected() {
+		return nil
+	}
+	var stops []manifestdir.Change
+	seen := map[string]bool{}
+	for _, change := range p.changes {
+		if etcddata.StopsMember(change) && !seen[change.File] {
+			stops = append(stops, change)
+			seen[change.File] = true
+		}
+	}
+	return stops
+}
+
+// isEtcdChange reports whether a change stops an etcd member, or starts one that its rollback would stop.
+func isEtcdChange(change manifestdir.Change) bool {
+	startsEtcd := change.New != nil && controlplane.HasComponent(change.New.Pod, controlplane.Etcd)
+	return startsEtcd || etcddata.StopsMember(change)
+}
+
+// checkEtcdData refuses a change after which a member would start without its current data, or with a quota that its
+// database already exceeds.
+func (pf *preflight) checkEtcdData(ctx context.Context, p *plan) error {
+	resulting := p.resultingManifests()
+	for _, next := range p.writtenManifests() {
+		old := manifestset.FindEtcdCounterpart(next, resulting, p.inPlace)
+		isStopped := old == nil
+		if isStopped {
+			old = manifestset.FindEtcdCounterpart(next, resulting, p.from.Manifests)
+		}
+		if old == nil {
+			continue
+		}
+		from := pf.etcd.Locate(*old)
+		to := pf.etcd.Locate(next)
+		if err := etcddata.CheckMove(p.kind, from, to, isStopped); err != nil {
+			return newRefusalError(lifecycle.CheckGuard, fmt.Errorf("change refused, nothing was changed: Pod %s would use %s instead of %s for etcd's data, but %w; %s",
+				next, to, from, err, p.etcdMoveAdvice()))
+		}
+		if size := pf.etcd.FindSizeAboveQuota(ctx, *old, from, to); size > 0 {
+			return newRefusalError(lifecycle.CheckGuard, fmt.Errorf("change refused, nothing was changed: Pod %s would have --quota-backend-bytes=%d, but its database already has %d bytes, "+
+				"so the whole cluster would reject writes; choose a higher quota, or compact and defragment the database first", next, to.Quota(), size))
+		}
+	}
+	return nil
+}
+
+func (p *plan) etcdMoveAdvice() string {
+	if p.isTargetConfirmed || p.kind == state.KindDriftRepair {
+		return "to keep the manual edit, commit it; to undo it, stop perch and etcd, and rename the directory that the edit names"
+	}
+	return guard.MoveEtcdDataAdvice
+}

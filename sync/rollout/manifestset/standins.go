@@ -1,0 +1,36 @@
+package manifestset
+
+import (
+	"slices"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/standin"
+)
+
+// IsStandIn reports whether a Pod is a stand-in.
+func IsStandIn(m render.Manifest) bool {
+	_, ok := standin.RuleFor(m.Pod)
+	return ok
+}
+
+// StandIns returns the stand-ins in a set.
+func StandIns(set render.Manifests) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return !IsStandIn(m) })
+}
+
+// Active returns the manifests of a set that belong in the manifest directory, which excludes inactive
+// stand-ins. A static Pod in a stand-in's file is removed. During a rollback the stand-in replaces it instead, until the
+// next check, because it may be the only Pod that is serving.
+func Active(scan manifestdir.Scan, set render.Manifests, isRollback bool) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
+		if !IsStandIn(m) {
+			return false
+		}
+		found := scan.Installed(render.Manifests{m})
+		if len(found) == 0 {
+			return true
+		}
+		return !isRollback && !IsStandIn(found[0])
+	})
+}

@@ -1,0 +1,123 @@
+package mounts
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+// Drift describes how the files that Pods mount differ from the desired ones.
+type Drift struct {
+	Path        string
+	Pods        []string
+	Differences []string
+	Edits       []volumes.Edit // Edits is set only in a Preview.
+	KeepReason  string         // KeepReason explains why the drift is kept. It is empty if the drift is repaired.
+}
+
+func (d Drift) String() string {
+	return fmt.Sprintf("%s, which %s: %s", d.Path, describePods(d.Pods), listDifferences(d.Differences))
+}
+
+func (v *Manager) newVolumeDrift(m mount, differences []string) Drift {
+	return Drift{Path: v.config.Dir.Path(m.digest), Pods: m.pods, Differences: differences}
+}
+
+func listDifferences(differences []string) string {
+	const maxListed = 10
+	if len(differences) <= maxListed {
+		return strings.Join(differences, ", ")
+	}
+	return fmt.Sprintf("%s, and %d more", strings.Join(differences[:maxListed], ", "), len(differences)-maxListed)
+}
+
+// driftPolicy determines which edits of mounted files are kept, by the same rules as for manifests.
+type driftPolicy struct {
+	holds      state.Holds
+	reportOnly bool
+}
+
+// reasonToKeep returns the reason why drift in a volume is kept, or an empty string. A hold on any Pod that mounts the
+// volume keeps the drift.
+func (p driftPolicy) reasonToKeep(m mount) string {
+	if hold := p.holds.Node; hold != nil {
+		return fmt.Sprintf("this node is %s; %s", hold, hold.ReleaseHint())
+	}
+	if held := p.holds.FilterHeld(m.pods); len(held) > 0 {
+		pods, hint := p.holds.DescribePods(held)
+		return fmt.Sprintf("it affects Pod %s; %s", pods, hint)
+	}
+	if p.reportOnly {
+		return "this node has `drift: report`; a new revision or `perch sync --repair-drift` undoes it"
+	}
+	return ""
+}
+
+// Repair repairs drift in mounted files without restarting any Pod, and returns the drift that is kept because
+// of a hold or ReportDrift. The putBack argument overrides ReportDrift, but not a hold. Failures become warnings.
+func (v *Manager) Repair(putBack bool) []Drift {
+	v.failures = nil
+	if !v.config.Store.HasVolumes() {
+		return nil
+	}
+	if err := v.protectVolumes(); err != nil {
+		v.failures = append(v.failures, fmt.Errorf("failed to restrict access to the files of ConfigMaps and Secrets: %w", err))
+	}
+	active, _ := v.activeMounts() // The sync reports an unreadable manifest directory.
+	policy := driftPolicy{holds: v.config.Store.Holds(), reportOnly: v.config.ReportDrift && !putBack}
+	var kept []Drift
+	for _, m := range active {
+		reason := policy.reasonToKeep(m)
+		differences, err := v.writeMount(m, reason != "")
+		switch {
+		case err != nil && !v.config.Dir.Has(m.digest):
+			v.failures = append(v.failures,
+				fmt.Errorf("the files that %s are missing and cannot be restored, so containers will fail when they restart: %w", describePods(m.pods), err))
+		case err != nil:
+			v.failures = append(v.failures, fmt.Errorf("the files that %s cannot be restored: %w", describePods(m.pods), err))
+		case len(differences) > 0:
+			drift := v.newVolumeDrift(m, differences)
+			drift.KeepReason = reason
+			kept = append(kept, drift)
+		}
+	}
+	return kept
+}
+
+// volumeWarnings reports the failures of the last Repair.
+func (v *Manager) volumeWarnings() []state.Warning {
+	var warnings []state.Warning
+	for _, err := range v.failures {
+		warnings = append(warnings, state.Warning{Kind: state.WarningVolumes, Message: strings.ReplaceAll(err.Error(), "\n", "; ")})
+	}
+	return warnings
+}
+
+// PreviewDrift returns all drift in mounted files, and writes nothing.
+func (v *Manager) PreviewDrift(isReportOnly bool) []Drift {
+	active, _ := v.activeMounts() // The preview reports an unreadable manifest directory.
+	policy := driftPolicy{holds: v.config.Store.Holds(), reportOnly: isReportOnly}
+	var all []Drift
+	for _, m := range active {
+		volume, err := v.config.Store.LoadVolume(m.digest)
+		if err != nil {
+			continue // There is nothing to compare with.
+		}
+		differences, isMissing, err := v.config.Dir.Differences(volume)
+		if err != nil {
+			differences = []string{err.Error()}
+		}
+		if len(differences) == 0 {
+			continue
+		}
+		drift := v.newVolumeDrift(m, differences)
+		if !isMissing {
+			drift.KeepReason = policy.reasonToKeep(m)
+			drift.Edits, _ = v.config.Dir.Edits(volume) // Differences has returned the same error.
+		}
+		all = append(all, drift)
+	}
+	return all
+}

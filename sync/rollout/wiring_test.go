@@ -1,0 +1,183 @@
+package rollout_test
+
+import (
+	"context"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
+	"github.com/perch-gitops/perch/sync/standin"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// wiring holds what the rollout of a machine is built from. A test calls rebuild after it has replaced a field.
+type wiring struct {
+	dependencies
+	rollout.Settings
+	// These replace the dependencies of the same purpose unless they are nil.
+	NormalPods normalPodsFunc
+	ReadLease  readLeaseFunc
+	Etcd       *etcdHooks
+
+	built
+}
+
+// These two types only set the depth of embedding, so that a field such as Dir hides the rollout's method of that name.
+type (
+	dependencies struct{ rollout.Dependencies }
+	built        struct{ embeddedRollout }
+
+	embeddedRollout struct{ *rollout.Rollout }
+)
+
+// rebuild replaces the rollout, as a reload of the agent configuration does.
+func (w *wiring) rebuild() {
+	d := w.Dependencies
+	if w.NormalPods != nil {
+		d.NormalPods = w.NormalPods
+	}
+	if w.ReadLease != nil {
+		d.Leases = w.ReadLease
+	}
+	if w.Etcd != nil {
+		d.Etcd = hookedMember{hooks: w.Etcd}
+	}
+	w.Rollout = rollout.New(d, w.Settings)
+}
+
+type normalPodsFunc func(context.Context, standin.Rule, bool) (standin.Observation, error)
+
+func (f normalPodsFunc) InspectNormalPods(ctx context.Context, rule standin.Rule, isReplaced bool) (standin.Observation, error) {
+	return f(ctx, rule, isReplaced)
+}
+
+type readLeaseFunc func(context.Context, render.Manifest) (health.Lease, error)
+
+func (f readLeaseFunc) ReadLease(ctx context.Context, manifest render.Manifest) (health.Lease, error) {
+	return f(ctx, manifest)
+}
+
+// changeHooks lets a test answer for the fleet and the agent. A nil function has no objection.
+type changeHooks struct {
+	LeaveDrift, ForceRepair bool
+
+	AcquireSlot    func(context.Context, state.Revision, bool) error
+	ReadVersions   func(context.Context, time.Duration) ([]guard.ClusterNode, error)
+	FindRegression func(context.Context) (string, error)
+	CheckCurrent   func(context.Context, state.Revision) error
+	IsAlone        func() bool
+}
+
+func (h changeHooks) options() rollout.Options {
+	return rollout.Options{LeaveDrift: h.LeaveDrift, ForceRepair: h.ForceRepair, Fleet: hookedAgent{hooks: h}, Caller: hookedAgent{hooks: h}}
+}
+
+type hookedAgent struct {
+	rollout.NoFleet
+	rollout.NoCaller
+	hooks changeHooks
+}
+
+func (a hookedAgent) HasSlots() bool { return a.hooks.AcquireSlot != nil }
+func (a hookedAgent) IsAlone() bool  { return a.hooks.IsAlone != nil && a.hooks.IsAlone() }
+
+func (a hookedAgent) AcquireSlot(ctx context.Context, next state.Revision, changesEtcd bool) error {
+	return a.hooks.AcquireSlot(ctx, next, changesEtcd)
+}
+
+func (a hookedAgent) ReadVersions(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error) {
+	if a.hooks.ReadVersions == nil {
+		return nil, nil
+	}
+	return a.hooks.ReadVersions(ctx, maxAge)
+}
+
+func (a hookedAgent) FindRegression(ctx context.Context) (string, error) {
+	if a.hooks.FindRegression == nil {
+		return "", nil
+	}
+	return a.hooks.FindRegression(ctx)
+}
+
+func (a hookedAgent) CheckCurrent(ctx context.Context, next state.Revision) error {
+	if a.hooks.CheckCurrent == nil {
+		return nil
+	}
+	return a.hooks.CheckCurrent(ctx, next)
+}
+
+// etcdHooks lets a test answer for the node's etcd member at any time. A nil function answers like etcddata.Disconnected.
+type etcdHooks struct {
+	RunningVersion        func(ctx context.Context, member render.Manifest) (string, error)
+	DatabaseSize          func(ctx context.Context, member render.Manifest) int64
+	LastSnapshotTime      func(old render.Manifest) time.Time
+	Snapshot              func(ctx context.Context, old render.Manifest) error
+	CheckSnapshotSpace    func(ctx context.Context, old render.Manifest) error
+	WouldBootstrapCluster func(ctx context.Context, next render.Manifest) bool
+	IdentifyCluster       func(ctx context.Context, member render.Manifest) *state.EtcdCluster
+	CheckSameCluster      func(ctx context.Context, member render.Manifest, before state.EtcdCluster) error
+}
+
+type hookedMember struct {
+	etcddata.Disconnected
+	hooks *etcdHooks
+}
+
+func (m hookedMember) RunningVersion(ctx context.Context, member render.Manifest) (string, error) {
+	if m.hooks.RunningVersion == nil {
+		return m.Disconnected.RunningVersion(ctx, member)
+	}
+	return m.hooks.RunningVersion(ctx, member)
+}
+
+func (m hookedMember) DatabaseSize(ctx context.Context, member render.Manifest) int64 {
+	if m.hooks.DatabaseSize == nil {
+		return m.Disconnected.DatabaseSize(ctx, member)
+	}
+	return m.hooks.DatabaseSize(ctx, member)
+}
+
+func (m hookedMember) LastSnapshotTime(old render.Manifest) time.Time {
+	if m.hooks.LastSnapshotTime == nil {
+		return m.Disconnected.LastSnapshotTime(old)
+	}
+	return m.hooks.LastSnapshotTime(old)
+}
+
+func (m hookedMember) Snapshot(ctx context.Context, old render.Manifest) error {
+	if m.hooks.Snapshot == nil {
+		return m.Disconnected.Snapshot(ctx, old)
+	}
+	return m.hooks.Snapshot(ctx, old)
+}
+
+func (m hookedMember) CheckSnapshotSpace(ctx context.Context, old render.Manifest) error {
+	if m.hooks.CheckSnapshotSpace == nil {
+		return m.Disconnected.CheckSnapshotSpace(ctx, old)
+	}
+	return m.hooks.CheckSnapshotSpace(ctx, old)
+}
+
+func (m hookedMember) WouldBootstrapCluster(ctx context.Context, next render.Manifest) bool {
+	if m.hooks.WouldBootstrapCluster == nil {
+		return m.Disconnected.WouldBootstrapCluster(ctx, next)
+	}
+	return m.hooks.WouldBootstrapCluster(ctx, next)
+}
+
+func (m hookedMember) IdentifyCluster(ctx context.Context, member render.Manifest) *state.EtcdCluster {
+	if m.hooks.IdentifyCluster == nil {
+		return m.Disconnected.IdentifyCluster(ctx, member)
+	}
+	return m.hooks.IdentifyCluster(ctx, member)
+}
+
+func (m hookedMember) CheckSameCluster(ctx context.Context, member render.Manifest, before state.EtcdCluster) error {
+	if m.hooks.CheckSameCluster == nil {
+		return m.Disconnected.CheckSameCluster(ctx, member, before)
+	}
+	return m.hooks.CheckSameCluster(ctx, member, before)
+}
