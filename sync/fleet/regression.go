@@ -73,8 +73,7 @@ func listFailingPods(pods []state.FailingPod) (failing []FailingPod) {
 	return failing
 }
 
-// addPodHealth adds the labels and annotations that describe the node's Pods. A regression that has brought the group to its
-// limit also takes the place of a block, if the node has none, because released agents obey only those.
+// addPodHealth adds the labels and annotations that describe the node's Pods.
 func (c *Cluster) addPodHealth(node status.Node, labels, annotations map[string]string) {
 	regression := newRegression(node, !c.regression.isBelowLimit)
 	annotations[AnnotationHealth] = ""
@@ -93,10 +92,7 @@ func (c *Cluster) addPodHealth(node status.Node, labels, annotations map[string]
 		return
 	}
 	labels[LabelSuspect] = regression.Origin
-	if regression.IsBlocking && labels[LabelBlocked] == "" {
-		labels[LabelBlocked] = regression.Commit
-		annotations[AnnotationBlocked] = toJSON(regression.Block)
-	}
+	publishAsBlock(*regression, labels, annotations)
 }
 
 // ReportShutdown publishes that the agent no longer watches its Pods. It ignores a backoff, because there is no later attempt.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -236,16 +235,3 @@ func (m Member) newBlockFailure(block rule.Block) Failure {
 
 // firstCommitPattern matches the first commit that a message names, as "commit HASH" or "commit main@sha1:HASH".
 var firstCommitPattern = regexp.MustCompile(`\bcommit (?:\S+:)?([0-9a-f]{12})`)
-
-// hasRefusalMessage reports whether the node's message refuses a commit. Released agents publish no list of refusals.
-// Their message names a commit that they cannot use, and otherwise concerns the desired commit.
-func (m Member) hasRefusalMessage(commit string) bool {
-	isRefusing := m.Outcome == lifecycle.Refused && m.WaitingFor == lifecycle.WaitingForFix
-	if !isRefusing || len(m.Refused) > 0 || m.Commit == commit {
-		return false
-	}
-	if match := firstCommitPattern.FindStringSubmatch(m.Message); match != nil {
-		return strings.HasPrefix(commit, match[1])
-	}
-	return m.DesiredCommit == commit && strings.HasPrefix(m.Message, "change refused")
-}

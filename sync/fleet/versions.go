@@ -77,12 +77,6 @@ func (m Member) currentVersions() *guard.NodeVersions {
 	return m.Versions
 }
 
-// runsOlderAgent reports whether the node runs one of the first two releases. After a downgrade, such an agent neither
-// updates nor removes the versions on its Node. The downgrade becomes visible once the agent has seen a new commit.
-func (m Member) runsOlderAgent() bool {
-	return m.DesiredCommit != "" && !m.KnowsBarriers
-}
-
 // parseVersions parses AnnotationVersions. It returns nil if the annotation is missing or malformed.
 func parseVersions(annotation string) *guard.NodeVersions {
 	var versions guard.NodeVersions

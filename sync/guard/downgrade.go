@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // IsDowngrade reports whether the change lowers the binary version or the effective version of the API server.
@@ -57,27 +56,4 @@ func (c ClusterChange) revertsEmulatedUpgrade(other string) bool {
 	isEmulating := isOlderMinor(c.Before.APIServer, c.Before.Binary)
 	lowersBinary := isOlderMinor(c.After.Binary, c.Before.Binary)
 	return isEmulating && lowersBinary && isOlderMinor(c.Before.APIServer, other) && isOlderMinor(c.After.Binary, other)
-}
-
-// warnAboutRevertingAgents warns when a change finalizes an upgrade, and other nodes have yet to do so with an agent that
-// lacks CheckDowngrade.
-func (c ClusterChange) warnAboutRevertingAgents() []lifecycle.Advice {
-	isFinalizing := isOlderMinor(c.Before.APIServer, c.Before.Binary) && isOlderMinor(c.Before.APIServer, c.After.APIServer)
-	if !isFinalizing {
-		return nil
-	}
-	var nodes []string
-	for _, node := range c.Others {
-		if node.Published != nil && node.Published.Running.Binary == "" && isOlderMinor(node.Published.Running.APIServer, c.After.APIServer) {
-			nodes = append(nodes, node.Name)
-		}
-	}
-	if len(nodes) == 0 {
-		return nil
-	}
-	return []lifecycle.Advice{{
-		Problem: fmt.Sprintf("this change makes the upgrade to %s final, but the older perch on %s would still apply a revert until "+
-			"it has finalized the upgrade too", c.After.APIServer, formatNodes(nodes)),
-		Fix: "do not revert the upgrade, and upgrade perch there",
-	}}
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// Released agents plan on the complete history, so they may know a step by an unrelated commit. They wait for other nodes to
-// run that very commit, and recognize blocks only by its hash. A node therefore uses that alias once another node desires it.
+// This file exists for releases 0.3.0 and 0.4.0. They plan on the complete history, so they may know a step by an unrelated
+// commit. They wait for other nodes to run that very commit, and recognize blocks only by its hash.
+// A node therefore uses that alias once another node desires it.
 
 // adoptReleasedSteps determines the steps of released agents. A merge moves a step to its first parent only if that contains
 // the step, so an unrelated commit on the merged branch keeps theirs in place. While the cluster has such an agent, the node

@@ -7,6 +7,8 @@ import (
 	"github.com/perch-gitops/perch/internal/durable"
 )
 
+// This file derives the facts, which releases 0.1.0 and 0.2.0 do not store, and drop after a downgrade.
+
 const factsBackupFile = "facts.json"
 
 // factsBackup is a copy of the facts in a file of its own. Older releases drop unknown fields when they write

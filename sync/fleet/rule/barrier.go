@@ -24,11 +24,6 @@ func (b Barrier) IsHeldBy(node Node) bool {
 	return b.IsSeenBy(node) && node.CountsAtBarriers() && !slices.Contains(b.Reached, node.Commit) && !b.IsSkippedBy(node)
 }
 
-// IsSeenBy reports whether the release of a node's agent recognizes the barrier.
-func (b Barrier) IsSeenBy(node Node) bool {
-	return node.PlansRoutes || (node.KnowsBarriers && b.IsFirstParentTrailer)
-}
-
 // IsSkippedBy reports whether a node has not reached the step, and has decided to go on without it.
 func (b Barrier) IsSkippedBy(node Node) bool {
 	hasDecided := node.PlansRoutes && node.WaitingFor != lifecycle.CheckBarrier
@@ -50,13 +45,10 @@ func (b Barrier) DescribeWait(commit string, node Node) string {
 }
 
 // AtStep returns the node as it counts for a request on a way with barriers. A node that runs or has evaluated a later
-// commit is past the requested one. So is a released agent that will not stop there, that has taken another step for the
-// same barrier, or that is waiting for the requesting node to run a step that is not on its route.
+// commit is past the requested one. So is an older agent that goes another way.
 func (w Request) AtStep(node Node) Node {
-	isStep := len(w.LaterCommits) > 0
-	hasOtherRoute := w.HasOwnRoute && !node.PlansRoutes
-	isIgnored := (isStep && (!node.KnowsBarriers || hasOtherRoute)) || (hasOtherRoute && node.WaitingFor == lifecycle.CheckBarrier)
-	hasTakenOtherStep := w.ReleasedStep != "" && node.Commit == w.ReleasedStep && slices.Contains(w.LaterCommits, node.DesiredCommit)
+	isIgnored := w.ignoresReleasedAgent(node)
+	hasTakenOtherStep := w.hasTakenReleasedStep(node)
 	if isIgnored || slices.Contains(w.LaterCommits, node.DesiredCommit) {
 		node.DesiredCommit = w.Commit
 	}

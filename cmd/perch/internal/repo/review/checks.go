@@ -61,15 +61,6 @@ func checkRendering(c *comparison) {
 	}
 }
 
-func checkLegacyBase(c *comparison) {
-	if c.after.FileErr != nil {
-		return
-	}
-	if err := scaffold.CheckBase(c.after.revision.Files); err != nil {
-		c.addRepositoryError(err)
-	}
-}
-
 // checkPods reports the Pods that the oldest kubelet rejects, or that still hold a placeholder of the legacy layout.
 func checkPods(c *comparison) {
 	errByDigest := map[string]error{} // Results are cached because many nodes have the same manifests.

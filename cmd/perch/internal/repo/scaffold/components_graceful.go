@@ -87,12 +87,6 @@ func generateGracefulComponent(nodes [][]*corev1.Pod) string {
 	return formatGracefulComponent(nodes, gracefulHeader, formatStartupProbePatches(nodes))
 }
 
-// generateReleasedGracefulComponent returns the component as perch 0.4.0 wrote it.
-func generateReleasedGracefulComponent(nodes [][]*corev1.Pod) string {
-	header := strings.Replace(gracefulHeader, "each Pod that it patches", "each API server", 1)
-	return formatGracefulComponent(nodes, header, "")
-}
-
 // formatGracefulComponent leaves out the flags that a node already has, because an appended flag would override them.
 func formatGracefulComponent(nodes [][]*corev1.Pod, header, probePatches string) string {
 	servers, found := findSharedComponent(nodes, controlplane.APIServer)

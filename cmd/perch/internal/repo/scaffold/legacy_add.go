@@ -16,6 +16,8 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
+// This file adds a node to the layout that perch init generated in releases 0.1.0 and 0.2.0.
+
 // addToLegacy adds a node's overlay and fleet file entry to a repository with the legacy layout, or updates the overlay if
 // the node is already there.
 func addToLegacy(ctx context.Context, existing fs.FS, node Node) (Repository, error) {

@@ -17,6 +17,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// This file checks the layout that perch init generated in releases 0.1.0 and 0.2.0.
+
 // readBasePods reads the Pods in the base directory and its subdirectories. It skips unreadable files, which kustomize
 // reports.
 func readBasePods(tree fs.FS) (pods []sourcePod) {

@@ -9,6 +9,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
+// This file recognizes the layout that perch init generated in releases 0.1.0 and 0.2.0.
+
 // componentFile substitutes the node-specific values in the legacy layout. Its presence identifies that layout.
 const componentFile = "components/node-values/kustomization.yaml"
 

@@ -17,6 +17,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// This file converts the layout that perch init generated in releases 0.1.0 and 0.2.0.
+
 // Conversion is the result of converting a repository from the legacy layout.
 type Conversion struct {
 	// IsNeeded is false if the repository does not have the legacy layout.

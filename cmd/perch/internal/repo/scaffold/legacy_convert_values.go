@@ -14,6 +14,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// This file converts the values of the layout that perch init generated in releases 0.1.0 and 0.2.0.
+
 // generatedComments holds the start of each comment line that perch init has written to the component or to a values file.
 var generatedComments = []string{
 	"# Puts each node's values, which are in the values.yaml of its overlay,",

@@ -7,6 +7,8 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/utils"
 )
 
+// This file exists for the field paths that perch init generated in release 0.1.0.
+
 // kustomize treats the text between "=" and "]" in a field path as a regular expression and matches it anywhere in the
 // item's YAML text, including quotes and comments (kyaml/yaml/match.go, visitElem and visitPrimitiveElem). Names must
 // therefore be anchored at both ends.

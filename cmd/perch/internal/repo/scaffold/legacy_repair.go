@@ -10,6 +10,8 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
+// This file exists for the field paths that perch init generated in release 0.1.0.
+
 // Repair rewrites the field paths that the first release generated in the component, so that they match whole names only.
 // It returns the number of paths changed. Comments and user-written paths in other forms are preserved. A repository
 // with node variables has no such paths.

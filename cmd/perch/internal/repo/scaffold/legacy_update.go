@@ -11,6 +11,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// This file updates a node in the layout that perch init generated in releases 0.1.0 and 0.2.0.
+
 // updateLegacyNode updates the overlay of a node that is already in the repository, for example after "kubeadm upgrade" or a disk
 // replacement. The manifests of other nodes do not change.
 func updateLegacyNode(ctx context.Context, existing fs.FS, fleet nodeselect.Fleet, node nodeselect.Node, manifests render.Manifests) (Repository, error) {

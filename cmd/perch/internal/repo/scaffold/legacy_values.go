@@ -13,6 +13,8 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
+// This file reads and writes the values of the layout that perch init generated in releases 0.1.0 and 0.2.0.
+
 // valuesFile is the file in a node's overlay that holds its values.
 const valuesFile = "values.yaml"
 

@@ -7,7 +7,7 @@
 //
 // Values are not replaced with $(HOST_IP) from the downward API, because that changes the Pod and restarts it.
 //
-// The files named legacy_*.go maintain the layout that perch init generated before node variables, and convert it.
+// The files named legacy_*.go maintain the layout that releases 0.1.0 and 0.2.0 generated, and convert it.
 //
 // Nothing is written until the result has been rendered and compared; see Repository.Write.
 package scaffold
