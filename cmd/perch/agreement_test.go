@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
@@ -44,6 +45,8 @@ type site struct {
 	cluster *fakes.Cluster
 	config  string // the agent's configuration file
 	checked bool   // health is checked
+	// data, if not nil, replaces the state of etcd and its backups.
+	data agent.DataSource
 	// becomesHealthy, if not nil, delays each successful health check until it is closed.
 	becomesHealthy <-chan struct{}
 
@@ -143,6 +146,7 @@ func (s *site) adjust(r *rollout.Dependencies, a *agent.Dependencies) {
 		}
 		return nil
 	}}
+	a.Data = cmp.Or(s.data, a.Data)
 	if s.checked {
 		r.Node, a.Node = examined{r.Node}, examined{}
 	}

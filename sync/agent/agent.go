@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/required"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -48,6 +49,9 @@ type Agent struct {
 	standIns     *standInWatch
 	certificates *certificateWatch
 	kubeadm      *kubeadmWatch
+
+	warnings                                  *warningSet
+	syncWarnings, imageWarnings, dataWarnings *warningSource
 
 	statusSubscribers []func(current status.Node, synced bool)
 	startSubscribers  []func()
@@ -95,15 +99,18 @@ func New(d Dependencies, s Settings) *Agent {
 	required.Fields(d)
 	r := d.Rollout
 	a := &Agent{Poller: d.Poller, Rollout: r, Store: d.Store, Log: d.Log, settings: s, node: d.Node, dataSource: d.Data, dirWatcher: d.DirWatcher, heartbeat: d.Heartbeat}
+	a.warnings = &warningSet{log: d.Log, recorded: d.Store.LastSync().Warnings}
+	podWarnings := a.warnings.newSource()
+	a.syncWarnings, a.imageWarnings, a.dataWarnings = a.warnings.newSource(), a.warnings.newSource(), a.warnings.newSource()
 	a.fleet = &fleetLink{Fleet: d.Fleet, status: a.Status, poller: d.Poller, dir: r.Dir(), skew: r.Skew(), log: d.Log}
 	a.barriers = &barrierGate{neighbors: d.Fleet, isEnabled: a.fleet.isEnabled(), store: d.Store}
 	a.outage = &outageWatch{fleet: a.fleet, peers: r.Cluster().Peers, dir: r.Dir(), store: d.Store, log: d.Log}
 	a.drift = &driftKeeper{rollout: r, log: d.Log, isOnlyReported: s.ReportDrift}
 	a.freshness = &freshness{alarms: s.Alarms, store: d.Store, log: d.Log}
-	a.pods = &podWatch{node: d.Node, nodeName: d.Poller.Node.Name, rollout: r, drift: a.drift, fleet: a.fleet, store: d.Store, log: d.Log}
+	a.pods = &podWatch{node: d.Node, nodeName: d.Poller.Node.Name, rollout: r, drift: a.drift, fleet: a.fleet, store: d.Store, log: d.Log, warnings: podWarnings}
 	a.standIns = &standInWatch{manager: r.StandIns(), store: d.Store, log: d.Log, onChange: a.PublishProgress}
-	a.certificates = &certificateWatch{node: d.Node, rollout: r, stateDir: d.Store.Dir(), log: d.Log, restarts: s.RestartAfterRenewal, renewalDir: s.RenewalDir}
-	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log}
+	a.certificates = &certificateWatch{node: d.Node, rollout: r, stateDir: d.Store.Dir(), log: d.Log, settings: s, warnings: a.warnings.newSource()}
+	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	return a
 }
 
@@ -117,6 +124,8 @@ type Settings struct {
 	RestartAfterRenewal bool
 	// RenewalDir is where perch renew-certificates stores its problems. If it is empty, they are not reported.
 	RenewalDir string
+	// OtherCertificates lists the certificates of the kubelet and of perch, whose expiry is a warning too.
+	OtherCertificates []certificates.ExtraFile
 	// Alarms are the limits beyond which the newest commit counts as stale.
 	Alarms Alarms
 }

@@ -19,18 +19,20 @@ import (
 // certificateCheckInterval is the minimum time between two comparisons of the Pods with their certificates.
 const certificateCheckInterval = 50 * time.Second
 
-// certificateWatch tracks the Pods that started before their certificates were replaced.
+// certificateWatch tracks the expiry of certificates, and the Pods that started before theirs were replaced.
 type certificateWatch struct {
-	node       Node
-	rollout    *rollout.Rollout
-	stateDir   string
-	renewalDir string
-	restarts   bool // restarts is true if those Pods are restarted automatically.
-	log        logrus.FieldLogger
+	node     Node
+	rollout  *rollout.Rollout
+	stateDir string
+	settings Settings
+	warnings *warningSource
+	log      logrus.FieldLogger
 
 	usage     certificates.Usage
 	outdated  []certificates.OutdatedPod
 	checkedAt time.Time
+	// expiring is the certificate that is most overdue for renewal, or nil.
+	expiring *certificates.Certificate
 }
 
 // check updates the outdated Pods. Unless force is true, it does nothing if it has done so recently. It
@@ -44,6 +46,7 @@ func (c *certificateWatch) check(ctx context.Context, force bool) bool {
 		c.usage = certificates.ReadUsage(c.stateDir)
 	}
 	c.checkedAt = time.Now()
+	defer c.warn()
 	previous := c.outdated
 	c.outdated = nil
 	scan, err := c.rollout.Dir().Scan()
@@ -59,6 +62,10 @@ func (c *certificateWatch) check(ctx context.Context, force bool) bool {
 		}
 	}
 	c.usage, c.outdated = c.usage.Observe(pods, startTimes, time.Now())
+	c.expiring = nil
+	if all := c.usage.ReportLoaded(certificates.Find(pods, c.settings.OtherCertificates...)); len(all) > 0 && isDue(all[0].RenewBy) {
+		c.expiring = &all[0]
+	}
 	if err := c.usage.Save(c.stateDir); err != nil {
 		c.log.WithError(err).Debug("failed to record which certificates the Pods have started with")
 	}
@@ -83,14 +90,21 @@ func (c *certificateWatch) findRenewedPods() (pods []string, obstacle string) {
 }
 
 func (c *certificateWatch) restartsAutomatically(pod string) bool {
-	return c.restarts && c.rollout.OwnsPod(pod)
+	return c.settings.RestartAfterRenewal && c.rollout.OwnsPod(pod)
 }
 
-// warnings returns the problems of recent renewals, and a warning for each outdated Pod that only an operator will
+// warn raises the problems of recent renewals, the next expiry, and a warning for each outdated Pod that only an operator will
 // restart.
-func (c *certificateWatch) warnings() (warnings []state.Warning) {
-	if c.renewalDir != "" {
-		warnings = state.NewWarnings(state.WarningCertificates, certificates.ReadRenewalProblems(c.renewalDir, time.Now()).Advice()...)
+func (c *certificateWatch) warn() {
+	var warnings []state.Warning
+	if c.settings.RenewalDir != "" {
+		warnings = state.NewWarnings(state.WarningCertificates, certificates.ReadRenewalProblems(c.settings.RenewalDir, time.Now()).Advice()...)
+	}
+	if first := c.expiring; first != nil {
+		warnings = append(warnings, state.NewWarnings(state.WarningCertificates, lifecycle.Advice{
+			Problem: fmt.Sprintf("the certificate %s of %s is valid only until %s", first.File, first.UsedBy, first.NotAfter.UTC().Format("2006-01-02 15:04 MST")),
+			Fix:     "renew it, as docs/operations.md describes",
+		})...)
 	}
 	for _, outdated := range c.outdated {
 		if c.restartsAutomatically(outdated.Pod) {
@@ -103,5 +117,5 @@ func (c *certificateWatch) warnings() (warnings []state.Warning) {
 		problem := fmt.Sprintf("Pod %s started with an older version of %s", outdated.Pod, strings.Join(outdated.Files, ", "))
 		warnings = append(warnings, state.NewWarnings(state.WarningCertificates, lifecycle.Advice{Problem: problem, Fix: remedy})...)
 	}
-	return warnings
+	c.warnings.replace(warnings)
 }

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -33,14 +32,14 @@ type noData struct{}
 func (noData) ReadDataStatus() DataStatus   { return DataStatus{} }
 func (noData) RecordDefragmentation() error { return nil }
 
-// refreshDataStatus reads the DataStatus, and reports whether it has news for the notifications or for other nodes. The
-// next poll may be a day away. A sync must follow, because only its end sends the news.
+// refreshDataStatus reads the DataStatus, and reports whether a sync must follow to restart etcd, or to tell other nodes
+// of a backup. The next poll may be a day away.
 func (a *Agent) refreshDataStatus() bool {
 	previous := a.data
 	a.data = a.dataSource.ReadDataStatus()
-	isSame := func(a, b state.Warning) bool { return normalizeMessage(a.Message) == normalizeMessage(b.Message) }
+	a.dataWarnings.replace(a.data.Warnings)
 	needsRestart := a.data.PodToDefragment != previous.PodToDefragment
-	return needsRestart || a.data.Backups.Times() != previous.Backups.Times() || !slices.EqualFunc(a.data.Warnings, previous.Warnings, isSame)
+	return needsRestart || a.data.Backups.Times() != previous.Backups.Times()
 }
 
 // planDefragmentation returns the restart that defragments etcd, or nil. It is never urgent, so it does not follow a change

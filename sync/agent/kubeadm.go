@@ -28,41 +28,38 @@ const (
 
 // kubeadmWatch compares kubeadm's recorded version with the API server.
 type kubeadmWatch struct {
-	node  Node
-	dir   *manifestdir.Dir
-	store *state.Store
-	log   logrus.FieldLogger
+	node     Node
+	dir      *manifestdir.Dir
+	store    *state.Store
+	log      logrus.FieldLogger
+	warnings *warningSource
 
 	checkedAt time.Time
-	warnings  []state.Warning
 }
 
-// check compares the versions if that is due, and reports whether a warning was added or removed.
-func (k *kubeadmWatch) check(ctx context.Context) bool {
+// check compares the versions if that is due.
+func (k *kubeadmWatch) check(ctx context.Context) {
 	interval := kubeadmCheckInterval
-	if len(k.warnings) > 0 {
+	if len(k.warnings.current) > 0 {
 		interval = kubeadmRecheckInterval
 	}
 	isRecent := time.Since(k.checkedAt).Abs() < interval
 	if k.node == Unobserved || isRecent || ctx.Err() != nil || k.store.State().InProgress != nil {
-		return false
+		return
 	}
 	scan, err := k.dir.Scan()
 	if err != nil {
-		return false // The sync reports the error.
+		return // The sync reports the error.
 	}
 	k.checkedAt = time.Now()
-	hadWarning := len(k.warnings) > 0
-	k.warnings = nil
-	server := findVersionedAPIServer(scan.Pods())
-	if server == nil {
-		return hadWarning
+	var advice []lifecycle.Advice
+	if server := findVersionedAPIServer(scan.Pods()); server != nil {
+		lag := k.updateLag(ctx, scan.Pods(), server.EffectiveVersion())
+		if lag.Recorded != "" && time.Since(lag.Since) >= kubeadmLagTimeout {
+			advice = append(advice, adviseOnKubeadmLag(lag.Recorded, *server))
+		}
 	}
-	lag := k.updateLag(ctx, scan.Pods(), server.EffectiveVersion())
-	if lag.Recorded != "" && time.Since(lag.Since) >= kubeadmLagTimeout {
-		k.warnings = state.NewWarnings(state.WarningUpgrade, adviseOnKubeadmLag(lag.Recorded, *server))
-	}
-	return hadWarning != (len(k.warnings) > 0)
+	k.warnings.replace(state.NewWarnings(state.WarningUpgrade, advice...))
 }
 
 func findVersionedAPIServer(installed render.Manifests) *controlplane.Component {

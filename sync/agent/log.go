@@ -20,7 +20,6 @@ const waitLogInterval = 10 * time.Minute
 type logState struct {
 	rollback, resume, pin, commit, repair resultLogger
 
-	warnings      []state.Warning
 	isDegraded    bool
 	hasSaveFailed bool
 }

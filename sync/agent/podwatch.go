@@ -31,6 +31,7 @@ type podWatch struct {
 	fleet    *fleetLink
 	store    *state.Store
 	log      logrus.FieldLogger
+	warnings *warningSource
 
 	tracker podTracker
 	// clock is the clock of the node's facts when the tracker was created. It advances whenever a change ends.
@@ -150,8 +151,9 @@ func (p *podWatch) save(previous, next state.PodHealth) (hasNews bool) {
 	return !slices.EqualFunc(previous.Failing, next.Failing, isSamePod)
 }
 
-// warnings returns a warning for each failing Pod.
-func (p *podWatch) warnings(newest *state.NewestCommit) (warnings []state.Warning) {
+// warn raises a warning for each failing Pod.
+func (p *podWatch) warn() {
+	var warnings []state.Warning
 	stored := p.store.State()
 	for _, pod := range p.store.LastSync().Pods.Failing {
 		advice := lifecycle.Advice{
@@ -160,20 +162,20 @@ func (p *podWatch) warnings(newest *state.NewestCommit) (warnings []state.Warnin
 		}
 		if update := stored.FindSuspectUpdate(pod); update != nil {
 			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s: %s", pod.Pod, update.Commit, pod.Reason)
-			advice.Fix = p.adviseOnRegression(*update, newest)
+			advice.Fix = p.adviseOnRegression(*update)
 		}
 		warnings = append(warnings, state.NewWarnings(state.WarningPod, advice)...)
 	}
-	return warnings
+	p.warnings.replace(warnings)
 }
 
-func (p *podWatch) adviseOnRegression(update state.Update, newest *state.NewestCommit) string {
+func (p *podWatch) adviseOnRegression(update state.Update) string {
 	retry := "perch retry"
 	if p.fleet.isEnabled() {
 		retry += " --fleet --reason …"
 	}
 	advice := fmt.Sprintf("push a fix or `git revert %.12s`, or run `%s` if that commit is not the cause", update.Commit, retry)
-	if newest != nil && newest.Barrier != "" {
+	if newest := p.store.LastSync().Newest; newest != nil && newest.Barrier != "" {
 		advice += fmt.Sprintf("; a fix waits behind the barrier %.12s unless that is reverted too: %s", newest.Barrier, route.AdviseCancellation(newest.Barrier))
 	}
 	return advice

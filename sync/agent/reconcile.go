@@ -127,6 +127,11 @@ func (a *Agent) Sync(ctx context.Context) (lifecycle.Outcome, error) {
 	defer cancel(nil)
 	a.renewMirrorPods(ctx)
 	a.maintainImages(ctx)
+	if a.warnings.record(&a.record.last) {
+		a.saveRecord()
+		a.publishStatus(nil)
+		a.fleet.report(ctx)
+	}
 	return result.Outcome, result.Err
 }
 

@@ -104,7 +104,9 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	a.kubeadm.check(ctx)
 	a.pods.check(ctx)
 	last.Pods = a.Store.LastSync().Pods
-	a.updateWarnings(ctx)
+	a.refreshWarnings(ctx)
+	a.warnings.record(last)
+	a.warnings.hasNews = false
 
 	published := *last
 	if previous := a.Store.LastSync(); isCanceled && !previous.Time.IsZero() {
@@ -120,10 +122,11 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 // or waits does not hide a failed poll, or a commit that is refused or waiting.
 func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	// Some warnings concern the newest commit, so the stored ones are kept until this process has rendered a commit.
-	commit, _ := a.Poller.latest()
-	upgradeWarnings := filterUpgradeWarnings(a.record.last.Warnings)
-	warningsChanged := commit.Revision.Commit != "" && a.updateWarnings(ctx)
+	if commit, _ := a.Poller.latest(); commit.Revision.Commit != "" {
+		a.refreshWarnings(ctx)
+	}
 	last := &a.record.last
+	warningsChanged := a.warnings.record(last)
 	if result.Outcome == lifecycle.Unchanged && slices.Equal(last.Drift, a.drift.all()) && !warningsChanged {
 		return
 	}
@@ -144,7 +147,7 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	a.saveRecord()
 	a.publishStatus(published)
 	// The fleet must not wait for the next sync, which may be a day away.
-	if result.Outcome == lifecycle.Degraded || !slices.Equal(upgradeWarnings, filterUpgradeWarnings(last.Warnings)) {
+	if result.Outcome == lifecycle.Degraded {
 		a.fleet.report(ctx)
 	}
 }
@@ -180,9 +183,4 @@ func (f fetchResult) summary() string {
 	default:
 		return polledUnchanged
 	}
-}
-
-// filterUpgradeWarnings returns the warnings that the fleet shows about upgrades.
-func filterUpgradeWarnings(warnings []state.Warning) []state.Warning {
-	return slices.DeleteFunc(slices.Clone(warnings), func(w state.Warning) bool { return w.Kind != state.WarningUpgrade })
 }

@@ -132,7 +132,7 @@ func (a *Agent) delayRestart(pods []string, wait state.Wait) Result {
 	return Result{Outcome: lifecycle.Held}
 }
 
-// isRestartDue reports whether a sync should run for the sake of a restart or of the warnings about certificates.
+// isRestartDue reports whether a sync should run for the sake of a restart.
 func (a *Agent) isRestartDue(ctx context.Context) bool {
 	haveCertificatesChanged := a.certificates.check(ctx, false)
 	isNewRequest := a.restart.retryAt.IsZero() && a.pendingRestartRequest() != nil

@@ -16,7 +16,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// writeCertificate writes a valid certificate that was last modified ten minutes ago.
+// writeCertificate writes a certificate that is valid for a year, and was last modified ten minutes ago.
 func writeCertificate(t *testing.T, file string) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)

@@ -44,10 +44,11 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		{run: do(a.Rollout.ObservePeers)},
 		{run: a.watchPods, trigger: TriggerRequeue, dueAt: a.pods.nextCheck},
 		{run: a.pods.undoCrashingRepairs, trigger: TriggerRequeue},
-		{run: a.kubeadm.check, trigger: TriggerRequeue},
+		{run: do(a.kubeadm.check)},
 		{run: when(func() bool { return isDue(events.requeueAt) || a.hasWaitExpired() }), trigger: TriggerRequeue, dueAt: func() time.Time { return events.requeueAt }},
 		{run: a.isRestartDue, trigger: TriggerRequeue, dueAt: func() time.Time { return a.restart.retryAt }},
 		{run: when(a.refreshDataStatus), trigger: TriggerRequeue},
+		{run: when(func() bool { return a.warnings.hasNews }), trigger: TriggerRequeue, dueAt: a.warnings.dueAt},
 		{run: do(a.fleet.retryReport), dueAt: func() time.Time { return a.fleet.nextReport }, isSlow: true},
 		// This retries a repair that is held. It comes last, because it may be due in every round.
 		{run: when(func() bool { return !a.settings.ReportDrift && a.drift.isRepairDue() }), trigger: TriggerDrift},
@@ -112,4 +113,12 @@ func digestManifests(dir *manifestdir.Dir) string {
 		return ""
 	}
 	return scan.Pods().Digest()
+}
+
+// maintainImages keeps the images of the stand-ins on the node.
+func (a *Agent) maintainImages(ctx context.Context) {
+	if hasPulled := a.Rollout.MaintainImages(ctx, caller{agent: a, isAlone: func() bool { return false }}); hasPulled {
+		a.clearProgress()
+	}
+	a.imageWarnings.replace(a.Rollout.Images().Warnings())
 }

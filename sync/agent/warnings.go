@@ -3,38 +3,98 @@ package agent
 import (
 	"context"
 	"slices"
+	"time"
+
+	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// updateWarnings puts the node's current warnings into the record of the last sync, and logs those that this
-// process has not logged yet. It reports whether the record has changed.
-func (a *Agent) updateWarnings(ctx context.Context) bool {
-	if ctx.Err() != nil {
+// warningSet holds the node's warnings. Each source replaces its own, and the record of the last sync carries them all to the
+// status, the fleet, the metrics and the notifications.
+type warningSet struct {
+	log     logrus.FieldLogger
+	sources []*warningSource
+	// recorded holds the warnings in the record, which an earlier process may have written.
+	recorded []state.Warning
+	// isComplete is true once a sync has asked every source. Until then, the record stays as it is.
+	isComplete bool
+	// hasNews is true if the set has changed since the end of the last sync. Only that sends notifications.
+	hasNews bool
+}
+
+// warningSource holds the warnings of one observer.
+type warningSource struct {
+	set     *warningSet
+	current []state.Warning
+}
+
+// newSource adds a source, whose warnings follow those of the earlier ones.
+func (s *warningSet) newSource() *warningSource {
+	source := &warningSource{set: s}
+	s.sources = append(s.sources, source)
+	return source
+}
+
+// replace sets the source's warnings, and logs the new ones.
+func (s *warningSource) replace(lists ...[]state.Warning) {
+	next := slices.Concat(lists...)
+	known := slices.Concat(s.current, s.set.recorded)
+	for i, warning := range next {
+		// An error within a message may name another temporary file each time. The first message is kept, so that
+		// the warning is reported only once.
+		isSimilar := func(other state.Warning) bool {
+			return other.Kind == warning.Kind && normalizeMessage(other.Message) == normalizeMessage(warning.Message)
+		}
+		if j := slices.IndexFunc(known, isSimilar); j >= 0 && !slices.ContainsFunc(next[:i], isSimilar) {
+			next[i].Message = known[j].Message
+		}
+		if !slices.ContainsFunc(s.current, next[i].IsSame) {
+			s.set.log.WithField("kind", warning.Kind).Warn(next[i].Message)
+		}
+	}
+	s.set.hasNews = s.set.hasNews || !containsAll(known, next) || !containsAll(next, s.current)
+	s.current = next
+}
+
+func containsAll(list, wanted []state.Warning) bool {
+	return !slices.ContainsFunc(wanted, func(w state.Warning) bool { return !slices.ContainsFunc(list, w.IsSame) })
+}
+
+// record puts the warnings into the record of a sync, and reports whether that has changed it.
+func (s *warningSet) record(last *state.LastSync) bool {
+	if !s.isComplete {
 		return false
+	}
+	s.recorded = nil
+	for _, source := range s.sources {
+		s.recorded = append(s.recorded, source.current...)
+	}
+	isChanged := !slices.Equal(s.recorded, last.Warnings)
+	last.Warnings = s.recorded
+	return isChanged
+}
+
+// dueAt returns when a sync must send the news, or zero if there is none.
+func (s *warningSet) dueAt() time.Time {
+	if !s.hasNews {
+		return time.Time{}
+	}
+	return time.Now()
+}
+
+// refreshWarnings updates the sources that depend on the result of a sync or of a repair.
+func (a *Agent) refreshWarnings(ctx context.Context) {
+	if ctx.Err() != nil {
+		return
 	}
 	var desired state.Revision
 	if commit, _ := a.Poller.latest(); commit.Err == nil {
 		desired = commit.Revision
 	}
-	warnings := slices.Concat(a.pods.warnings(a.record.last.Newest), a.Rollout.Warnings(ctx, desired), a.certificates.warnings(), a.barriers.warnings(), a.scopeWarnings(), a.data.Warnings,
-		a.kubeadm.warnings)
-	for i, warning := range warnings {
-		// An error within a message may name another temporary file each time. The first message is kept, so that
-		// the warning is reported only once.
-		isSame := func(known state.Warning) bool {
-			return known.Kind == warning.Kind && normalizeMessage(known.Message) == normalizeMessage(warning.Message)
-		}
-		if j := slices.IndexFunc(a.record.last.Warnings, isSame); j >= 0 && !slices.ContainsFunc(warnings[:i], isSame) {
-			warning.Message = a.record.last.Warnings[j].Message
-			warnings[i] = warning
-		}
-		if !slices.Contains(a.logged.warnings, warning) {
-			a.Log.WithField("kind", warning.Kind).Warn(warning.Message)
-		}
-	}
-	a.logged.warnings = warnings
-	changed := !slices.Equal(warnings, a.record.last.Warnings)
-	a.record.last.Warnings = warnings
-	return changed
+	a.pods.warn()
+	a.syncWarnings.replace(a.Rollout.Warnings(ctx, desired), a.barriers.warnings(), a.scopeWarnings())
+	a.imageWarnings.replace(a.Rollout.Images().Warnings())
+	a.certificates.warn()
+	a.warnings.isComplete = true
 }

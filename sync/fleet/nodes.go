@@ -103,6 +103,8 @@ type Member struct {
 	Backups *Backups
 	// UpgradeWarnings lists the node's warnings about upgrades by other tools.
 	UpgradeWarnings []string
+	// Warnings lists all warnings of the node, including those above.
+	Warnings []Warning
 	// AgentVersion is the version of perch. It is empty for the first two releases, which do not publish it.
 	AgentVersion string
 	// Newest is the newest commit in Git if a barrier separates it from DesiredCommit, and otherwise empty.
@@ -213,6 +215,7 @@ func parseMember(n *corev1.Node) Member {
 		m.Blocked.Commit = n.Labels[LabelBlocked]
 	}
 	m.parsePodHealth(annotations)
+	m.parseWarnings(annotations[AnnotationWarnings])
 	m.Refused = parseRefusals(annotations[AnnotationRefused])
 	for _, condition := range n.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {

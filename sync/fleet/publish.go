@@ -36,6 +36,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationVersions] = encodeOptional(node.Versions)
 	annotations[AnnotationBackups] = encodeBackups(node)
 	annotations[AnnotationUpgradeWarnings] = encodeUpgradeWarnings(node)
+	annotations[AnnotationWarnings] = encodeWarnings(node, c.config.Version)
 	annotations[AnnotationAgentVersion] = c.config.Version
 	annotations[AnnotationPath] = cmp.Or(c.config.Path, rootPath)
 	addStep(node, labels, annotations)

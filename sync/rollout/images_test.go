@@ -289,7 +289,7 @@ func TestRollout_MaintainImages(t *testing.T) {
 					}
 					m.MaintainImages(t.Context(), m.options().Caller)
 					var current string
-					for _, warning := range m.Warnings(t.Context(), state.Revision{}) {
+					for _, warning := range m.Rollout.Images().Warnings() {
 						current += warning.Message
 					}
 					if len(messages) == 0 || messages[len(messages)-1] != current {

@@ -37,7 +37,7 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, leaveDrift b
 		return Preview{}, fmt.Errorf("preview revision %s: invalid source %q", next.Short(), next.Source)
 	}
 	p := r.planner.planChange(next, o)
-	preview := Preview{Changes: r.volumes.Attach(p.changes), InPlace: p.inPlace, Warnings: r.Warnings(ctx, next)}
+	preview := Preview{Changes: r.volumes.Attach(p.changes), InPlace: p.inPlace, Warnings: append(r.Warnings(ctx, next), r.images.Warnings()...)}
 	preview.InPlaceBlockers = r.updater.findInPlaceBlockers(ctx, p)
 	preview.VolumeDrift = r.volumes.PreviewDrift(o.LeaveDrift)
 	preview.Outcome, preview.Err = r.checkReplaceable(next, o)

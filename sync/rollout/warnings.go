@@ -6,14 +6,13 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Warnings returns the persistent problems of this node, in a stable order. The next argument is the newest
-// revision that the node has rendered, and has an empty digest if there is none. Warnings modifies nothing. It is called
+// Warnings returns the persistent problems of this node, apart from those of its images. The next argument is the
+// newest revision that the node has rendered, and has an empty digest if there is none. Warnings modifies nothing. It is called
 // after every poll, so each source of warnings must be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.Warning {
 	warnings := r.peerWarnings(ctx)
 	warnings = append(warnings, r.volumes.Warnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
-	warnings = append(warnings, r.images.Warnings()...)
 	warnings = append(warnings, r.rehearsals.rehearsalWarnings()...)
 	warnings = append(warnings, r.skew.skewWarnings()...)
 	warnings = append(warnings, r.repairer.Warnings(next)...)

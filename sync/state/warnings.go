@@ -11,7 +11,7 @@ import (
 type Warning struct {
 	Kind WarningKind `json:"kind"`
 	// Message describes the problem and its remedy. It must not change while the problem persists, because each message is
-	// logged and sent only once.
+	// logged and sent only once. Errors, the content of files and the output of programs must follow a colon; see Summary.
 	Message string `json:"message"`
 	// Fix is the remedy at the end of Message, or empty.
 	Fix string `json:"fix,omitempty"`
@@ -28,6 +28,12 @@ func NewWarnings(kind WarningKind, list ...lifecycle.Advice) (warnings []Warning
 // Problem returns the message without the fix.
 func (w Warning) Problem() string { return strings.TrimSuffix(w.Message, "; "+w.Fix) }
 
+// Summary returns the problem up to its first colon, which anyone who can read Nodes may see.
+func (w Warning) Summary() string {
+	summary, _, _ := strings.Cut(w.Problem(), ": ")
+	return summary
+}
+
 // IsSame reports whether two warnings describe the same problem. Older releases store no Fix, so it is not compared.
 func (w Warning) IsSame(other Warning) bool {
 	return w.Kind == other.Kind && w.Message == other.Message
@@ -36,23 +42,27 @@ func (w Warning) IsSame(other Warning) bool {
 // WarningKind classifies a Warning. It is a label of the metric perch_warnings, and the reason of a notification.
 type WarningKind string
 
-// These are the kinds of warnings.
-const (
-	WarningCoordination WarningKind = "coordination" // A control-plane node changes without a rollout slot.
-	WarningPeers        WarningKind = "peers"        // This node no longer waits for a peer's unavailable API server.
-	WarningOverride     WarningKind = "override"     // An override disables a guard for every change.
-	WarningVersion      WarningKind = "version"      // The guards cannot check a component whose version is unknown.
-	WarningSecrets      WarningKind = "secrets"      // This node cannot decrypt a file.
-	WarningVolumes      WarningKind = "volumes"      // Files that a Pod mounts cannot be restored.
-	WarningImages       WarningKind = "images"       // A stand-in or a rollback depends on a registry.
-	WarningRehearsal    WarningKind = "rehearsal"    // A recent rehearsal was inconclusive.
-	WarningCertificates WarningKind = "certificates" // A renewal had a problem, or a Pod started before it.
-	WarningBackup       WarningKind = "backup"       // A backup, its copy or its drill has failed, or is overdue.
-	WarningEtcd         WarningKind = "etcd"         // etcd's database is nearly full, or has an alarm.
-	WarningPod          WarningKind = "pod"          // A Pod is failing.
-	WarningUpgrade      WarningKind = "upgrade"      // Another tool has upgraded the node, or kubeadm's part of an upgrade is overdue.
+// These are the kinds of warnings. Each needs a line in docs/monitoring.md.
+var (
+	WarningCoordination = newWarningKind("coordination") // A control-plane node changes without a rollout slot.
+	WarningPeers        = newWarningKind("peers")        // This node no longer waits for a peer's unavailable API server.
+	WarningOverride     = newWarningKind("override")     // An override disables a guard for every change.
+	WarningVersion      = newWarningKind("version")      // The guards cannot check a component whose version is unknown.
+	WarningSecrets      = newWarningKind("secrets")      // This node cannot decrypt a file.
+	WarningVolumes      = newWarningKind("volumes")      // Files that a Pod mounts cannot be restored.
+	WarningImages       = newWarningKind("images")       // A stand-in or a rollback depends on a registry.
+	WarningRehearsal    = newWarningKind("rehearsal")    // A recent rehearsal was inconclusive.
+	WarningCertificates = newWarningKind("certificates") // A certificate expires, a renewal had a problem, or a Pod started before it.
+	WarningBackup       = newWarningKind("backup")       // A backup, its copy or its drill has failed, or is overdue.
+	WarningEtcd         = newWarningKind("etcd")         // etcd's database is nearly full, or has an alarm.
+	WarningPod          = newWarningKind("pod")          // A Pod is failing.
+	WarningUpgrade      = newWarningKind("upgrade")      // Another tool has upgraded the node, or kubeadm's part of an upgrade is overdue.
 )
 
 // WarningKinds lists all kinds of warnings.
-var WarningKinds = []WarningKind{WarningCoordination, WarningPeers, WarningOverride, WarningVersion, WarningSecrets, WarningVolumes, WarningImages, WarningRehearsal, WarningCertificates,
-	WarningBackup, WarningEtcd, WarningPod, WarningUpgrade}
+var WarningKinds []WarningKind
+
+func newWarningKind(name WarningKind) WarningKind {
+	WarningKinds = append(WarningKinds, name)
+	return name
+}

@@ -137,14 +137,11 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	if s.Kubernetes != nil {
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
 	}
-	for _, warning := range s.UpgradeWarnings {
-		printField("Warning", warning, colors.Yellow)
-	}
 	if s.Backups != nil {
 		printField("Backups", explain.DescribeBackups(s.Backups.BackupTimes, s.Time), terminal.NoColor)
-		for _, warning := range s.Backups.Warnings {
-			printField("Warning", warning, colors.Yellow)
-		}
+	}
+	for _, warning := range s.listWarnings() {
+		printField("Warning", warning, colors.Yellow)
 	}
 	if s.Paused != nil {
 		printField("Paused", "all groups, "+s.Paused.String(), colors.Yellow)
@@ -186,6 +183,22 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		label = ""
 	}
 	return w.Err
+}
+
+// listWarnings returns each warning after the nodes that have it. Both are limited, so that a large fleet's nodes stay in view.
+func (s Status) listWarnings() (lines []string) {
+	const maxWarnings, maxNodes = 20, 3
+	for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings)] {
+		nodes := strings.Join(warning.Nodes[:min(len(warning.Nodes), maxNodes)], ", ")
+		if more := len(warning.Nodes) - maxNodes; more > 0 {
+			nodes += fmt.Sprintf(" and %d more", more)
+		}
+		lines = append(lines, nodes+": "+warning.Message)
+	}
+	if more := len(s.Warnings) - maxWarnings; more > 0 {
+		lines = append(lines, fmt.Sprintf("%d more; run `perch fleet status -o json`", more))
+	}
+	return lines
 }
 
 func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorizer) {

@@ -131,6 +131,7 @@ func (n *Node) assemble() (err error) {
 		ReportDrift:         c.Drift == config.DriftReport,
 		RestartAfterRenewal: c.Certificates.Restart,
 		RenewalDir:          certificates.RenewalDir,
+		OtherCertificates:   listOtherCertificates(c),
 		Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
 	})
 	return nil

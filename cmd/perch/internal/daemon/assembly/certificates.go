@@ -19,17 +19,22 @@ const certificateCheckInterval = 10 * time.Minute
 // listCertificates returns the certificates that this node's Pods, its kubelet and perch use. For a Pod that started
 // before a renewal, that is the older certificate.
 func listCertificates(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
+	return certificates.ReadUsage(c.State.Dir).ReportLoaded(certificates.Find(pods, listOtherCertificates(c)...))
+}
+
+// listOtherCertificates returns the files with the certificates of the kubelet and of perch.
+func listOtherCertificates(c config.AgentConfiguration) []certificates.ExtraFile {
 	kubeconfig, _ := secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
 	// Without rotation, the agent depends on the certificate in the kubelet's kubeconfig.
 	var kubeletKubeconfig string
 	if c.Kubernetes.Identity == config.IdentityKubelet && !c.Kubelet.RotatesCertificates {
 		kubeletKubeconfig = c.Kubelet.KubeconfigPath
 	}
-	onDisk := certificates.Find(pods,
-		certificates.ExtraFile{UsedBy: "kubelet", File: c.Kubelet.ClientCertificatePath()},
-		certificates.ExtraFile{UsedBy: "kubelet", File: kubeletKubeconfig},
-		certificates.ExtraFile{UsedBy: "perch", File: kubeconfig})
-	return certificates.ReadUsage(c.State.Dir).ReportLoaded(onDisk)
+	return []certificates.ExtraFile{
+		{UsedBy: "kubelet", File: c.Kubelet.ClientCertificatePath()},
+		{UsedBy: "kubelet", File: kubeletKubeconfig},
+		{UsedBy: "perch", File: kubeconfig},
+	}
 }
 
 // watchCertificates updates the metrics of the certificate that must be renewed first, until the context is canceled.

@@ -28,8 +28,15 @@ type Memory struct {
 	Summary status.Summary    `json:"standing"`
 
 	Warnings []state.Warning `json:"warnings,omitempty"`
+	// EndedWarnings lists the warnings that have ended within warningRepeatInterval.
+	EndedWarnings []endedWarning `json:"endedWarnings,omitempty"`
 	// HasFailingPods is true from the report of a failing Pod until that of the recovery of all Pods.
 	HasFailingPods bool `json:"failingPods,omitempty"`
+}
+
+type endedWarning struct {
+	state.Warning
+	Time time.Time `json:"time"`
 }
 
 type reportedRefusal struct {
@@ -44,6 +51,10 @@ const (
 	// refusalRepeatInterval is the time after which a refusal may be reported again if it has no commit or its reason
 	// is in repeatableReasons. A successful poll must have occurred in between.
 	refusalRepeatInterval = time.Hour
+	// warningRepeatInterval is how long a warning must have been absent to be reported again.
+	warningRepeatInterval = time.Hour
+	// maxEndedWarnings limits the length of Memory.EndedWarnings.
+	maxEndedWarnings = 32
 )
 
 // repeatableReasons lists the refusals caused by a moved branch or tag, which can recur with the same commit.
@@ -288,19 +299,29 @@ func (w *Watcher) emitStaleAlarm() {
 	w.memory.Stale = alarm != ""
 }
 
-// emitNewWarnings emits an event for each warning that was not present in the previous sync. A failing Pod is reported as
-// Degraded, because receivers that want only urgent events subscribe to that kind.
+// emitNewWarnings emits an event for each warning that was not present recently, so that one that flaps is reported once. A
+// failing Pod is reported as Degraded, because receivers that want only urgent events subscribe to that kind. It is reported each
+// time, since its recovery is too.
 func (w *Watcher) emitNewWarnings() {
-	for _, warning := range w.node.LastSync.Warnings {
+	current := w.node.LastSync.Warnings
+	ended := slices.DeleteFunc(slices.Clone(w.memory.EndedWarnings), func(e endedWarning) bool { return w.syncTime().Sub(e.Time).Abs() >= warningRepeatInterval })
+	for _, warning := range current {
 		switch {
 		case slices.ContainsFunc(w.memory.Warnings, warning.IsSame):
 		case warning.Kind == state.WarningPod:
 			w.emit(Degraded, w.syncTime(), string(warning.Kind), warning.Message, newRevision(w.node.Confirmed))
-		default:
+		case !slices.ContainsFunc(ended, func(e endedWarning) bool { return warning.IsSame(e.Warning) }):
 			w.emit(Warning, w.syncTime(), string(warning.Kind), warning.Message, nil)
 		}
 	}
-	w.memory.Warnings = w.node.LastSync.Warnings
+	ended = slices.DeleteFunc(ended, func(e endedWarning) bool { return slices.ContainsFunc(current, e.IsSame) })
+	for _, warning := range w.memory.Warnings {
+		if !slices.ContainsFunc(current, warning.IsSame) {
+			ended = append(ended, endedWarning{Warning: warning, Time: w.syncTime()})
+		}
+	}
+	w.memory.EndedWarnings = ended[max(0, len(ended)-maxEndedWarnings):]
+	w.memory.Warnings = current
 }
 
 // findEmitted returns the last event of a kind in this sync, or nil.

@@ -364,18 +364,26 @@ func TestWatcher_ReportsEachWarningOnceWhileItLasts(t *testing.T) {
 	memory := NewWatcher(nil, node.Node).Memory()
 	for i, step := range []struct {
 		warnings []state.Warning
+		minute   int
 		want     []string
 	}{
-		{[]state.Warning{first}, []string{first.Message}},
-		{[]state.Warning{first}, nil},
-		{[]state.Warning{first, second}, []string{second.Message}},
-		{nil, nil},
-		{[]state.Warning{first, second}, []string{first.Message, second.Message}},
+		{[]state.Warning{first}, 0, []string{first.Message}},
+		{[]state.Warning{first}, 1, nil},
+		{[]state.Warning{first, second}, 2, []string{second.Message}},
+		// The first warning flaps for hours.
+		{nil, 3, nil},
+		{[]state.Warning{first}, 62, nil},
+		{nil, 100, nil},
+		{[]state.Warning{first, second}, 150, []string{second.Message}},
+		{nil, 151, nil},
+		{[]state.Warning{first, second}, 211, []string{first.Message, second.Message}},
 	} {
 		watcher := NewWatcher(&memory, node.Node) // the agent restarts between any two syncs
 		var messages []string
 		ids := map[string]bool{}
-		for _, event := range watcher.Next(node.synced(func(last *state.LastSync) { last.Warnings = step.warnings }).Node) {
+		for _, event := range watcher.Next(node.synced(func(last *state.LastSync) {
+			last.Warnings, last.Time = step.warnings, start.Add(time.Duration(step.minute)*time.Minute)
+		}).Node) {
 			if event.Kind != Warning || event.Reason != "secrets" || ids[event.ID] {
 				t.Errorf("sync %d: event = %+v, want a Warning for the reason secrets with an ID of its own", i, event)
 			}

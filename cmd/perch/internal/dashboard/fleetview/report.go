@@ -27,6 +27,7 @@ func NewReport(f fleet.Fleet) Report {
 		r.Groups = append(r.Groups, g)
 	}
 	r.Kubernetes = findNewestKubernetes(f.Members)
+	r.Warnings = mergeWarnings(f.Members)
 	r.UpgradeWarnings = mergeUpgradeWarnings(f.Members)
 	r.Backups = mergeBackups(f.Members)
 	r.Blocked = v.listBlockedCommits()

@@ -33,6 +33,8 @@ type Report struct {
 	Done bool `json:"done"`
 	// Kubernetes is the version of the API server that has advanced furthest, and whether its upgrade is reversible.
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
+	// Warnings lists the warnings of all nodes.
+	Warnings []Warning `json:"warnings,omitempty"`
 	// UpgradeWarnings lists the nodes' warnings about upgrades by other tools, and about kubeadm's recorded version.
 	UpgradeWarnings []string `json:"upgradeWarnings,omitempty"`
 	// Backups holds the newest backups of any node, and the warnings of all nodes about them and about etcd.

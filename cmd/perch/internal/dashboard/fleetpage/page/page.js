@@ -10,6 +10,7 @@ const pollIntervalMs = 2000;
 const requestTimeoutMs = 15000;
 // Problems beyond maxVisibleProblems are collapsed.
 const maxVisibleProblems = 3;
+const maxWarningNodes = 10;
 const maxBlockedNotices = 8;
 
 const $ = (id) => document.getElementById(id);
@@ -22,7 +23,8 @@ let disconnectedSince;
 let selectedName = '';
 // selectedCell receives the focus again when the node panel closes.
 let selectedCell;
-let problemsExpanded = false;
+// expandedLists holds the nouns of the collapsed lists that the user has opened.
+const expandedLists = new Set();
 
 async function fetchJSON(path) {
   const response = await fetch(path, { headers: { Accept: 'application/json' }, signal: AbortSignal.timeout(requestTimeoutMs) });
@@ -92,20 +94,28 @@ function showNotices() {
       report ? `Retrying; showing the state as of ${formatTime(availability.answered)}. ` : 'Retrying; no data is available yet. ', availability.error]);
   }
   if (report) notices.push(...listFleetNotices());
-  const collapsed = (report?.problems || []).slice(maxVisibleProblems);
-  renderIfChanged($('notices'), JSON.stringify([notices, collapsed]), () => {
+  const problems = (report?.problems || []).slice(maxVisibleProblems);
+  const warnings = (report?.warnings || []).map(describeWarning);
+  renderIfChanged($('notices'), JSON.stringify([notices, problems, warnings]), () => {
     const elements = notices.map(renderNotice);
-    if (collapsed.length > 0) elements.push(renderCollapsedProblems(collapsed));
+    if (problems.length > 0) elements.push(renderCollapsedList('more problem', problems));
+    if (warnings.length > 0) elements.push(renderCollapsedList('warning', warnings));
     return elements;
   });
 }
 
-// renderCollapsedProblems renders an expandable list, so that many problems do not push the rollout off the screen.
-function renderCollapsedProblems(problems) {
-  const list = el('details', { class: 'notice problem', open: problemsExpanded, ontoggle: () => { problemsExpanded = list.open; } },
-    el('summary', {}, el('b', {}, `${problems.length} more ${problems.length === 1 ? 'problem' : 'problems'}`)),
-    el('ul', {}, problems.map((problem) => el('li', {}, problem))));
+// renderCollapsedList renders an expandable list, so that many entries do not push the rollout off the screen.
+function renderCollapsedList(noun, entries) {
+  const remember = () => (list.open ? expandedLists.add(noun) : expandedLists.delete(noun));
+  const list = el('details', { class: 'notice problem', 'data-list': noun, open: expandedLists.has(noun), ontoggle: remember },
+    el('summary', {}, el('b', {}, `${entries.length} ${noun}${entries.length === 1 ? '' : 's'}`)),
+    el('ul', {}, entries.map((entry) => el('li', {}, entry))));
   return list;
+}
+
+function describeWarning({ nodes, message }) {
+  const more = nodes.length > maxWarningNodes ? ` and ${nodes.length - maxWarningNodes} more` : '';
+  return `${nodes.slice(0, maxWarningNodes).join(', ')}${more}: ${message}`;
 }
 
 // listFleetNotices returns the notices for pauses, blocked commits and problems.
