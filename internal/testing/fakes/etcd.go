@@ -22,6 +22,11 @@ import (
 
 // Etcd is a fake etcd cluster with one member on each node. Nodes are identified by their index, starting at 0.
 type Etcd struct {
+	// Database, if not nil, is the content of a snapshot.
+	Database []byte
+	// OnSnapshot, if not nil, is called while a node's member streams a snapshot. The stream fails with its error.
+	OnSnapshot func(ctx context.Context, node int) error
+
 	members []*member
 	// removed is the member that has been removed from the cluster, or nil.
 	removed atomic.Pointer[member]
@@ -43,6 +48,8 @@ type member struct {
 
 	mutex          sync.Mutex
 	lastSnapshotAt time.Time
+	// fragmentedAt is when Fragment was last called.
+	fragmentedAt time.Time
 }
 
 // Add adds the member of the next node. The member runs as the Pod in the given file.
@@ -179,7 +186,12 @@ func (m *member) newHeader() *etcdserverpb.ResponseHeader {
 
 // Status implements etcdserverpb.MaintenanceServer.
 func (m *member) Status(context.Context, *etcdserverpb.StatusRequest) (*etcdserverpb.StatusResponse, error) {
-	return &etcdserverpb.StatusResponse{Header: m.newHeader(), Version: "3.6.16", Leader: m.etcd.findLeader(), RaftIndex: 100, RaftAppliedIndex: 100, DbSize: databaseSizeBytes}, m.checkServing()
+	response := &etcdserverpb.StatusResponse{Header: m.newHeader(), Version: "3.6.16", Leader: m.etcd.findLeader(), RaftIndex: 100, RaftAppliedIndex: 100}
+	response.DbSize, response.DbSizeInUse = databaseSizeBytes, databaseSizeBytes
+	if m.etcd.IsFragmented(m.id - 1) {
+		response.DbSize = fragmentedSizeBytes
+	}
+	return response, m.checkServing()
 }
 
 // MemberList implements etcdserverpb.ClusterServer.
@@ -206,15 +218,47 @@ func (m *member) MoveLeader(_ context.Context, r *etcdserverpb.MoveLeaderRequest
 	return &etcdserverpb.MoveLeaderResponse{}, nil
 }
 
-const databaseSizeBytes = 4096
+const (
+	databaseSizeBytes   = 4096
+	fragmentedSizeBytes = 100 << 20
+)
+
+// Fragment fills the database of a node's member with unused space, until the member next starts.
+func (e *Etcd) Fragment(node int) {
+	m := e.members[node]
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.fragmentedAt = time.Now()
+}
+
+// IsFragmented reports whether a node's member has not started since Fragment.
+func (e *Etcd) IsFragmented(node int) bool {
+	m := e.members[node]
+	m.mutex.Lock()
+	fragmentedAt := m.fragmentedAt
+	m.mutex.Unlock()
+	if fragmentedAt.IsZero() {
+		return false
+	}
+	startedAt, _ := m.kubelet.InspectContainer(m.file)
+	return startedAt.Before(fragmentedAt)
+}
 
 // Snapshot implements etcdserverpb.MaintenanceServer.
 func (m *member) Snapshot(_ *etcdserverpb.SnapshotRequest, stream etcdserverpb.Maintenance_SnapshotServer) error {
+	if m.etcd.OnSnapshot != nil {
+		if err := m.etcd.OnSnapshot(stream.Context(), m.id-1); err != nil {
+			return err
+		}
+	}
 	m.mutex.Lock()
 	m.lastSnapshotAt = time.Now()
 	m.mutex.Unlock()
 	data := bytes.Repeat([]byte{0}, databaseSizeBytes)
 	binary.NativeEndian.PutUint32(data[16:], 0xED0CDAED)
+	if m.etcd.Database != nil {
+		data = slices.Clone(m.etcd.Database)
+	}
 	hash := sha256.Sum256(data)
 	return stream.Send(&etcdserverpb.SnapshotResponse{Blob: append(data, hash[:]...)})
 }

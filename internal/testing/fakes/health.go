@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 )
@@ -154,6 +158,27 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 	}
 }
 
+// ReadKubeletView fakes health.Node.ReadKubeletView. An API server with the behavior "locks" is healthy, but denies the kubelet.
+func (k *Kubelet) ReadKubeletView(_ context.Context, installed render.Manifests) *kubeapi.KubeletView {
+	if server := findAPIServer(installed); server == nil || k.checkPod(*server) != nil || locksOutKubelet(*server) {
+		return nil
+	}
+	return &kubeapi.KubeletView{NodeUID: "node"}
+}
+
+func findAPIServer(manifests render.Manifests) *render.Manifest {
+	for i, manifest := range manifests {
+		if controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
+			return &manifests[i]
+		}
+	}
+	return nil
+}
+
+func locksOutKubelet(server render.Manifest) bool {
+	return slices.Contains(server.Pod.Spec.Containers[0].Env, corev1.EnvVar{Name: BehaviorVariable, Value: "locks"})
+}
+
 func (k *Kubelet) checkLeaders(ctx context.Context, want health.DesiredState, isHealthy bool) (bool, error) {
 	if want.CheckLeaders == nil {
 		return true, nil
@@ -175,6 +200,9 @@ func (k *Kubelet) checkPods(want health.DesiredState) error {
 		if err := k.checkPod(manifest); err != nil {
 			return err
 		}
+	}
+	if server := findAPIServer(want.Running); want.KubeletView != nil && server != nil && locksOutKubelet(*server) {
+		return errors.New("the API server denies the kubelet")
 	}
 	for _, manifest := range want.Removed {
 		if found, _ := k.RunningManifest(manifest.File); found.Digest == manifest.Digest && found.Stamp == manifest.Stamp {

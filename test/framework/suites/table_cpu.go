@@ -128,6 +128,10 @@ func simulatorShards() []Shard {
 		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
 		full:  variant{args: today(0) + "-simulate.late=2000"},
 		smoke: variant{args: "-simulate.late=10"},
+	}, Shard{
+		Name: "simulate-maintenance", tests: []string{"TestFleet_MaintainsEtcdBesideChanges"},
+		full:  variant{args: today(0) + "-simulate.maintenance=300"},
+		smoke: variant{args: "-simulate.maintenance=10"},
 	})
 	return withDefaults(Shard{module: ".", packages: []string{"cmd/perch/internal/simulator"}}, shards...)
 }

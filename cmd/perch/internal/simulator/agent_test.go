@@ -16,7 +16,6 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -56,6 +55,9 @@ func (n *simNode) loadConfig() (config.AgentConfiguration, error) {
 	}
 	path := filepath.Join(n.configDir(), "perch.yaml")
 	text := fmt.Sprintf(agentConfiguration, n.world.begin.path, n.name, n.folder(), !n.skipsRehearsals, n.state(), n.volumes(), n.keyFile(), kubernetes)
+	if n.world.begin.maintenance != nil {
+		text += maintenanceConfiguration
+	}
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		return config.AgentConfiguration{}, err
 	}
@@ -96,8 +98,10 @@ func (n *simNode) runAgent() {
 	n.process = p
 	n.mutex.Unlock()
 	p.watchLeftovers()
+	stopMaintenance := p.startMaintenance(ctx, assembled)
 	assembled.Run(ctx, p.asked)
 	cancel()
+	stopMaintenance()
 	stopNotifications()
 	n.mutex.Lock()
 	n.process = nil
@@ -107,7 +111,6 @@ func (n *simNode) runAgent() {
 // adjustAgent takes from an agent what the release that it stands for lacks.
 func (n *simNode) adjustAgent(r *rollout.Dependencies, a *agent.Dependencies) {
 	w := n.world
-	a.Data = agent.NoData
 	r.Etcd = unlimitedDisk{r.Etcd}
 	if w.begin.ignoresFailures[n.index] {
 		a.Node = agent.Unobserved
@@ -289,8 +292,7 @@ func (kubelet) FindURLConflicts(context.Context, render.Manifests) (render.Manif
 }
 func (kubelet) ObserveKubelet(context.Context, render.Manifests) {}
 
-func (kubelet) ReadKubeletView(context.Context, render.Manifests) *kubeapi.KubeletView { return nil }
-func (kubelet) ReadKubeadmVersion(context.Context, render.Manifests) (string, error)   { return "", nil }
+func (kubelet) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) { return "", nil }
 func (kubelet) StartTimes(context.Context, render.Manifests) (map[string]time.Time, error) {
 	return nil, nil
 }

@@ -114,7 +114,8 @@ var waves = map[string]int{"kube-apiserver": 10, controllerManager: 20, "web": 3
 
 // manifestOf says by the image alone which version it is of, and how that fares, if that is 1 or 2: from one to the other the kubelet can update a Pod in
 // place. All others have the image of version 1, and say it by the environment, of which a running container learns nothing. A suffix such as
-// "@v1.38.0" replaces the tag of the image, and the behavior "audit" adds an audit policy.
+// "@v1.38.0" replaces the tag of the image, the behavior "audit" adds an audit policy, and "defragments" makes etcd
+// do that when it starts.
 func manifestOf(name, version string) string {
 	version, tag, _ := strings.Cut(version, "@")
 	version, behaves, _ := strings.Cut(version, ":")
@@ -135,6 +136,9 @@ func manifestOf(name, version string) string {
 	}
 	if behaves == "audit" {
 		command += ", --audit-policy-file=" + hostMountPath + "/audit.yaml"
+	}
+	if behaves == "defragments" {
+		command += ", --bootstrap-defrag-threshold-megabytes=32"
 	}
 	image := imageOf(name, version)
 	if tag != "" {

@@ -49,6 +49,9 @@ func (p *process) writes(path string) error {
 	if p.isDead() {
 		return errDead
 	}
+	if isMaintenanceWrite(path) {
+		return p.injectFault(path, false)
+	}
 	if n.isUpgradeRepair(path) {
 		n.kubelet.NotifyChange()
 		return p.injectFault(path, false)

@@ -107,6 +107,8 @@ type start struct {
 
 	isEncrypted bool // This is true if the API server of another tool serves requests, but lacks the key that it needs to be ready.
 
+	maintenance *maintenance // This is nil unless the agents take backups and defragment etcd.
+
 	usesSlotsAlone bool // This is true if even a single node uses rollout slots.
 
 	isTraced          bool
@@ -174,6 +176,9 @@ func newWorld(t *testing.T, l *lab, begin start, aloud bool) *world {
 	begin.groups = cmp.Or(begin.groups, oneFirst)
 	disks, commits := l.place()
 	w := &world{t: t, root: disks, aloud: aloud, inodes: l.inMemory, begin: begin, began: time.Now(), git: fakes.NewGit(commits), etcd: &fakes.Etcd{}, content: begin.content, pushed: begin.content, paused: map[string]time.Time{}}
+	if begin.maintenance != nil {
+		begin.maintenance.attach(w)
+	}
 	w.restarts.stoppedAt = map[*simNode]time.Time{}
 	w.ctx, w.cancel = context.WithCancel(t.Context())
 	names := []string{"n1", "n2", "n3"}[:begin.nodes]
