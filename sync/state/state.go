@@ -2,7 +2,7 @@
 // change in progress.
 //
 // All files are in the directory that state.dir in the agent configuration specifies. They are described in
-// docs/development/architecture.md under "Files on disk".
+// docs/development/internals.md under "Files on disk".
 //
 // This package makes no decisions. It makes the decisions of package rollout durable before they are acted on.
 package state
