@@ -139,7 +139,9 @@ func everyRule(t *testing.T, p *prometheus) {
 }
 
 // silent are what says nothing about a node without a change under way and without a webhook, or whose loop nobody watches.
-var silent = []string{"perch_flight_started_timestamp_seconds", "perch_webhook_requests_total", "perch_loop_seen_timestamp_seconds"}
+var silent = []string{"perch_flight_started_timestamp_seconds", "perch_webhook_requests_total", "perch_loop_seen_timestamp_seconds",
+	// The node of this test has neither etcd nor a certificate.
+	"perch_backup_timestamp_seconds", "perch_backup_copy_timestamp_seconds", "perch_backup_drill_timestamp_seconds", "perch_certificate_expiry_timestamp_seconds"}
 
 func everyPanel(t *testing.T, p *prometheus) {
 	for _, e := range dashboardExpressions(t) {
