@@ -20,7 +20,8 @@ import (
 // checkSkips returns a *route.SkipError if the node's next change leaves out an unfinished step, and cannot be undone. A new
 // node starts where its cluster is, and a node with a provisional route waits anyway.
 func (p *Poller) checkSkips(history *ancestors, planned step) error {
-	if len(planned.Skips) == 0 || history.at.running == "" || planned.undecided != nil {
+	isProvisional := planned.undecided != nil
+	if len(planned.Skips) == 0 || history.at.running == "" || isProvisional {
 		return nil
 	}
 	commit := history.head.Hash

@@ -29,7 +29,10 @@ type sampledFleet struct {
 }
 
 func (f *sampledFleet) SamplePeers(context.Context, []string) ([]rule.Node, error) {
-	return []rule.Node{{Name: "peer", Commit: f.commit, DesiredCommit: f.commit, Ready: true, KnowsBarriers: true, PlansRoutes: true}}, f.err
+	if f.err != nil {
+		return nil, f.err
+	}
+	return []rule.Node{{Name: "peer", Commit: f.commit, DesiredCommit: f.commit, Ready: true, KnowsBarriers: true, PlansRoutes: true}}, nil
 }
 
 func (f *sampledFleet) CheckBarrier(context.Context, rule.Barrier) (*rule.Node, []string, error) {
@@ -150,8 +153,13 @@ func TestAgent_WaitsAtStepThatPredatesNode(t *testing.T) {
 	s.commitImage("app:2", "")
 	fleet := s.joinFleet(step)
 	fleet.err = errors.New("connection refused")
-	s.put("../manifests/kube-apiserver.yaml", "{apiVersion: v1, kind: Pod, metadata: {name: kube-apiserver}, spec: {containers: [{name: a, image: kube-apiserver:v1.36.3, command: [kube-apiserver]}]}}")
+	// Without an API server, a new node would not wait for its cluster.
+	s.put("../manifests/kube-apiserver.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: kube-apiserver, namespace: kube-system}\n"+
+		"spec: {containers: [{name: kube-apiserver, image: \"kube-apiserver:v1.36.3\", command: [kube-apiserver]}]}\n")
 	s.sync(lifecycle.Held)
+	if fleet.lastStatus().Desired == nil {
+		t.Fatal("the node has no desired commit to withdraw")
+	}
 
 	fleet.err = nil
 	s.sync(lifecycle.Held)
