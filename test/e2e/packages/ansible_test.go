@@ -70,11 +70,30 @@ func (p *provisioning) runAnsible(r *rig) {
 	p.wantPlaybookChanges(r, newerVersion, "", "changed=2")
 	r.wantAgent(newerVersion)
 
+	p.mergeSettings(r)
+
 	if output, err := p.runPlaybook(r, olderVersion, ""); err == nil || !strings.Contains(output, "A later version is already installed") {
 		r.Errorf("got error %v, want a refused downgrade", err)
 	}
 	r.wantAgent(newerVersion)
 	r.undisturbed(before)
+}
+
+// mergeSettings adds a setting to a node that is set up.
+func (p *provisioning) mergeSettings(r *rig) {
+	const (
+		metrics    = `-e '{"perch_config": {"metrics": {"listen": "127.0.0.1:9435"}}}'`
+		misspelled = `-e '{"perch_config": {"metrics": {"lisen": "127.0.0.1:9435"}}}'`
+	)
+	if output, err := p.runPlaybook(r, newerVersion, misspelled); err == nil || !strings.Contains(output, "metrics.lisen") {
+		r.Errorf("got error %v, want an unknown field", err)
+	}
+	p.wantPlaybookChanges(r, newerVersion, "--check "+metrics, "changed=1")
+	p.wantPlaybookChanges(r, newerVersion, metrics, "changed=2")
+	if _, err := r.runScript("curl -fsS --noproxy '*' --retry 5 --retry-connrefused http://127.0.0.1:9435/healthz"); err != nil {
+		r.Errorf("the agent does not serve metrics: %v", err)
+	}
+	p.wantPlaybookChanges(r, newerVersion, metrics, "changed=0")
 }
 
 func (p *provisioning) rejectDamagedDownload(r *rig) {
@@ -89,7 +108,9 @@ func (p *provisioning) reportPendingChanges(r *rig) {
 	before := r.lives()
 	r.git.Edit("node/etcd.yaml", "--snapshot-count=10000", "--snapshot-count=5000")
 	r.git.CommitAll("Take snapshots more often")
-	if output, err := p.runPlaybook(r, newerVersion, ""); err == nil || !strings.Contains(output, "ChangesPending") {
+	// The settings are merged into the file of a new package too.
+	const settings = `-e '{"perch_config": {"source": {"schedule": "@every 1m"}}}'`
+	if output, err := p.runPlaybook(r, newerVersion, settings); err == nil || !strings.Contains(output, "ChangesPending") {
 		r.Errorf("got error %v, want the outcome ChangesPending", err)
 	}
 	r.wantProperties("perch", map[string]string{"ActiveState": "inactive", "UnitFileState": "disabled"})

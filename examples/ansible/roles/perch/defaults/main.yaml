@@ -1,4 +1,5 @@
 perch_release_url: https://github.com/perch-gitops/perch/releases/download/{{ perch_version }}
 perch_checksum: sha256:{{ perch_release_url }}/SHA256SUMS
 perch_files: {}
+perch_config: {}
 perch_setup_args: []

@@ -14,6 +14,9 @@ argument_specs:
         description: Additional arguments for `perch setup`.
         type: list
         elements: str
+      perch_config:
+        description: Settings to merge into the agent configuration. A list replaces the existing one.
+        type: dict
       perch_release_url:
         description: The URL of a directory that holds the files of the release.
         type: str

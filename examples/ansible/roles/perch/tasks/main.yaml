@@ -32,6 +32,10 @@
       diff: false
       no_log: true
 
+    - name: Merge the settings into the agent configuration
+      ansible.builtin.include_tasks: config.yaml
+      when: perch_config | length > 0
+
     # The command fails, and leaves the agent stopped, if the first sync would restart a Pod.
     - name: Run perch setup
       ansible.builtin.command:
