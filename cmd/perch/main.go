@@ -118,6 +118,7 @@ Exit codes:
 		repocmd.NewValidate(o),
 		repocmd.NewDiff(o),
 		repocmd.NewUpgrade(o),
+		repocmd.NewEncryption(o),
 		fleetcmd.NewFleetCommand(o),
 	)
 	addCommandGroup(root, "daily-node", "Daily commands on a node:",

@@ -37,6 +37,8 @@ var printed = map[string]any{
 	"perch config check":         configcmd.CheckResult{},
 	"perch diff":                 repocmd.Comparison{},
 	"perch diff of clusters":     repocmd.RepositoryComparison{},
+	"perch encryption enable":    repocmd.EncryptionResult{},
+	"perch encryption rotate":    repocmd.EncryptionResult{},
 	"perch etcd backup":          unexported("cmd/perch/internal/cli/etcdcmd.backupResult"),
 	"perch etcd backups":         unexported("cmd/perch/internal/cli/etcdcmd.backupList"),
 	"perch etcd status":          etcd.ClusterStatus{},

@@ -79,6 +79,18 @@ func Digest(name string, text []byte) (string, error) {
 	return hex.EncodeToString(d.hash.Sum(nil)), nil
 }
 
+// ListRecipients returns the age recipients of a file.
+func ListRecipients(name string, text []byte) (recipients []string, err error) {
+	f, err := readFile(name, text)
+	if err != nil {
+		return nil, wrapFileError(name, err)
+	}
+	for _, r := range f.recipients {
+		recipients = append(recipients, r.name)
+	}
+	return recipients, nil
+}
+
 func wrapFileError(name string, err error) error { return fmt.Errorf("file %q %w", name, err) }
 
 // file is a parsed sops file. Its values are decrypted in place.

@@ -116,6 +116,7 @@ var floor = map[string]int{
 	"cmd/perch/internal/repo/inventory":      9,
 	"cmd/perch/internal/repo/review":         10,
 	"cmd/perch/internal/repo/upgrade":        11,
+	"cmd/perch/internal/repo/encryption":     12,
 }
 
 type listed struct {

@@ -6,16 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
-	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
@@ -72,7 +68,7 @@ changes nothing, explains why, and exits with code 4.`,
 			}
 			result, err := runUpgrade(cmd.Context(), dir, options, flags)
 			if err != nil {
-				return upgradeExitError(err)
+				return editExitError(err)
 			}
 			return cmp.Or(cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText)), result.exitError())
 		},
@@ -157,22 +153,10 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 		return UpgradeResult{}, err
 	}
 
-	// The commit of a step holds only its edits, so they must be verified against HEAD. Two steps in one commit would also
-	// bypass the barrier between them, and could make a reversible upgrade final.
-	var warnings []string
-	canCommit := true
-	if head, err := review.OpenRevision(dir, "HEAD"); err != nil {
-		warnings = append(warnings, fmt.Sprintf("cannot check that all other changes are committed: %v", err))
-		canCommit = hasUnreadableRepository(rootDir)
-	} else if files, err := upgrade.ListUncommittedFiles(ctx, head.Files, tree, renderFleet); err != nil {
+	advice := fmt.Sprintf("commit them, with the trailer %q if they are a step of an upgrade, or discard them", barrierTrailer)
+	warnings, canCommit, err := checkCommitted(ctx, dir, tree, renderFleet, advice, flags.dryRun)
+	if err != nil {
 		return UpgradeResult{}, err
-	} else if len(files) > 0 {
-		reason := fmt.Sprintf("each step needs a commit of its own, but there are uncommitted changes in %s; "+
-			"commit them, with the trailer %q if they are a step of an upgrade, or discard them", sanitizeLine(strings.Join(files, ", ")), barrierTrailer)
-		if !flags.dryRun {
-			return UpgradeResult{}, &upgrade.RefusalError{Reason: reason}
-		}
-		warnings = append(warnings, reason)
 	}
 
 	plan, err := upgrade.Prepare(ctx, tree, renderFleet, options)
@@ -187,23 +171,11 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 	plan.Warnings = append(warnings, plan.Warnings...)
 	result := newUpgradeResult(plan, options, flags.dryRun)
 	if canCommit && len(plan.Edits) > 0 && !flags.dryRun {
-		result.Commit = formatCommitCommand(dir, plan)
+		var files []string
+		for _, edit := range plan.Edits {
+			files = append(files, edit.File)
+		}
+		result.Commit = formatCommitCommand(dir, plan.Steps[0].Subject, !plan.Steps[0].IsRecord, files)
 	}
 	return result, nil
-}
-
-// hasUnreadableRepository reports whether dir is a clone in a format that only Git can read, such as reftable.
-func hasUnreadableRepository(dir string) bool {
-	if _, err := os.Lstat(filepath.Join(dir, ".git")); err != nil {
-		return false
-	}
-	_, err := gitsrc.OpenRepository(dir, gitsrc.Limits{})
-	return err != nil
-}
-
-func upgradeExitError(err error) error {
-	if errors.As(err, new(*upgrade.RefusalError)) {
-		return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("no file was changed: %w", err))
-	}
-	return cli.WrapFailure(err)
 }

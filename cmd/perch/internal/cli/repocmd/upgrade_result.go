@@ -3,9 +3,7 @@ package repocmd
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
@@ -15,9 +13,6 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
-
-// barrierTrailer keeps nodes from starting a commit until all of them run its parent.
-const barrierTrailer = "Barrier: true"
 
 // UpgradeResult is the output of perch upgrade.
 type UpgradeResult struct {
@@ -33,11 +28,6 @@ type UpgradeResult struct {
 	kubeadm upgrade.KubeadmPart
 }
 
-type editedFile struct {
-	Path string `json:"path"`
-	Diff string `json:"diff"`
-}
-
 func newUpgradeResult(plan upgrade.Plan, options upgrade.Options, isDryRun bool) UpgradeResult {
 	// Empty lists must be encoded as [] in JSON.
 	r := UpgradeResult{
@@ -48,44 +38,10 @@ func newUpgradeResult(plan upgrade.Plan, options upgrade.Options, isDryRun bool)
 		options:  options,
 		kubeadm:  plan.Kubeadm,
 	}
-	normalize := func(text string) []byte { return []byte(strings.ReplaceAll(text, "\r\n", "\n")) }
 	for _, edit := range plan.Edits {
-		r.Files = append(r.Files, editedFile{Path: edit.File, Diff: explain.DiffFile(edit.File, normalize(edit.Before), normalize(edit.After))})
+		r.Files = append(r.Files, editedFile{Path: edit.File, Diff: explain.DiffFile(edit.File, normalizeLineEndings(edit.Before), normalizeLineEndings(edit.After))})
 	}
 	return r
-}
-
-// formatCommitCommand returns the shell command that commits the edited files, and nothing else that is modified or staged.
-func formatCommitCommand(dir string, plan upgrade.Plan) string {
-	words := []string{"git"}
-	if dir != "." {
-		words = append(words, "-C", dir)
-	}
-	words = append(words, "commit", "-m", plan.Steps[0].Subject)
-	if !plan.Steps[0].IsRecord {
-		words = append(words, "-m", barrierTrailer)
-	}
-	words = append(words, "--")
-	for _, edit := range plan.Edits {
-		if plainShellWordPattern.MatchString(edit.File) {
-			words = append(words, edit.File)
-		} else {
-			words = append(words, ":(literal)"+edit.File) // Git would expand wildcards even in a quoted name.
-		}
-	}
-	for i, word := range words {
-		words[i] = quoteShellWord(word)
-	}
-	return strings.Join(words, " ")
-}
-
-var plainShellWordPattern = regexp.MustCompile(`^[\w./-]+$`)
-
-func quoteShellWord(word string) string {
-	if plainShellWordPattern.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 func (r UpgradeResult) exitError() error {

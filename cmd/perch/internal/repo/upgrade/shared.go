@@ -38,7 +38,12 @@ func FindSharedFiles(ctx context.Context, repository fs.FS, dir string) (SharedF
 
 // explainConflict returns the reason why a proposal would change other clusters, or an empty string.
 func (s SharedFiles) explainConflict(p proposal) string {
-	for _, name := range slices.Sorted(maps.Keys(p.files)) {
+	return s.ExplainConflict(slices.Sorted(maps.Keys(p.files))...)
+}
+
+// ExplainConflict returns the reason why editing some files of the cluster would change others, or an empty string.
+func (s SharedFiles) ExplainConflict(names ...string) string {
+	for _, name := range names {
 		file := path.Join(s.dir, name)
 		if readers := s.readers[file]; len(readers) > 0 {
 			return fmt.Sprintf("editing %s would also change %s", file, strings.Join(readers, ", "))

@@ -1,0 +1,107 @@
+package repocmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/clusterdir"
+)
+
+// This file holds what the commands have in common that edit a repository for one step at a time.
+
+// barrierTrailer keeps nodes from starting a commit until all of them run its parent.
+const barrierTrailer = "Barrier: true"
+
+type editedFile struct {
+	Path string `json:"path"`
+	Diff string `json:"diff"`
+}
+
+// checkCommitted refuses a working tree that differs from HEAD, or only warns in a dry run. The commit of a step holds only its
+// edits, so they must be verified against HEAD. Two steps in one commit would also bypass the barrier between them.
+func checkCommitted(ctx context.Context, dir string, tree fs.FS, renderFleet upgrade.Renderer, advice string, isDryRun bool) (warnings []string, canCommit bool, err error) {
+	head, err := review.OpenRevision(dir, "HEAD")
+	if err != nil {
+		rootDir, _ := clusterdir.Locate(dir)
+		return []string{fmt.Sprintf("cannot check that all other changes are committed: %v", err)}, hasUnreadableRepository(rootDir), nil
+	}
+	files, err := upgrade.ListUncommittedFiles(ctx, head.Files, tree, renderFleet)
+	if err != nil || len(files) == 0 {
+		return nil, true, err
+	}
+	reason := fmt.Sprintf("each step needs a commit of its own, but there are uncommitted changes in %s; %s", sanitizeLine(strings.Join(files, ", ")), advice)
+	if !isDryRun {
+		return nil, true, &upgrade.RefusalError{Reason: reason}
+	}
+	return []string{reason}, true, nil
+}
+
+// hasUnreadableRepository reports whether dir is a clone in a format that only Git can read, such as reftable.
+func hasUnreadableRepository(dir string) bool {
+	if _, err := os.Lstat(filepath.Join(dir, ".git")); err != nil {
+		return false
+	}
+	_, err := gitsrc.OpenRepository(dir, gitsrc.Limits{})
+	return err != nil
+}
+
+func editExitError(err error) error {
+	if errors.As(err, new(*upgrade.RefusalError)) {
+		return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("no file was changed: %w", err))
+	}
+	return cli.WrapFailure(err)
+}
+
+func normalizeLineEndings(text string) []byte { return []byte(strings.ReplaceAll(text, "\r\n", "\n")) }
+
+// formatCommitCommand returns the shell command that commits some files, and nothing else that is modified or staged.
+func formatCommitCommand(dir, subject string, isBarrier bool, files []string) string {
+	args := []string{"commit", "-m", subject}
+	if isBarrier {
+		args = append(args, "-m", barrierTrailer)
+	}
+	return formatGitCommand(dir, args, files...)
+}
+
+// formatGitCommand returns the shell command that runs Git in a directory, for some of its files.
+func formatGitCommand(dir string, args []string, files ...string) string {
+	words := []string{"git"}
+	if dir != "." {
+		words = append(words, "-C", dir)
+	}
+	words = slices.Concat(words, args)
+	if len(files) > 0 {
+		words = append(words, "--")
+	}
+	for _, file := range files {
+		if plainShellWordPattern.MatchString(file) {
+			words = append(words, file)
+		} else {
+			words = append(words, ":(literal)"+file) // Git would expand wildcards even in a quoted name.
+		}
+	}
+	for i, word := range words {
+		words[i] = quoteShellWord(word)
+	}
+	return strings.Join(words, " ")
+}
+
+var plainShellWordPattern = regexp.MustCompile(`^[\w./-]+$`)
+
+func quoteShellWord(word string) string {
+	if plainShellWordPattern.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
