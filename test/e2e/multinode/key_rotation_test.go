@@ -32,7 +32,7 @@ func copyAgeKey(t *testing.T) string {
 	return file
 }
 
-// TestKeyRotation_OnThreeNodes follows "Encryption at rest" in docs/secrets.md.
+// TestKeyRotation_OnThreeNodes changes the keys by hand, also in ways that no node may apply.
 func TestKeyRotation_OnThreeNodes(t *testing.T) {
 	blocks := readAdoptionCommands(t)
 	ctx := limit(t, 40*time.Minute)

@@ -141,8 +141,15 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "kubeadm:clu
 
 func newAdoption(ctx context.Context, t *testing.T) *adoption {
 	t.Helper()
+	return newAdoptionWith(ctx, t, cluster.Options{})
+}
+
+// newAdoptionWith is like newAdoption, for a cluster with further options.
+func newAdoptionWith(ctx context.Context, t *testing.T, options cluster.Options) *adoption {
+	t.Helper()
+	options.Kubeadm = true
 	a := &adoption{
-		world:      &world{t: t, Cluster: cluster.Start(t, cluster.Options{Kubeadm: true})},
+		world:      &world{t: t, Cluster: cluster.Start(t, options)},
 		repository: gittest.New(t),
 		laptop:     t.TempDir(),
 		bin:        map[*cluster.Member]string{},

@@ -3,7 +3,6 @@
 package singlenode
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,6 +30,7 @@ func TestEverydayChanges_AreConfirmed(t *testing.T) {
 	environment := "export KUBECONFIG=" + r.n.Kubeconfig + " PATH=$PATH:" + filepath.Dir(sops) + "\n"
 	for _, change := range []struct{ name, heading, pod, argument string }{
 		{"Flag", "Add a flag", "kube-apiserver", "--event-ttl=2h"},
+		{"ExistingFlag", "Change a flag", "kube-controller-manager", "--bind-address=0.0.0.0"},
 		{"Audit", "Add an audit policy", "kube-apiserver", "--audit-log-path=-"},
 		{"OIDC", "Log in with OIDC", "kube-apiserver", "--oidc-client-id=kubernetes"},
 		{"Secret", "Add a Secret", "kube-apiserver", "--audit-webhook-config-file=/etc/kubernetes/webhook/kubeconfig"},
@@ -38,7 +38,7 @@ func TestEverydayChanges_AreConfirmed(t *testing.T) {
 	} {
 		r.sub(change.name, func(r *rig) {
 			r.start()
-			r.applyDiff(clone, local.Replace(readDocumentedBlocks(r.T, everydayPage, change.heading, "diff")[0]))
+			clone.ApplyDiff(local.Replace(readDocumentedBlocks(r.T, everydayPage, change.heading, "diff")[0]))
 			commands := slices.Concat(readDocumentedBlocks(r.T, everydayPage, change.heading, "sh"), readDocumentedBlocks(r.T, everydayPage, "Push a change", "sh"))
 			r.runInClone(clone, environment+strings.Join(commands, ""))
 			hasArgument := func(c corev1.Container) bool {
@@ -68,27 +68,4 @@ func startEverydayNode(t *testing.T) (*rig, *gittest.Repo) {
 	clone.Write(".sops.yaml", "creation_rules: [{age: "+strings.TrimSpace(r.runTool("", "age-keygen", "-y", key))+"}]\n")
 	r.runInClone(clone, "perch setup --url "+r.git.url+" --identity-file "+key+" --config "+r.config+" --kubeconfig "+r.n.Kubeconfig)
 	return r, clone
-}
-
-// applyDiff applies a diff without line numbers. A hunk without context is appended to its file.
-func (r *rig) applyDiff(clone *gittest.Repo, diff string) {
-	r.Helper()
-	for _, part := range strings.Split("\n"+diff, "\n--- ")[1:] {
-		file, hunks, _ := strings.Cut(strings.TrimSuffix(part, "\n")+"\n", "\n")
-		for hunk := range strings.SplitSeq(hunks, "@@\n") {
-			var before, after string
-			for line := range strings.Lines(hunk) {
-				after += line[1:]
-				if line[0] == ' ' {
-					before += line[1:]
-				}
-			}
-			if before != "" {
-				clone.Edit(file, "\n"+before, "\n"+after)
-				continue
-			}
-			content, _ := os.ReadFile(filepath.Join(clone.Dir, file)) // The file may be new.
-			clone.Write(file, string(content)+after)
-		}
-	}
 }

@@ -57,7 +57,7 @@ func TestEverydayChanges_LoginCheckFailsAWrongClientID(t *testing.T) {
 	push := "export KUBECONFIG=" + r.n.Kubeconfig + "\n" + strings.Join(readDocumentedBlocks(t, everydayPage, "Push a change", "sh"), "")
 	r.start()
 	for _, heading := range []string{"Log in with OIDC", "Add your own check"} {
-		r.applyDiff(clone, local.Replace(readDocumentedBlocks(t, everydayPage, heading, "diff")[0]))
+		clone.ApplyDiff(local.Replace(readDocumentedBlocks(t, everydayPage, heading, "diff")[0]))
 	}
 	r.runInClone(clone, push)
 	good := clone.Head()

@@ -29,6 +29,12 @@ func Sops() (string, error) {
 	return filepath.Join(dir, "sops"), err
 }
 
+// Kubectl is conda-forge's kubectl.
+func Kubectl() (string, error) {
+	dir, err := onDemand("kubectl")
+	return filepath.Join(dir, "bin", "kubectl"), err
+}
+
 // Haproxy is the folder with Debian's, and the libraries that it needs.
 func Haproxy() (string, error) { return onDemand("haproxy") }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of the test node from their own Go modules, each once on a machine: the cache lies outside the checkout, keyed by the module's version.
-# Usage: build.sh [kubernetes-1.36|stack-1.31|kubelet-1.NN|runc|sops|haproxy|gitea|minio]   each of them only where it is named: few proofs need it. Prints the cache folder.
+# Usage: build.sh [kubernetes-1.36|stack-1.31|kubelet-1.NN|runc|sops|haproxy|gitea|minio|kubectl]   each of them only where it is named: few proofs need it. Prints the cache folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
@@ -66,6 +66,11 @@ from_conda() {
 
 if [ "${1:-}" = gitea ]; then
   from_conda gitea 1.25.5 gitea=1.25.5
+  exit
+fi
+
+if [ "${1:-}" = kubectl ]; then
+  from_conda kubectl 1.34.3 kubernetes-client=1.34.3
   exit
 fi
 

@@ -20,7 +20,8 @@ var toured = map[string]map[string]string{
 		"Try it without any change":  "TestSetup_TrialChangesNothing",
 		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver", // which needs a kubelet, and so is in test/e2e/singlenode
 	},
-	"docs/everyday-changes.md": {"Push a change": "TestEverydayChanges_AreConfirmed"},
+	"docs/everyday-changes.md": {"Push a change": "TestEverydayChanges_AreConfirmed", "Rotate the service account key": "TestEverydayChanges_OnThreeNodes"},
+	"docs/secrets.md":          {"Encryption at rest": "TestEncryption_OnThreeNodes"},
 	"README.md":                {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
 	"docs/getting-started.md": {
 		"Create a fleet repository": "TestGettingStartedAsItIsWritten",
