@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -194,7 +195,7 @@ func (in *incident) rollBackSuspect() {
 	in.crashSomeAgents()
 	release := func() {
 		for _, n := range failing {
-			n.operate(n.steer().Release(""))
+			n.releaseDespiteCrashes()
 			time.Sleep(apart)
 		}
 	}
@@ -224,7 +225,7 @@ func (in *incident) repairByHand() {
 	}
 	in.checkNoSuccess(failing, 15*time.Minute)
 	for _, n := range failing {
-		n.operate(n.steer().Release(""))
+		n.releaseDespiteCrashes()
 		time.Sleep(apart)
 	}
 }
@@ -343,4 +344,14 @@ func TestFleet_ReportsAStoppedAgent(t *testing.T) {
 			t.Errorf("after a start, got the stopped agents %v, want none", got)
 		}
 	})
+}
+
+// releaseDespiteCrashes runs `perch release`, and repeats it if the agent dies before it has saved the holds.
+func (n *simNode) releaseDespiteCrashes() {
+	result, err := n.steer().Release("")
+	for errors.Is(err, errDead) {
+		time.Sleep(2 * restarts)
+		result, err = n.steer().Release("")
+	}
+	n.operate(result, err)
 }
