@@ -22,7 +22,7 @@ import (
 func (p *Poller) checkSkips(history *ancestors, planned step) error {
 	isProvisional := planned.undecided != nil
 	if len(planned.Skips) == 0 || history.at.running == "" || isProvisional {
-		return nil
+		return nil //nolint:nilerr // The node waits until its route is decided.
 	}
 	commit := history.head.Hash
 	if len(planned.Steps) > 0 {
