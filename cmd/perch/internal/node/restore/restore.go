@@ -139,7 +139,7 @@ func (r *Runner) load() (err error) {
 }
 
 // endReplacedJournal removes an unfinished journal whose data has been replaced. It refuses a request that refers to that
-// journal, which would otherwise start anew on a working cluster.
+// journal, which would otherwise start again on a working cluster.
 func (r *Runner) endReplacedJournal(ctx context.Context) error {
 	j := r.journal
 	if !j.IsUnfinished() || !(etcd.IsRestoreDataReplaced(*j) || r.hasJoinedNewerCluster(ctx)) {
