@@ -60,7 +60,7 @@ func (a *Agent) watchPods(ctx context.Context) bool {
 	return hasNews
 }
 
-// check observes the Pods if that is due, and reports whether one has begun to fail or has recovered.
+// check observes the Pods if that is due, and reports whether one has started to fail or has recovered.
 func (p *podWatch) check(ctx context.Context) bool {
 	stored := p.store.State()
 	previous := p.store.LastSync().Pods
@@ -134,7 +134,7 @@ func (p *podWatch) isInSoak(ctx context.Context, failure newFailure, update stat
 	return p.fleet.WasSoaking(ctx, current, failure.Since)
 }
 
-// save records the failing Pods, and reports whether one has begun to fail or has recovered.
+// save records the failing Pods, and reports whether one has started to fail or has recovered.
 func (p *podWatch) save(previous, next state.PodHealth) (hasNews bool) {
 	if slices.Equal(previous.Failing, next.Failing) {
 		return false

@@ -102,7 +102,7 @@ func checkMemberHasReturned(j state.Restore, probes []etcd.ProbeResult, name str
 		return probe.Name == name && probe.ClusterID == j.ClusterID && probe.HasLeader
 	}
 	if !slices.ContainsFunc(probes, hasReturned) {
-		return errors.New("this member has no leader in the restored cluster yet; cancel the undo on every node that has begun it")
+		return errors.New("this member has no leader in the restored cluster yet; cancel the undo on every node that has started it")
 	}
 	return nil
 }
