@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [nodes, cluster, test, verify, compute]
+        job: [nodes, cluster, test, verify, compute, race]
     env:
       JOB: ${{ matrix.job }}
     steps:

@@ -59,7 +59,7 @@ func newNodeWithAPIServer(t *testing.T, script apiServerScript) (*Node, DesiredS
 		t.Fatal(err)
 	}
 	k := &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", true)}}
-	n := newTestNode(t, k, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{})
+	n := ignoreReportTimeouts(newTestNode(t, k, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{}))
 	n.kubeconfigPath = func() string { return file }
 	return n, DesiredState{Running: wanted(t, fmt.Sprintf(`, "command": ["kube-apiserver", "--secure-port=%s"]`, address.Port()))}
 }

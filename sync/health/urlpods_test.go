@@ -68,7 +68,7 @@ func TestAReportHasThePodsOfTheStaticPodURL(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			report, err := newTestNode(t, &tt.kubelet, &runtime{}, tt.config).Report(t.Context(), nil)
+			report, err := ignoreReportTimeouts(newTestNode(t, &tt.kubelet, &runtime{}, tt.config)).Report(t.Context(), nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -215,6 +215,12 @@ func newTestNode(t *testing.T, k *fakeKubelet, r *runtime, config Config) *Node 
 // long is more than anybody needs who answers, however busy the machine. Where somebody does not, a test sets a limit itself.
 const long = 5 * time.Minute
 
+// ignoreReportTimeouts is for a test in which nothing hangs, so that a busy machine cannot cut its report short.
+func ignoreReportTimeouts(n *Node) *Node {
+	n.limits.reportTimeout, n.limits.syncTimeout, n.limits.reportStepTimeout = long, long, long
+	return n
+}
+
 // until waits for something to become so.
 func until(t *testing.T, what string, is func() bool) {
 	t.Helper()
