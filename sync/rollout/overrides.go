@@ -24,10 +24,11 @@ func (p *plan) newGuardError(objections []guard.Objection) error {
 }
 
 // guardWarnings reports the guards that cannot protect this node because of a broad override or an image without a
-// version. It sends no requests.
+// version, and the flags that a guard will refuse. It sends no requests.
 func guardWarnings(next state.Revision) []state.Warning {
 	return slices.Concat(
 		state.NewWarnings(state.WarningOverride, guard.OverrideWarnings(next.Overrides, next.Manifests)...),
 		state.NewWarnings(state.WarningVersion, guard.VersionWarnings(next.Manifests)...),
+		state.NewWarnings(state.WarningUpgrade, guard.EtcdFlagWarnings(next.Manifests)...),
 	)
 }

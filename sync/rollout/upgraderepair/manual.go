@@ -3,6 +3,7 @@ package upgraderepair
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,6 +32,8 @@ type Upgrade struct {
 	component controlplane.Component
 	// knownReleases lists the releases of the component in the revisions that perch has written.
 	knownReleases []string
+	// knownImage is the component's image in the first of those revisions.
+	knownImage string
 }
 
 func (u Upgrade) String() string {
@@ -54,17 +57,18 @@ func Find(scan manifestdir.Scan, known ...render.Manifests) []Upgrade {
 			continue
 		}
 		for _, component := range controlplane.Detect(found.Pod) {
-			var releases []string
+			var releases, images []string
 			for _, set := range known {
 				if m := set.Of(found.File); m != nil && m.String() == found.String() {
 					if previous, ok := controlplane.Find(m.Pod, component.Name); ok {
 						releases = append(releases, previous.Release())
+						images = append(images, previous.Container.Image)
 					}
 				}
 			}
 			isNewRelease := component.Release() != "" && !slices.Contains(releases, component.Release())
 			if len(releases) > 0 && isNewRelease {
-				upgrades = append(upgrades, Upgrade{Manifest: found, component: component, knownReleases: releases})
+				upgrades = append(upgrades, Upgrade{Manifest: found, component: component, knownReleases: releases, knownImage: images[0]})
 			}
 		}
 	}
@@ -101,6 +105,15 @@ func (u Upgrade) IsKeptBy(set render.Manifests) bool {
 func (u Upgrade) isNewer() bool {
 	confirmed, err := version.ParseGeneric(u.knownReleases[0])
 	return err == nil && u.component.Version() != nil && u.component.Version().AtLeast(confirmed)
+}
+
+// plainImagePattern matches the images that need no quotes in a shell, which all valid ones do.
+var plainImagePattern = regexp.MustCompile(`^[\w./:@-]+$`)
+
+// hasOtherSource reports whether the image differs from the known one in more than its version, as with another registry.
+func (u Upgrade) hasOtherSource() bool {
+	image := u.component.Container.Image
+	return plainImagePattern.MatchString(image) && strings.Replace(image, u.component.Release(), "", 1) != strings.Replace(u.knownImage, u.knownReleases[0], "", 1)
 }
 
 // Describe lists upgrades for a message.

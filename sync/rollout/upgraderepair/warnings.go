@@ -74,6 +74,11 @@ func adviseOnRecording(upgrades []Upgrade) lifecycle.Advice {
 		versions = append(versions, "etcd "+etcd.Release())
 		command += " --etcd " + etcd.Release()
 	}
+	for _, upgrade := range upgrades {
+		if flag := " --image " + upgrade.component.Name + "=" + upgrade.component.Container.Image; upgrade.hasOtherSource() && !strings.Contains(command, flag) {
+			command += flag
+		}
+	}
 	return lifecycle.Advice{
 		Problem: "the node is ahead of Git: another tool has installed " + strings.Join(versions, " and "),
 		Fix:     "once all control-plane nodes are upgraded, run `" + command + "` in a clone, commit and push",

@@ -5,19 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
+	"strings"
 
+	"github.com/distribution/reference"
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
 type upgradeFlags struct {
 	to, etcd        string
 	via             []string
+	images          map[string]string
 	noEmulation     bool
 	apiServersFirst bool
 	record          bool
@@ -43,6 +48,7 @@ flag, and is final. In a kubeadm cluster, run the printed kubeadm commands befor
 cannot catch up over three.
 
 After a plain kubeadm upgrade, --record sets the images to the versions that the nodes already run, in a single commit.
+If their registry has changed too, "perch status" adds --image to the command that it prints.
 
 Every edit is verified by rendering the repository before and after it. If a step cannot be made safely, the command
 changes nothing, explains why, and exits with code 4.`,
@@ -80,6 +86,7 @@ changes nothing, explains why, and exits with code 4.`,
 	cmd.Flags().BoolVar(&flags.apiServersFirst, "api-servers-first", false,
 		"upgrade the API servers in steps of their own (default: if a controller manager or scheduler may use a load balancer)")
 	cmd.Flags().BoolVar(&flags.record, "record", false, "record the versions that another tool has installed on all nodes, in one step")
+	cmd.Flags().StringToStringVar(&flags.images, "image", nil, "with --record, the whole image of a component as `component=image`; may be repeated")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "print the plan and the edits without changing any file")
 	cmd.Flags().StringVar(&flags.inventory.path, "nodes", "", "inventory `file` that lists the nodes to upgrade (default: all nodes and overlays)")
 	flags.inventory.samples.addFlag(cmd)
@@ -101,6 +108,10 @@ func (f upgradeFlags) toOptions() (o upgrade.Options, err error) {
 	if o.Etcd, err = parseReleaseFlag("etcd", f.etcd, upgrade.EtcdMajor); err != nil {
 		return o, err
 	}
+	o.Images = f.images
+	if err := checkImageFlags(o); err != nil {
+		return o, err
+	}
 	for _, text := range f.via {
 		via, err := upgrade.ParseRelease(text)
 		if err != nil {
@@ -116,6 +127,26 @@ func (f upgradeFlags) toOptions() (o upgrade.Options, err error) {
 		o.Via = append(o.Via, via)
 	}
 	return o, nil
+}
+
+func checkImageFlags(o upgrade.Options) error {
+	targets := map[string]upgrade.Release{
+		controlplane.Etcd: o.Etcd, controlplane.APIServer: o.Kubernetes, controlplane.ControllerManager: o.Kubernetes, controlplane.Scheduler: o.Kubernetes,
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.Images)) {
+		target, isComponent := targets[name]
+		switch _, err := reference.Parse(o.Images[name]); {
+		case !o.Record:
+			return errors.New("--image requires --record")
+		case !isComponent:
+			return fmt.Errorf("invalid --image: the component %q must be one of %s", name, strings.Join(slices.Sorted(maps.Keys(targets)), ", "))
+		case target.IsZero():
+			return fmt.Errorf("--image for %s requires its version in --to or --etcd", name)
+		case err != nil:
+			return fmt.Errorf("invalid --image %q: %w", o.Images[name], err)
+		}
+	}
+	return nil
 }
 
 // parseReleaseFlag parses the value of a flag. It returns the zero value if the flag is empty.

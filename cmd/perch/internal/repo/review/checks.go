@@ -113,15 +113,15 @@ func warnAboutUnusedOverlays(c *comparison) {
 	}
 }
 
-// warnAboutIneffectiveGuards warns about overly broad overrides and images without a version, and about hazards of
-// emulation that the guards cannot be sure of.
+// warnAboutIneffectiveGuards warns about overly broad overrides and images without a version, about flags that a guard
+// will refuse, and about hazards of emulation that the guards cannot be sure of.
 func warnAboutIneffectiveGuards(c *comparison) {
 	byDigest := map[string][]string{} // Warnings are cached because many nodes have the same manifests.
 	for _, result := range c.after.listValidResults() {
 		set := result.Manifests
 		digest := set.Digest()
 		if _, isCached := byDigest[digest]; !isCached {
-			advice := slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set))
+			advice := slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set), guard.EtcdFlagWarnings(set))
 			byDigest[digest] = slices.Concat(lifecycle.FormatAdvice(advice), guard.EmulationWarnings(set))
 		}
 		for _, message := range byDigest[digest] {

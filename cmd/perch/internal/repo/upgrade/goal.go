@@ -47,8 +47,12 @@ func newGoals(fleet Fleet, step Step) (all goals, warnings []string, err error) 
 	return all, warnings, nil
 }
 
-// chooseImage sets the new image, which has the registry and the tag style of the old one.
+// chooseImage sets the new image, which has the registry and the tag style of the old one unless the step names it.
 func (g *goal) chooseImage() error {
+	if g.to.image != "" {
+		g.image = g.to.image
+		return nil
+	}
 	if !g.to.release.replaces(g.from.release) {
 		g.to.release = g.from.release
 		return nil

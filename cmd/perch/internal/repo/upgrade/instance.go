@@ -53,6 +53,8 @@ type state struct {
 	release Release
 	// emulated is the minor version in --emulated-version, or 0 if the flag is not set.
 	emulated uint
+	// image is empty unless the operator has named the image that a step sets.
+	image string
 }
 
 // effectiveMinor returns the minor version whose APIs and storage formats the instance uses.

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
@@ -27,7 +29,11 @@ func (p *planner) planRecord() error {
 		if err != nil {
 			return err
 		}
-		if changed := current.changedBy(raiseTo(target.release)); len(changed) > 0 {
+		changed := current.changedBy(raiseTo(target.release))
+		if err := p.setImages(changed, current, target.release, target.components); err != nil {
+			return err
+		}
+		if len(changed) > 0 {
 			maps.Copy(step.desired, changed)
 			names = append(names, target.name+" "+target.release.String())
 		}
@@ -36,6 +42,25 @@ func (p *planner) planRecord() error {
 		step.Subject = "Record the upgrade to " + strings.Join(names, " and ")
 		step.Notes = []string{"Push it only after the other tool has upgraded all control-plane nodes."}
 		p.plan.Steps = []Step{step}
+	}
+	return nil
+}
+
+// setImages adds the images that the operator has named to the changed states.
+func (p *planner) setImages(changed, current states, target Release, components []string) error {
+	for _, i := range findInstances(p.fleet, components...) {
+		image, isNamed := p.Images[i.Name]
+		if !isNamed {
+			continue
+		}
+		release, err := ParseRelease(controlplane.Component{Container: corev1.Container{Image: image}}.Release())
+		if err != nil || release.compare(target) != 0 {
+			return refuse("the image %s does not have the version %s", image, target)
+		}
+		delete(changed, i.id())
+		if image != i.Container.Image {
+			changed[i.id()] = state{release: release, emulated: current[i.id()].emulated, image: image}
+		}
 	}
 	return nil
 }

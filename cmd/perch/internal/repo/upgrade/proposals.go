@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"path"
@@ -88,7 +89,7 @@ func proposeImageEdits(tree editedTree, g goal) iter.Seq[proposal] {
 			if m.group(0) != from.number()+from.Suffix {
 				replacement = to.number()
 			}
-			if !yield(m.replace(0, replacement)) {
+			if !yield(renameImage(tree, g, m.replace(0, replacement))) {
 				return
 			}
 		}
@@ -101,9 +102,28 @@ func proposeImageEdits(tree editedTree, g goal) iter.Seq[proposal] {
 			everywhere.files[m.file] = strings.ReplaceAll(m.text, g.Container.Image, g.image)
 		}
 		if everywhere.files != nil {
-			yield(everywhere)
+			yield(renameImage(tree, g, everywhere))
 		}
 	}
+}
+
+// imageTagPattern matches the tag and the digest of an image.
+var imageTagPattern = regexp.MustCompile(`(:[^/@]*)?(@.*)?$`)
+
+// renameImage adds the new name of an image, if it has one, to a proposal. The name may be in other files than the tag, and a
+// kustomization's images refer to it.
+func renameImage(tree editedTree, g goal, p proposal) proposal {
+	from, to := imageTagPattern.ReplaceAllString(g.Container.Image, ""), imageTagPattern.ReplaceAllString(g.image, "")
+	if from == to {
+		return p
+	}
+	name := regexp.MustCompile(`(?m)(^|[\s"'=])` + regexp.QuoteMeta(from) + `($|[\s"':@,}])`)
+	for _, file := range tree.listReadFiles() {
+		if text := cmp.Or(p.files[file], tree.text(file)); name.MatchString(text) {
+			p.files[file] = name.ReplaceAllString(text, "${1}"+to+"${2}")
+		}
+	}
+	return p
 }
 
 // proposeFlagEdits proposes to add, change or remove a flag.

@@ -33,6 +33,8 @@ type Options struct {
 	NoEmulation bool
 	// Record plans a single step for releases that another tool has installed.
 	Record bool
+	// Images holds, by component, the whole images to record instead of those that the old images suggest.
+	Images map[string]string
 	// APIServersFirst determines whether API servers change in steps of their own. If it is nil, they do unless all
 	// their clients are known to use the API server of their own node.
 	APIServersFirst *bool
