@@ -3,6 +3,7 @@ package nodecmd
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -155,7 +156,7 @@ func (v statusView) suggestNextStep() string {
 	case v.Live != nil && !v.Live.Kubelet.Healthy:
 		return "check why the kubelet is not responding: `journalctl -u kubelet -e`"
 	case v.Live != nil && !v.Live.Runtime.Healthy:
-		return "check why the container runtime is not responding, for example with `journalctl -u containerd -e`"
+		return "check why the container runtime is not responding" + suggestRuntimeLog(v.Live.Runtime.Address)
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}
@@ -254,4 +255,14 @@ func (v statusView) releaseCommand() string {
 		return "rm " + v.Held.File
 	}
 	return "perch release"
+}
+
+// suggestRuntimeLog names the unit of a runtime, which its packages also use for its socket. It returns "" for other runtimes.
+func suggestRuntimeLog(endpoint string) string {
+	for _, unit := range []string{"crio", "containerd", "cri-docker"} {
+		if strings.HasPrefix(path.Base(endpoint), unit) {
+			return ", for example with `journalctl -u " + unit + " -e`"
+		}
+	}
+	return ""
 }

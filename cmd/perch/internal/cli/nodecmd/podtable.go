@@ -71,8 +71,8 @@ func formatPodNote(pod health.PodReport) string {
 	runningDigest := state.Origin{Digest: pod.RunningDigest}.Short()
 	isOutdated := runningDigest != "" && pod.RunningDigest != pod.DesiredDigest
 	switch {
-	case !pod.Owned:
-		return "not written by perch"
+	case !pod.Owned: // An adopted Pod has no digest to compare until its first change.
+		return ""
 	case isOutdated && pod.Reason == "":
 		return "the running Pod has digest " + runningDigest
 	}

@@ -256,7 +256,9 @@ func (v statusView) printLastSync() {
 	if last.Fallback != "" {
 		v.PrintColoredField("Mirror", "in use instead of source.url: "+last.Fallback, v.colors.Red)
 	}
-	if !v.isShownElsewhere(last.Error) {
+	// A running agent has resumed what its predecessor left, as after a boot.
+	isResumed := last.Outcome == lifecycle.Interrupted && v.AgentRunning
+	if !isResumed && !v.isShownElsewhere(last.Error) {
 		v.PrintColoredField("Last error", last.Error, v.colors.Red)
 	}
 	for _, drift := range last.Drift {

@@ -189,6 +189,7 @@ func (s *Service) reloadKubeletSettings(c *config.AgentConfiguration) *config.Ag
 	if !next.RunningKubelet.IsRunning() {
 		return nil
 	}
+	hadKubelet := c.Kubelet.Kubeconfig != nil
 	c.RunningKubelet = next.RunningKubelet
 	switch {
 	case err != nil:
@@ -196,8 +197,11 @@ func (s *Service) reloadKubeletSettings(c *config.AgentConfiguration) *config.Ag
 		return nil
 	case reflect.DeepEqual(*c, next):
 		return nil
+	case hadKubelet:
+		s.Options.Log.Info("the kubelet restarted with different settings; reloaded them")
+	default:
+		s.Options.Log.Info("the kubelet has started; loaded its settings")
 	}
-	s.Options.Log.Info("the kubelet restarted with different settings; reloaded them")
 	return &next
 }
 

@@ -49,7 +49,11 @@ func checkPods(_ context.Context, n *Node) Result {
 	}
 	var problems []Result
 	for _, pod := range n.live.Pods {
-		if !pod.Ready {
+		switch {
+		case pod.Ready:
+		case !pod.Known:
+			problems = append(problems, warn(fmt.Sprintf("the state of %s is unknown: %s", pod.Pod, pod.Reason), "run this command again in a minute"))
+		default:
 			problems = append(problems, warn(fmt.Sprintf("%s is not ready: %s", pod.Pod, pod.Reason), "find the cause with `crictl ps -a` and `crictl logs`"))
 		}
 	}
