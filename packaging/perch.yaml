@@ -87,6 +87,7 @@ source:
 #   schedule: "0 */6 * * *"                # There is no default. The first `perch setup` on a node with etcd sets this value.
 #   retention: {count: 8, age: 30d}        # A backup is removed when it exceeds either limit. The default is a count of 8; 0 is no limit.
 #   recipients: [age1...]                  # Your age or SSH public keys, to which all copies are encrypted.
+#   exclude: [/var/lib/app]                # Mounted paths that backups leave out without a warning.
 #   destinations:
 #   - directory: /mnt/backups              # The unit needs ReadWritePaths= for it.
 #     retention: {count: 28, age: 30d}     # This replaces the retention above.

@@ -160,7 +160,7 @@ func (examined) Evidence() string { return "kubelet Pods API" }
 func (examined) ObservePods(context.Context, render.Manifests) ([]health.PodObservation, error) {
 	return nil, errors.ErrUnsupported
 }
-func (examined) StartTimes(context.Context, render.Manifests) (map[string]time.Time, error) {
+func (examined) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	return nil, nil
 }
 func (examined) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) { return "", nil }

@@ -41,6 +41,33 @@ func HostFile(pod *corev1.Pod, c corev1.Container, file string) (string, error) 
 // IsMounted reports whether one of a container's volumeMounts covers a path.
 func IsMounted(c corev1.Container, file string) bool { return findMount(c, path.Clean(file)) != nil }
 
+// IsMountedReadOnly reports whether a read-only mount covers a path.
+func IsMountedReadOnly(c corev1.Container, file string) bool {
+	mount := findMount(c, path.Clean(file))
+	return mount != nil && mount.ReadOnly
+}
+
+// ListFlagPaths returns the absolute paths in the flags of a container, except those of logs.
+func ListFlagPaths(c corev1.Container) (paths []string) {
+	settings := ParseSettings(c)
+	for _, flag := range slices.DeleteFunc(settings.Flags(), IsLogFlag) {
+		// A value may list several files, as in --tls-sni-cert-key=a.crt,a.key:example.com.
+		for _, value := range settings.Values(flag) {
+			for word := range strings.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(",:=", r) }) {
+				if path.IsAbs(word) {
+					paths = append(paths, word)
+				}
+			}
+		}
+	}
+	return paths
+}
+
+// IsLogFlag reports whether a flag names a file that the program writes.
+func IsLogFlag(name string) bool {
+	return slices.ContainsFunc([]string{"log-path", "log-file", "logfile", "log-outputs"}, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+}
+
 // findMount returns the most specific mount that covers a clean path, or nil.
 func findMount(c corev1.Container, file string) (mount *corev1.VolumeMount) {
 	for i, m := range c.VolumeMounts {

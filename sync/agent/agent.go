@@ -49,6 +49,7 @@ type Agent struct {
 	standIns     *standInWatch
 	certificates *certificateWatch
 	kubeadm      *kubeadmWatch
+	files        *fileWatch
 
 	warnings                                  *warningSet
 	syncWarnings, imageWarnings, dataWarnings *warningSource
@@ -77,6 +78,8 @@ type Dependencies struct {
 	Fleet Fleet
 	// Node may be Unobserved, with which nothing is checked between changes.
 	Node Node
+	// Host may be NoHost.
+	Host Host
 	// Data may be NoData.
 	Data       DataSource
 	DirWatcher DirWatcher
@@ -87,7 +90,7 @@ type Dependencies struct {
 // Node observes the Pods and the cluster between changes; see health.Node.
 type Node interface {
 	ObservePods(ctx context.Context, installed render.Manifests) ([]health.PodObservation, error)
-	StartTimes(ctx context.Context, installed render.Manifests) (map[string]time.Time, error)
+	StartTimes(ctx context.Context, installed render.Manifests) (map[string]health.ContainerStart, error)
 	ReadKubeadmVersion(ctx context.Context, installed render.Manifests) (string, error)
 }
 
@@ -111,6 +114,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.standIns = &standInWatch{manager: r.StandIns(), store: d.Store, log: d.Log, onChange: a.PublishProgress}
 	a.certificates = &certificateWatch{node: d.Node, rollout: r, stateDir: d.Store.Dir(), log: d.Log, settings: s, warnings: a.warnings.newSource()}
 	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
+	a.files = &fileWatch{host: d.Host, dir: r.Dir(), stateDir: d.Store.Dir(), log: d.Log, warnings: a.warnings.newSource()}
 	return a
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -54,14 +55,18 @@ func (c *certificateWatch) check(ctx context.Context, force bool) bool {
 		return len(previous) > 0 // The sync reports this error.
 	}
 	pods := slices.DeleteFunc(scan.Pods(), func(m render.Manifest) bool { return len(certificates.Find(render.Manifests{m})) == 0 })
-	var startTimes map[string]time.Time
+	var startTimes map[string]health.ContainerStart
 	if len(pods) > 0 {
 		if startTimes, err = c.node.StartTimes(ctx, pods); err != nil {
 			c.log.WithError(err).Debug("failed to determine which certificates the Pods have started with")
 			return len(previous) > 0
 		}
 	}
-	c.usage, c.outdated = c.usage.Observe(pods, startTimes, time.Now())
+	starts := map[string]certificates.Start{}
+	for file, start := range startTimes {
+		starts[file] = certificates.Start(start)
+	}
+	c.usage, c.outdated = c.usage.Observe(pods, starts, time.Now())
 	c.expiring = nil
 	if all := c.usage.ReportLoaded(certificates.Find(pods, c.settings.OtherCertificates...)); len(all) > 0 && isDue(all[0].RenewBy) {
 		c.expiring = &all[0]

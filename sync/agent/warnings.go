@@ -96,5 +96,6 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 	a.syncWarnings.replace(a.Rollout.Warnings(ctx, desired), a.barriers.warnings(), a.scopeWarnings())
 	a.imageWarnings.replace(a.Rollout.Images().Warnings())
 	a.certificates.warn()
+	a.files.check(ctx)
 	a.warnings.isComplete = true
 }

@@ -42,6 +42,7 @@ func newWiring(t *testing.T, dir string, source agent.Source, store *state.Store
 			Log:        log,
 			Fleet:      agent.NoFleet,
 			Node:       agent.Unobserved,
+			Host:       agent.NoHost,
 			Data:       agent.NoData,
 			DirWatcher: &agent.Inotify{Path: dir, Log: log},
 			Heartbeat:  func(time.Duration) {},
@@ -95,8 +96,12 @@ func (*observedNode) ObservePods(context.Context, render.Manifests) ([]health.Po
 	return nil, errors.ErrUnsupported
 }
 
-func (n *observedNode) StartTimes(context.Context, render.Manifests) (map[string]time.Time, error) {
-	return n.startTimes, nil
+func (n *observedNode) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
+	starts := map[string]health.ContainerStart{}
+	for file, startedAt := range n.startTimes {
+		starts[file] = health.ContainerStart{ID: startedAt.String(), Time: startedAt}
+	}
+	return starts, nil
 }
 
 func (n *observedNode) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) {

@@ -206,6 +206,8 @@ func (m *Manager) describe(installed render.Manifests, member render.Manifest, s
 		EncryptionConfig: findHostFile(installed, controlplane.APIServer, controlplane.EncryptionConfigFlag),
 		Etcd:             archive.Etcd{Version: status.Local().Version, Image: component.Container.Image, ClusterID: status.ID},
 		DropInDir:        m.Host.DropInDir,
+		KubeletFiles:     files.kubeletFiles,
+		SELinux:          files.labels,
 		Directories:      files.directories,
 		Omitted:          files.omitted,
 		Excluded:         files.excluded,

@@ -37,6 +37,9 @@ type Config struct {
 	// Recipients lists the age or SSH public keys to which the copies are encrypted.
 	Recipients   []string      `json:"recipients,omitempty"`
 	Destinations []Destination `json:"destinations,omitempty"`
+	// Exclude lists mounted files and directories that backups leave out without a warning. Manifests, the files that flags name,
+	// the keys beside those, and the kubelet's files are saved anyway.
+	Exclude []string `json:"exclude,omitempty"`
 }
 
 // Retention limits the backups of this node in one place. A backup is removed if it exceeds either limit.
@@ -112,6 +115,11 @@ func (c Config) Validate() (problems strictyaml.Problems) {
 	if len(problems) == 0 && len(c.Destinations)+len(c.Recipients) > 0 {
 		_, err := c.encrypt(io.Discard)
 		problems.AddError("recipients", err)
+	}
+	for i, path := range c.Exclude {
+		if !filepath.IsAbs(path) || strings.ContainsAny(path, "*?") {
+			problems.Add(fmt.Sprintf("exclude[%d]", i), "must be an absolute path without wildcards, got %q", path)
+		}
 	}
 	for i, d := range c.Destinations {
 		field := fmt.Sprintf("destinations[%d]", i)

@@ -19,10 +19,13 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/kubeconfig"
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/selinux"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 const (
@@ -46,6 +49,10 @@ type fileSet struct {
 
 	list        []archive.File
 	directories map[string]archive.Directory
+	// kubeletFiles lists the files that the kubelet's settings name.
+	kubeletFiles []string
+	// labels is nil unless SELinux is enabled.
+	labels *archive.SELinux
 	// omitted lists what a new machine may miss, and excluded what it does not need. Each entry includes the reason.
 	omitted, excluded []string
 	seen              map[string]bool
@@ -58,6 +65,9 @@ type fileSet struct {
 // cannot cost the control plane a key.
 func (m *Manager) collectFiles(manifests render.Manifests) *fileSet {
 	files := &fileSet{locate: m.locateFile, seen: map[string]bool{}, directories: map[string]archive.Directory{}}
+	if m.Host.HasSELinux {
+		files.labels = &archive.SELinux{ContainerFiles: []string{}}
+	}
 	manifests = slices.Clone(manifests)
 	slices.SortStableFunc(manifests, func(a, b render.Manifest) int {
 		return len(controlplane.Detect(b.Pod)) - len(controlplane.Detect(a.Pod))
@@ -76,6 +86,7 @@ func (m *Manager) collectFiles(manifests render.Manifests) *fileSet {
 	for _, file := range m.Host.Files {
 		files.add(file)
 	}
+	files.addKubeletFiles(m.Host)
 	if m.Host.DropInDir != "" {
 		files.addDropIns(m.Host.DropInDir)
 	}
@@ -122,24 +133,31 @@ func (s *fileSet) addDropIns(dir string) {
 	}
 }
 
-func (s *fileSet) addFlags(pod *corev1.Pod, container corev1.Container) {
-	settings := controlplane.ParseSettings(container)
-	for _, flag := range settings.Flags() {
-		if isLogFlag(flag) {
+// addKubeletFiles adds the files that the kubelet's settings and its kubeconfig name.
+func (s *fileSet) addKubeletFiles(host Host) {
+	names := slices.Clone(host.KubeletFiles)
+	file, _ := s.read(host.Kubeconfig) // A standalone kubelet has none.
+	if config, err := kubeconfig.Parse(file.Data); err == nil {
+		config.ResolvePaths(path.Dir(host.Kubeconfig))
+		cluster, user, _ := config.Current() // Both are empty after an error.
+		names = append(names, cluster.CertificateAuthority, user.ClientCertificate, user.ClientKey, user.TokenFile)
+	}
+	for _, name := range names {
+		if name = path.Clean(name); !path.IsAbs(name) || slices.Contains(s.kubeletFiles, name) {
 			continue
 		}
-		// A value may list several files, as in --tls-sni-cert-key=a.crt,a.key:example.com.
-		for _, value := range settings.Values(flag) {
-			for word := range strings.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(",:=", r) }) {
-				s.addMounted(pod, container, word, maxReferenceDepth)
-			}
+		if s.add(name); s.seen[name] {
+			s.kubeletFiles = append(s.kubeletFiles, name)
+		} else if temppod.IsHiddenFromService(name) {
+			s.omit(name, errHidden)
 		}
 	}
 }
 
-// isLogFlag reports whether a flag names a file that the program writes.
-func isLogFlag(name string) bool {
-	return slices.ContainsFunc([]string{"log-path", "log-file", "logfile", "log-outputs"}, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+func (s *fileSet) addFlags(pod *corev1.Pod, container corev1.Container) {
+	for _, name := range controlplane.ListFlagPaths(container) {
+		s.addMounted(pod, container, name, maxReferenceDepth)
+	}
 }
 
 // addMounted adds the host file behind a path in a container, its private key, and the files that it names.
@@ -268,7 +286,7 @@ func (s *fileSet) insertDirectory(hostPath string) error {
 	return nil
 }
 
-// reserveName returns an error unless the description can list another path.
+// reserveName returns an error unless the description can list another path. It records the path's label.
 func (s *fileSet) reserveName(hostPath string) error {
 	const entryBytes = 100 // This covers a hash, or a mode and an owner.
 	name, err := json.Marshal(hostPath)
@@ -276,10 +294,17 @@ func (s *fileSet) reserveName(hostPath string) error {
 		return errors.New("its name is not UTF-8")
 	}
 	size := int64(len(name) + entryBytes)
+	isContainerFile := s.labels != nil && selinux.ReadType(s.locate(hostPath)) == selinux.ContainerType
+	if isContainerFile {
+		size *= 2
+	}
 	if s.indexBytes+size > archive.MaxIndexBytes {
 		return errFull
 	}
 	s.indexBytes += size
+	if isContainerFile {
+		s.labels.ContainerFiles = append(s.labels.ContainerFiles, hostPath)
+	}
 	return nil
 }
 
@@ -340,8 +365,7 @@ func readFile(dir fs.FS, name, hostPath string) (archive.File, error) {
 		return archive.File{}, err
 	}
 	defer opened.Close() //nolint:errcheck // The file is only read.
-	stat := info.Sys().(*syscall.Stat_t)
-	file := archive.File{Path: hostPath, Mode: info.Mode().Perm(), UID: int(stat.Uid), GID: int(stat.Gid)}
+	file := newFile(hostPath, info)
 	if info.Size() > 0 { // The files in /proc have no size, and reading one may block.
 		file.Data, err = io.ReadAll(io.LimitReader(opened, maxFileBytes+1))
 	}
@@ -349,6 +373,12 @@ func readFile(dir fs.FS, name, hostPath string) (archive.File, error) {
 		err = errors.New("it grew while it was read")
 	}
 	return file, err
+}
+
+// newFile returns an empty file with the mode and the owner in info.
+func newFile(hostPath string, info fs.FileInfo) archive.File {
+	stat := info.Sys().(*syscall.Stat_t) //nolint:errcheck // This is the type on every supported system.
+	return archive.File{Path: hostPath, Mode: info.Mode().Perm(), UID: int(stat.Uid), GID: int(stat.Gid)}
 }
 
 // findHostFile returns the host path of the file that a flag of a component names, or an empty string.

@@ -2,6 +2,8 @@ package backup
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -20,6 +22,11 @@ import (
 type Host struct {
 	// Files lists the files, such as the kubelet's, that a new machine needs although no Pod uses them.
 	Files []string
+	// KubeletFiles lists the files that the kubelet's settings name, and Kubeconfig is its kubeconfig, which may name more.
+	KubeletFiles []string
+	Kubeconfig   string
+	// HasSELinux is true if the labels of files are meaningful.
+	HasSELinux bool
 	// DropInDir is the kubelet's --config-dir, or empty. KubeletDir is its root directory.
 	DropInDir, KubeletDir string
 	// OwnDirs lists the directories of perch that the Manager has no field for.
@@ -36,8 +43,8 @@ type exclusion struct {
 	mayBeNeeded bool
 	// isOwn is true for perch's own files. They deserve a warning only if a Pod mounts them directly.
 	isOwn bool
-	// keepsDirectory is true if a Pod that insists on the directory gets an empty one.
-	keepsDirectory bool
+	// keepsDirectory is true if a Pod that insists on the directory gets an empty one. isLog also does that for a file.
+	keepsDirectory, isLog bool
 }
 
 var (
@@ -54,7 +61,7 @@ var (
 	runtimeDirs = []string{"/dev", "/proc", "/sys", "/run", "/var/run"}
 	// broadDirs lists the directories that belong to the whole machine rather than to a Pod.
 	broadDirs = []string{"/", "/etc", "/var", "/var/lib", "/usr", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64", "/usr/share", "/bin", "/sbin",
-		"/lib", "/lib64", "/boot", "/home", "/root", "/tmp", "/var/tmp"}
+		"/lib", "/lib64", "/boot", "/home", "/root", "/tmp", "/var/tmp", "/opt", "/srv", "/mnt", "/usr/local"}
 	// dataDirs lists the directories in which programs keep their state (Filesystem Hierarchy Standard 3.0, chapter 5).
 	dataDirs = []string{"/var/lib", "/var/cache", "/var/spool"}
 
@@ -72,6 +79,8 @@ type mountFilter struct {
 	ownDirs, kubeletDirs, memberDirs []string
 	logFiles                         []string
 	credentials                      [][]byte
+	// excluded lists the paths in Config.Exclude.
+	excluded []string
 }
 
 func (m *Manager) newMountFilter(manifests render.Manifests) *mountFilter {
@@ -80,6 +89,7 @@ func (m *Manager) newMountFilter(manifests render.Manifests) *mountFilter {
 		own = append(own, destination.Directory)
 	}
 	f := &mountFilter{ownDirs: withTargets(own...), kubeletDirs: withTargets(m.Host.KubeletDir), logFiles: listLogFiles(manifests)}
+	f.excluded = withTargets(m.Config.Exclude...)
 	if member, err := etcd.SelectMember(manifests); err == nil {
 		data := etcd.LocateData(member)
 		f.memberDirs = withTargets(strings.TrimSuffix(data.DatabaseDir, "/member/snap"), data.WALDir)
@@ -124,8 +134,10 @@ func (f *mountFilter) judgePlace(name string) *exclusion {
 		return &exclusion{reason: "it belongs to perch", isOwn: true}
 	case isWithinAny(name, runtimeDirs):
 		return &exclusion{reason: "sockets, devices or other runtime files"}
+	case isWithinAny(name, f.excluded):
+		return &exclusion{reason: "it is in backup.exclude", keepsDirectory: true}
 	case IsWithin(name, "/var/log"):
-		return &exclusion{reason: "logs", keepsDirectory: true}
+		return &exclusion{reason: "logs", isLog: true}
 	case IsWithin(name, "/lib/modules"), IsWithin(name, "/usr/lib/modules"):
 		return &exclusion{}
 	case isOfOtherPods:
@@ -153,11 +165,23 @@ func (f *mountFilter) judgeDirectory(name, target string, isWritableMount bool) 
 		return &exclusion{}
 	case isEtcdData(target):
 		return &exclusion{reason: "the data of an etcd", keepsDirectory: true}
+	case isData && isEmpty(target):
+		return &exclusion{keepsDirectory: true}
 	case isData:
 		return &exclusion{reason: "it seems to hold data, because it is mounted writable", mayBeNeeded: true, keepsDirectory: true}
 	default:
 		return nil
 	}
+}
+
+func isEmpty(dir string) bool {
+	opened, err := os.Open(dir) //nolint:gosec // Only one name is read.
+	if err != nil {
+		return false
+	}
+	defer opened.Close() //nolint:errcheck // It is only a directory.
+	_, err = opened.Readdirnames(1)
+	return errors.Is(err, io.EOF)
 }
 
 // isEtcdData reports whether a directory is the data directory of an etcd.
@@ -178,7 +202,7 @@ func (f *mountFilter) judgeFile(name, target string, mode fs.FileMode) *exclusio
 	case !mode.IsRegular():
 		return &exclusion{reason: "a socket, pipe or device"}
 	case isLog:
-		return &exclusion{reason: "a log"}
+		return &exclusion{reason: "a log", isLog: true}
 	default:
 		return nil
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,9 +27,14 @@ const maxMountEntries = archive.MaxFiles + archive.MaxDirectories
 type Mount struct {
 	// Path is Volume, or the subpath of it that is mounted.
 	Path, Volume string
-	// needsDirectory is true if the kubelet does not start the Pod without a directory at Volume.
-	needsDirectory bool
-	isWritable     bool
+	// RequiredDir is the directory without which the kubelet does not start the Pod, or empty. The kubelet creates the file of a
+	// FileOrCreate volume, but not its directory (pkg/volume/hostpath, makeFile).
+	RequiredDir string
+	// requiresFile is true if the kubelet does not start the Pod without a file at Volume.
+	requiresFile bool
+	isWritable   bool
+	// containerPath is where the container finds Path.
+	containerPath string
 }
 
 // ListMounts returns the host paths that the containers of the manifests mount, except the files of ConfigMaps and Secrets.
@@ -52,12 +58,22 @@ func ListMounts(manifests render.Manifests) (mounts []Mount) {
 
 // newMount returns the whole volume for a subPathExpr, which only the kubelet can resolve.
 func newMount(volume corev1.HostPathVolumeSource, mount corev1.VolumeMount) Mount {
-	return Mount{
-		Path:           path.Join(volume.Path, path.Clean("/"+mount.SubPath)),
-		Volume:         path.Clean(volume.Path),
-		needsDirectory: volume.Type != nil && *volume.Type == corev1.HostPathDirectory,
-		isWritable:     !mount.ReadOnly,
+	m := Mount{
+		Path:          path.Join(volume.Path, path.Clean("/"+mount.SubPath)),
+		Volume:        path.Clean(volume.Path),
+		isWritable:    !mount.ReadOnly,
+		containerPath: path.Clean(mount.MountPath),
 	}
+	switch *cmp.Or(volume.Type, new(corev1.HostPathUnset)) {
+	case corev1.HostPathDirectory:
+		m.RequiredDir = m.Volume
+	case corev1.HostPathFileOrCreate:
+		m.RequiredDir = path.Dir(m.Volume)
+	case corev1.HostPathFile:
+		m.requiresFile = true
+	default:
+	}
+	return m
 }
 
 // IsWithin reports whether a clean path is dir or lies below it.
@@ -113,9 +129,10 @@ func (s *mountSearch) run() error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && (temppod.LocalHost{}).IsMissing(s.Path):
+		s.keepDirectory()
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return errors.New("it is missing, or hidden from the perch service")
+		return errHidden
 	case err != nil:
 		return err
 	case !IsWithin(s.target, volume):
@@ -137,13 +154,28 @@ func (s *mountSearch) run() error {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // It is only a directory.
-	if s.needsDirectory {
-		s.dirs = append(s.dirs, s.Volume)
-	}
+	s.keepDirectory()
 	return fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error { return s.visit(root.FS(), name, entry, err) })
 }
 
-var errLinkLeavesMount = errors.New("it is a link that leads out of the mount, or nowhere")
+var (
+	errLinkLeavesMount = errors.New("it is a link that leads out of the mount, or nowhere")
+	errHidden          = errors.New("it is missing, or hidden from the perch service")
+)
+
+// keepDirectory adds the directory without which the kubelet does not start the Pod.
+func (s *mountSearch) keepDirectory() {
+	if s.RequiredDir != "" {
+		s.dirs = append(s.dirs, s.RequiredDir)
+	}
+}
+
+// keepEmptyLog adds an empty file in the place of a log without which the kubelet does not start the Pod.
+func (s *mountSearch) keepEmptyLog() {
+	if info, err := os.Stat(s.Volume); s.requiresFile && err == nil && info.Mode().IsRegular() {
+		s.found = append(s.found, newFile(s.Volume, info))
+	}
+}
 
 // visit handles an entry below the mount, whose links cannot lead out of dir.
 func (s *mountSearch) visit(dir fs.FS, name string, entry fs.DirEntry, err error) error {
@@ -156,12 +188,13 @@ func (s *mountSearch) visit(dir fs.FS, name string, entry fs.DirEntry, err error
 	case err != nil:
 		s.files.omit(hostPath, err)
 	case name == ".", s.files.seen[hostPath]:
+	case !entry.IsDir() && s.skips(s.filter.judgePlace(hostPath), hostPath):
 	case entry.IsDir() && s.skips(s.filter.judgeDirectory(hostPath, target, false), hostPath):
 		return fs.SkipDir
 	case entry.IsDir():
 		s.dirs = append(s.dirs, hostPath)
 	case entry.Type() == fs.ModeSymlink:
-		s.visitLink(dir, name, hostPath, target)
+		s.visitLink(dir, hostPath, target)
 	default:
 		s.visitFile(dir, name, hostPath, target, entry.Type())
 	}
@@ -169,13 +202,14 @@ func (s *mountSearch) visit(dir fs.FS, name string, entry fs.DirEntry, err error
 }
 
 // visitLink saves a link to a file in the same mount as a copy of that file, because the format has no links.
-func (s *mountSearch) visitLink(dir fs.FS, name, hostPath, link string) {
-	info, err := fs.Stat(dir, name)
-	if err != nil {
+func (s *mountSearch) visitLink(dir fs.FS, hostPath, link string) {
+	target, isInMount := s.resolveLink(link)
+	if !isInMount {
 		s.files.omit(hostPath, errLinkLeavesMount)
 		return
 	}
-	target, err := filepath.EvalSymlinks(link)
+	name := path.Clean("./" + strings.TrimPrefix(target, s.target))
+	info, err := fs.Stat(dir, name)
 	switch {
 	case err != nil:
 		s.files.omit(hostPath, err)
@@ -184,6 +218,28 @@ func (s *mountSearch) visitLink(dir fs.FS, name, hostPath, link string) {
 	default:
 		s.visitFile(dir, name, hostPath, target, info.Mode())
 	}
+}
+
+// resolveLink returns the host path to which a link leads. An absolute link may be written for the container or for the host.
+func (s *mountSearch) resolveLink(link string) (target string, isInMount bool) {
+	const maxLinks = 40 // This is the limit of Linux (path_resolution(7)).
+	for range maxLinks {
+		next, err := os.Readlink(link)
+		if err != nil {
+			break
+		}
+		parent, _ := filepath.EvalSymlinks(path.Dir(link)) // It exists, because the link does.
+		switch {
+		case IsWithin(path.Clean(next), s.containerPath) && !IsWithin(path.Clean(next), s.Path):
+			link = path.Join(s.target, strings.TrimPrefix(path.Clean(next), s.containerPath))
+		case path.IsAbs(next):
+			link = next
+		default:
+			link = parent + "/" + next // Join would drop a link before "..".
+		}
+	}
+	target, err := filepath.EvalSymlinks(link)
+	return target, err == nil && IsWithin(target, s.target)
 }
 
 func (s *mountSearch) visitFile(dir fs.FS, name, hostPath, target string, mode fs.FileMode) {
@@ -209,8 +265,11 @@ func (s *mountSearch) skips(e *exclusion, hostPath string) bool {
 	case e.reason != "":
 		s.files.exclude(hostPath, e.reason)
 	}
-	if e.keepsDirectory && s.needsDirectory && hostPath == s.Path {
-		s.dirs = append(s.dirs, s.Volume)
+	if (e.keepsDirectory || e.isLog) && hostPath == s.Path {
+		s.keepDirectory()
+	}
+	if e.isLog && hostPath == s.Path {
+		s.keepEmptyLog()
 	}
 	return true
 }
@@ -240,7 +299,7 @@ func listLogFiles(manifests render.Manifests) (files []string) {
 		for _, container := range listContainers(manifest.Pod) {
 			settings := controlplane.ParseSettings(container)
 			for _, flag := range settings.Flags() {
-				if hostPath, err := controlplane.HostFile(manifest.Pod, container, settings.Get(flag)); err == nil && isLogFlag(flag) {
+				if hostPath, err := controlplane.HostFile(manifest.Pod, container, settings.Get(flag)); err == nil && controlplane.IsLogFlag(flag) {
 					files = append(files, hostPath)
 				}
 			}

@@ -177,3 +177,77 @@ func TestMountFilter_HasNoWarningForKubeadm(t *testing.T) {
 		t.Errorf("exclusion = %+v, want a warning about another Pod's data", e)
 	}
 }
+
+func TestManager_SavesALinkHoweverItIsWritten(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, "conf/v2/app.yaml", "secret")
+	for name, target := range map[string]string{
+		"host": dir + "/conf/v2/app.yaml", "container": "/etc/app/v2/app.yaml", "detour": "../conf/v2/app.yaml", "chain": "container",
+		"escape": "/etc/app/../app/../../" + dir + "/secret", "loop": "/etc/app/loop",
+	} {
+		check(t, os.Symlink(target, filepath.Join(dir, "conf", name)))
+	}
+	files, names := collect(t, dir, Host{}, strings.Replace(formatPod("app", "app", dir+"/conf"), "mountPath: \""+dir+"/conf", "mountPath: \"/etc/app", 1))
+	wantNames(t, names, "conf/chain", "conf/container", "conf/detour", "conf/host", "conf/v2/app.yaml")
+	wantReasons(t, files.omitted, dir, "conf/escape", "conf/loop")
+	for _, file := range files.list[1:] {
+		if string(file.Data) != "conf/v2/app.yaml" {
+			t.Errorf("%s has the content %q", file.Path, file.Data)
+		}
+	}
+}
+
+func TestManager_KeepsThePlaceOfALog(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, "created/audit.log", "required/audit.log")
+	pod := strings.NewReplacer(`created/audit.log"}}`, `created/audit.log", type: FileOrCreate}}`, `required/audit.log"}}`, `required/audit.log", type: File}}`).
+		Replace(formatPod("app", "app", dir+"/created/audit.log", dir+"/required/audit.log"))
+	files, names := collect(t, dir, Host{}, pod)
+	wantNames(t, names, "required/audit.log")
+	if _, exists := files.directories[dir+"/created"]; !exists || files.sizeBytes != int64(len(pod)) {
+		t.Errorf("got the directories %v and %d bytes, want that of the log and none of its content", files.directories, files.sizeBytes)
+	}
+}
+
+func TestManager_SavesTheFilesThatTheKubeletNames(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, "serving.key", "pki/ca.pem", "pki/client.pem", "pki/other.pem")
+	writeFile(t, dir+"/kubeconfig", `{current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}],
+clusters: [{name: a, cluster: {certificate-authority: pki/ca.pem}}], users: [{name: a, user: {client-certificate: `+dir+`/pki/client.pem}}]}`)
+	files, names := collect(t, dir, Host{Kubeconfig: dir + "/kubeconfig", KubeletFiles: []string{dir + "/serving.key"}}, formatPod("app", "app"))
+	wantNames(t, names, "pki/ca.pem", "pki/client.pem", "serving.key")
+	wantNames(t, files.kubeletFiles, dir+"/serving.key", dir+"/pki/ca.pem", dir+"/pki/client.pem")
+}
+
+func TestManager_ExcludesNothingThatAFlagNames(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, "pki/ca.crt", "pki/ca.key", "pki/notes", "conf/kept", "conf/cache/a")
+	check(t, os.Symlink("/nowhere", dir+"/conf/link"))
+	m := &Manager{StateDir: dir + "/state", ManifestDir: dir + "/manifests", Volumes: volumes.New(dir + "/volumes")}
+	writeFile(t, m.ManifestDir+"/pod.yaml", formatPod("app", "app, --ca="+dir+"/pki/ca.crt", dir+"/pki", dir+"/conf", "/opt"))
+	scan, err := manifestdir.New(m.ManifestDir).Scan()
+	check(t, err)
+	wantReasons(t, m.collectFiles(scan.Pods()).omitted, dir, "conf/link", "/opt")
+
+	m.Config.Exclude = []string{m.ManifestDir, dir + "/pki/", dir + "/conf/cache", dir + "/conf/link", "/opt"}
+	files := m.collectFiles(scan.Pods())
+	var names []string
+	for _, file := range files.list {
+		names = append(names, strings.TrimPrefix(file.Path, dir+"/"))
+	}
+	wantNames(t, names, "manifests/pod.yaml", "pki/ca.crt", "pki/ca.key", "conf/kept")
+	wantReasons(t, files.omitted, dir)
+	wantReasons(t, files.excluded, dir, "pki", "conf/cache", "conf/link", "/opt")
+}
+
+func TestMountFilter_WarnsAboutADataDirectoryOnlyIfItHasContent(t *testing.T) {
+	const name = "/var/lib/kubelet/volumeplugins"
+	target := t.TempDir()
+	if e := new(mountFilter).judgeDirectory(name, target, true); e == nil || e.mayBeNeeded || !e.keepsDirectory {
+		t.Errorf("got %+v for an empty directory, want it kept without a warning", e)
+	}
+	writeFiles(t, target, "driver")
+	if e := new(mountFilter).judgeDirectory(name, target, true); e == nil || !e.mayBeNeeded {
+		t.Errorf("got %+v, want a warning", e)
+	}
+}

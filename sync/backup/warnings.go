@@ -25,7 +25,7 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 	if len(record.Omitted) > 0 {
 		advice = append(advice, lifecycle.Advice{
 			Problem: "the last backup lacks " + strings.Join(record.Omitted, ", "),
-			Fix:     "mount only the files that the Pods need, let root own them, or back them up in another way",
+			Fix:     "mount only the files that the Pods need, or let root own them; or back them up in another way, and list them in backup.exclude",
 		})
 	}
 	for _, destination := range c.Destinations {

@@ -29,8 +29,25 @@ type Usage map[string]podUsage
 type podUsage struct {
 	// StartedAt is when the oldest running container of the Pod started.
 	StartedAt time.Time `json:"startedAt"`
+	// ContainerID is the ID of that container. Releases up to 0.5.0 store none.
+	ContainerID string `json:"containerID,omitempty"`
 	// Files is keyed by host path.
 	Files map[string]fileUsage `json:"files"`
+}
+
+// Start identifies the oldest running container of a Pod, and says when it was created.
+type Start struct {
+	ID   string
+	Time time.Time
+}
+
+// isOf reports whether the usage belongs to a container. After CRI-O restarts, it reports a creation time that is up to a
+// millisecond later.
+func (p podUsage) isOf(start Start) bool {
+	if p.ContainerID != "" {
+		return p.ContainerID == start.ID
+	}
+	return p.StartedAt.Sub(start.Time).Abs() < time.Second
 }
 
 type fileUsage struct {
@@ -75,17 +92,17 @@ func (u Usage) Save(dir string) error {
 	return durable.WriteJSON(filepath.Join(dir, usageFile), u)
 }
 
-// Observe returns the usage after another look at the files, and the Pods that are outdated. startTimes holds, by file
-// name, when the oldest running container of each Pod started. A Pod without an entry is not running.
-func (u Usage) Observe(manifests render.Manifests, startTimes map[string]time.Time, now time.Time) (Usage, []OutdatedPod) {
+// Observe returns the usage after another look at the files, and the Pods that are outdated. starts is keyed by file
+// name. A Pod without an entry is not running.
+func (u Usage) Observe(manifests render.Manifests, starts map[string]Start, now time.Time) (Usage, []OutdatedPod) {
 	next := Usage{}
 	var outdated []OutdatedPod
 	for _, manifest := range manifests {
-		startedAt, isRunning := startTimes[manifest.File]
+		start, isRunning := starts[manifest.File]
 		if !isRunning {
 			continue
 		}
-		usage, pod := u[manifest.String()].observe(manifest, startedAt.UTC(), now)
+		usage, pod := u[manifest.String()].observe(manifest, start, now)
 		if len(usage.Files) > 0 {
 			next[manifest.String()] = usage
 		}
@@ -96,20 +113,20 @@ func (u Usage) Observe(manifests render.Manifests, startTimes map[string]time.Ti
 	return next, outdated
 }
 
-func (previous podUsage) observe(manifest render.Manifest, startedAt, now time.Time) (podUsage, OutdatedPod) {
-	usage := podUsage{StartedAt: startedAt, Files: map[string]fileUsage{}}
+func (previous podUsage) observe(manifest render.Manifest, start Start, now time.Time) (podUsage, OutdatedPod) {
+	usage := podUsage{StartedAt: start.Time.UTC(), ContainerID: start.ID, Files: map[string]fileUsage{}}
 	pod := OutdatedPod{Pod: manifest.String()}
 	for _, certificate := range Find(render.Manifests{manifest}) {
 		before, isKnown := previous.Files[certificate.File]
 		current, modifiedAt := readVersion(certificate)
 		file := fileUsage{Loaded: current, Observed: current}
 		switch {
-		case isKnown && previous.StartedAt.Equal(startedAt):
+		case isKnown && previous.isOf(start):
 			file.Loaded = before.Loaded
 		case isKnown && before.Observed == current:
 			// The Pod has restarted since this version was first seen. No clock is involved, so a modification time in
 			// the future cannot cause restarts forever.
-		case modifiedAt.After(startedAt):
+		case modifiedAt.After(start.Time):
 			file.Loaded = before.Observed
 		}
 		usage.Files[certificate.File] = file
@@ -126,7 +143,7 @@ func (previous podUsage) observe(manifest render.Manifest, startedAt, now time.T
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(previous.Files)) {
-		if _, exists := usage.Files[path]; !exists && previous.StartedAt.Equal(startedAt) {
+		if _, exists := usage.Files[path]; !exists && previous.isOf(start) {
 			usage.Files[path] = previous.Files[path] // The file may be in the middle of being replaced.
 			pod.Obstacle = path + " is missing"
 		}

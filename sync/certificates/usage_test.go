@@ -14,10 +14,11 @@ import (
 // runningPod is a Pod with a serving certificate and a kubeconfig, which is observed like an agent does.
 type runningPod struct {
 	node
-	manifests render.Manifests
-	stateDir  string
-	clock     time.Time
-	startedAt time.Time
+	manifests   render.Manifests
+	stateDir    string
+	clock       time.Time
+	startedAt   time.Time
+	containerID string
 }
 
 func newRunningPod(t *testing.T) *runningPod {
@@ -40,12 +41,13 @@ func (p *runningPod) replace(file, content string) {
 func (p *runningPod) restart() {
 	p.clock = p.clock.Add(time.Minute)
 	p.startedAt = p.clock
+	p.containerID = p.clock.String()
 }
 
 // observe returns the outdated files and the obstacle. The usage goes through the disk, as if the agent had restarted.
 func (p *runningPod) observe(after time.Duration) (files []string, obstacle string) {
 	p.clock = p.clock.Add(after)
-	usage, outdated := ReadUsage(p.stateDir).Observe(p.manifests, map[string]time.Time{"a.yaml": p.startedAt}, p.clock)
+	usage, outdated := ReadUsage(p.stateDir).Observe(p.manifests, map[string]Start{"a.yaml": {ID: p.containerID, Time: p.startedAt}}, p.clock)
 	if err := usage.Save(p.stateDir); err != nil {
 		p.Fatal(err)
 	}
@@ -141,6 +143,26 @@ func TestUsage_FindsObstaclesToARestart(t *testing.T) {
 			if _, obstacle := p.observe(test.after); !strings.Contains(obstacle, want) {
 				t.Errorf("obstacle = %q, want %q", obstacle, want)
 			}
+		})
+	}
+}
+
+// With CRI-O 1.36.3, the creation time 1798624364638672547 became 1798624364639782278.
+func TestUsage_RemembersTheOldCertificateAcrossARuntimeRestart(t *testing.T) {
+	for name, storedID := range map[string]string{"the entry has the ID": "a", "an older release has stored no ID": ""} {
+		t.Run(name, func(t *testing.T) {
+			p := newRunningPod(t)
+			p.containerID = storedID
+			p.wantOutdated()
+			p.replace("/pki/tls.crt", p.certificate(365*day, false))
+			p.wantOutdated("/pki/tls.crt")
+
+			p.containerID = "a"
+			p.startedAt = p.startedAt.Add(1109731 * time.Nanosecond)
+			p.wantOutdated("/pki/tls.crt")
+
+			p.containerID = "b"
+			p.wantOutdated()
 		})
 	}
 }

@@ -127,6 +127,9 @@ func (n *Node) checkPodStatus(pod *corev1.Pod, tracker *restartTracker) error {
 	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		restarts := tracker.countRestarts(pod.UID, container.Name, container.RestartCount)
 		err := n.checkContainerStatus(pod, container, restarts)
+		if tracker.measureMissingProgram(pod.UID, container) >= missingProgramTimeout {
+			err = &permanentError{err}
+		}
 		if errors.As(err, new(*permanentError)) {
 			return err
 		}

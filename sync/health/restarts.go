@@ -1,6 +1,11 @@
 package health
 
-import "k8s.io/apimachinery/pkg/types"
+import (
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
 
 // restartTracker counts container restarts during one health check.
 type restartTracker struct {
@@ -9,6 +14,8 @@ type restartTracker struct {
 	baseline map[string]int32
 	// ignoreRestarts makes countRestarts move the baseline instead of counting.
 	ignoreRestarts bool
+	// lacksProgramSince holds when each container was first seen to lack its program, by the same key.
+	lacksProgramSince map[string]time.Time
 }
 
 // countRestarts returns how often a container has restarted since its baseline. The absolute count is of little use:
@@ -19,4 +26,20 @@ func (t *restartTracker) countRestarts(podUID types.UID, container string, count
 		t.baseline[key] = count
 	}
 	return int(count - t.baseline[key])
+}
+
+// measureMissingProgram returns for how long the runtime has been unable to create a container because of its program.
+func (t *restartTracker) measureMissingProgram(podUID types.UID, container corev1.ContainerStatus) time.Duration {
+	key := string(podUID) + "/" + container.Name
+	if !lacksProgram(container) {
+		delete(t.lacksProgramSince, key)
+		return 0
+	}
+	if t.lacksProgramSince == nil {
+		t.lacksProgramSince = map[string]time.Time{}
+	}
+	if _, ok := t.lacksProgramSince[key]; !ok || t.ignoreRestarts {
+		t.lacksProgramSince[key] = time.Now()
+	}
+	return time.Since(t.lacksProgramSince[key])
 }

@@ -9,14 +9,19 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// StartTimes returns, by file name, when the oldest running container of each Pod was created. It omits Pods without a
-// running container.
-func (n *Node) StartTimes(ctx context.Context, manifests render.Manifests) (map[string]time.Time, error) {
+// ContainerStart identifies a container, and says when it was created.
+type ContainerStart struct {
+	ID   string
+	Time time.Time
+}
+
+// StartTimes returns the oldest running container of each Pod, by file name. It omits Pods without a running container.
+func (n *Node) StartTimes(ctx context.Context, manifests render.Manifests) (map[string]ContainerStart, error) {
 	sandboxes, err := n.client.ListReadySandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	startTimes := map[string]time.Time{}
+	startTimes := map[string]ContainerStart{}
 	for _, manifest := range manifests {
 		for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
 			containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
@@ -26,8 +31,8 @@ func (n *Node) StartTimes(ctx context.Context, manifests render.Manifests) (map[
 			for _, container := range containers {
 				createdAt := time.Unix(0, container.CreatedAt)
 				oldest, isKnown := startTimes[manifest.File]
-				if container.State == criv1.ContainerState_CONTAINER_RUNNING && (!isKnown || createdAt.Before(oldest)) {
-					startTimes[manifest.File] = createdAt
+				if container.State == criv1.ContainerState_CONTAINER_RUNNING && (!isKnown || createdAt.Before(oldest.Time)) {
+					startTimes[manifest.File] = ContainerStart{ID: container.Id, Time: createdAt}
 				}
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -29,7 +30,7 @@ func checkWaitingState(podName string, container corev1.ContainerStatus) error {
 	if waiting == nil {
 		return nil
 	}
-	err := fmt.Errorf("pod %s, container %s: %s: %s", podName, container.Name, waiting.Reason, waiting.Message)
+	err := fmt.Errorf("pod %s, container %s: %s: %s", podName, container.Name, waiting.Reason, logPrefixPattern.ReplaceAllString(strings.TrimSpace(waiting.Message), ""))
 	switch waiting.Reason {
 	case "", "ContainerCreating", "PodInitializing", "CrashLoopBackOff":
 		// The container is starting or has already run.
@@ -44,6 +45,24 @@ func checkWaitingState(podName string, container corev1.ContainerStatus) error {
 	// Remove the image name, which could match the pattern by accident.
 	message := strings.ReplaceAll(waiting.Reason+": "+waiting.Message, container.Image, "")
 	return &waitingError{err, outagePattern.MatchString(message)}
+}
+
+// logPrefixPattern matches the start of a line that runc has logged. Its time differs on every attempt.
+var logPrefixPattern = regexp.MustCompile(`time="[^"]*" (level=\w+ )?`)
+
+// missingProgramTimeout covers two more attempts of the kubelet.
+const missingProgramTimeout = 30 * time.Second
+
+// missingProgramPattern matches the errors of runc (libcontainer/standard_init_linux.go, through Go's exec.LookPath) and of crun
+// (src/libcrun/container.c) for a program that is missing or not executable.
+var missingProgramPattern = regexp.MustCompile(`(?i)\bexec: .*(executable file not found|no such file or directory|permission denied|is a directory)|` +
+	`executable file .* not found|open executable`)
+
+// lacksProgram reports whether a container cannot be created because of its program. CRI-O runs `runc create` at that step, so
+// such a container never exits or restarts, as it does with containerd.
+func lacksProgram(container corev1.ContainerStatus) bool {
+	waiting := container.State.Waiting
+	return waiting != nil && waiting.Reason == "CreateContainerError" && missingProgramPattern.MatchString(waiting.Message)
 }
 
 // runAsRootPattern matches the kubelet's messages for a container that violates runAsNonRoot

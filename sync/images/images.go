@@ -9,6 +9,7 @@ package images
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"sync"
 	"time"
 
@@ -115,6 +116,10 @@ func (p *Puller) findImagesToPull(ctx context.Context, images []image) ([]image,
 	return toPull, nil
 }
 
+// shortNamePattern matches CRI-O's errors for a name without a registry that it cannot resolve. The kubelet then starts no container,
+// even if the image is on the node.
+var shortNamePattern = regexp.MustCompile(`\bshort[- ]name\b`)
+
 // lookupImageID returns the ID of an image, or an empty string if the image is not on the node.
 func (p *Puller) lookupImageID(ctx context.Context, image image, options ...grpc.CallOption) (string, error) {
 	requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -127,6 +132,8 @@ func (p *Puller) lookupImageID(ctx context.Context, image image, options ...grpc
 		return "", context.Cause(ctx)
 	case status.Code(err) == codes.Unavailable, status.Code(err) == codes.DeadlineExceeded:
 		return "", fmt.Errorf("the container runtime is unreachable at %s: %s", p.endpoint, sanitizeError(err))
+	case shortNamePattern.MatchString(status.Convert(err).Message()):
+		return "", image.newUnavailableError(sanitizeError(err) + "; write the name with its registry")
 	default:
 		return "", fmt.Errorf("get the status of image %s from the container runtime at %s: %s", image.name, p.endpoint, sanitizeError(err))
 	}

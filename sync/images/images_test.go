@@ -26,6 +26,9 @@ type runtime struct {
 	server *grpc.Server
 	refuse func(context.Context, *criv1.PullImageRequest) error // nil: every pull succeeds
 
+	// shortNameError, if set, fails every request for an image without a registry, as CRI-O does.
+	shortNameError string
+
 	mu      sync.Mutex
 	present map[string]bool
 	asked   []string // for their presence
@@ -36,6 +39,9 @@ func (r *runtime) ImageStatus(_ context.Context, request *criv1.ImageStatusReque
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.asked = append(r.asked, request.Image.Image)
+	if r.shortNameError != "" && !strings.Contains(request.Image.Image, "/") {
+		return nil, errors.New(r.shortNameError)
+	}
 	if !r.present[request.Image.Image] {
 		return &criv1.ImageStatusResponse{}, nil
 	}

@@ -2,6 +2,7 @@ package images
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -41,7 +42,7 @@ func (p *Puller) FindMissing(ctx context.Context, manifests render.Manifests) ([
 	for _, image := range images {
 		id, err := p.lookupImageID(ctx, image)
 		switch {
-		case err != nil:
+		case err != nil && !errors.As(err, new(*UnavailableError)):
 			return nil, err
 		case id == "":
 			missing = append(missing, Missing{Image: image.name, Cause: CauseAbsent})

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/render"
@@ -40,5 +41,24 @@ func TestPuller_CheckPreloaded(t *testing.T) {
 		if errors.As(err, new(*UnavailableError)) != wantUnavailable || len(r.names()) > 0 {
 			t.Errorf("CheckPreloaded(%s) = %v with the pulls %v", container, err, r.names())
 		}
+	}
+}
+
+// The messages are from CRI-O 1.36.3, which also sends them for an image that is present.
+func TestPuller_ReportsAnUnresolvableShortNameAsAProblemOfTheImage(t *testing.T) {
+	for name, message := range map[string]string{
+		"several search registries": "short name mode is enforcing, but image name app:1 returns ambiguous list",
+		"no search registry":        `short-name "app:1" did not resolve to an alias and no unqualified-search registries are defined in "/etc/containers/registries.conf"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newTestPuller(t, &runtime{shortNameError: message, present: map[string]bool{"app:1": true}}, t.TempDir())
+			set := render.Manifests{pod(t, "web", containers(`{"name": "app", "image": "app:1"}`))}
+			if err := p.EnsureImages(t.Context(), set, nil); !errors.As(err, new(*UnavailableError)) || !strings.Contains(err.Error(), message) {
+				t.Errorf("EnsureImages() = %v, want an UnavailableError with the runtime's message", err)
+			}
+			if missing, err := p.FindMissing(t.Context(), set); err != nil || len(missing) != 1 {
+				t.Errorf("FindMissing() = %v, %v; want the image", missing, err)
+			}
+		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
@@ -16,7 +17,8 @@ const maxLogBytes = 256 << 10
 
 // Exit describes how a container ended.
 type Exit struct {
-	Code int32
+	Code       int32
+	FinishedAt time.Time
 	// Reason and Message come from the container runtime. The reason is, for example, "Error" or "OOMKilled".
 	Reason  string
 	Message string
@@ -33,7 +35,13 @@ func (c *Client) ContainerExit(ctx context.Context, containerID string) (Exit, e
 		return Exit{}, fmt.Errorf("get the status of container %s: %w", containerID, err)
 	}
 	status := response.GetStatus()
-	return Exit{Code: status.GetExitCode(), Reason: status.GetReason(), Message: status.GetMessage(), Log: readLog(status.GetLogPath())}, nil
+	return Exit{
+		Code:       status.GetExitCode(),
+		FinishedAt: time.Unix(0, status.GetFinishedAt()),
+		Reason:     status.GetReason(),
+		Message:    status.GetMessage(),
+		Log:        readLog(status.GetLogPath()),
+	}, nil
 }
 
 // readLog returns the end of a container's log, or an empty string if the file cannot be read.

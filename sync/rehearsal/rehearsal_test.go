@@ -30,6 +30,7 @@ type machine struct {
 	dir string
 
 	unreachable error
+	createErr   error
 	pods        int
 	memory      uint64
 	missing     []string
@@ -46,6 +47,7 @@ type machine struct {
 
 func (m *machine) CheckReachable(context.Context, render.Manifests) error { return m.unreachable }
 func (m *machine) CountPods(context.Context) (int, error)                 { return m.pods, nil }
+func (m *machine) CheckCanStart(context.Context, render.Manifest) error   { return m.createErr }
 func (m *machine) AvailableMemory() (uint64, error)                       { return m.memory, nil }
 func (m *machine) FreePort() (int, error)                                 { return 40000, nil }
 func (m *machine) IsMissing(path string) bool                             { return slices.Contains(m.missing, path) }
@@ -263,6 +265,8 @@ func TestRehearser_Verdicts(t *testing.T) {
 		{name: "a kill", prepare: exits("kube-apiserver-version", 137, ""), want: temppod.Inconclusive, message: "code 137"},
 		{name: "etcd exits", prepare: exits(temppod.EtcdContainer, 1, ""), want: temppod.Inconclusive, message: "temporary etcd"},
 		{name: "never ready", prepare: func(m *machine) { m.readyz = 500 }, want: temppod.Inconclusive, message: "no result after 30s: the API server's /readyz returns 500"},
+		{name: "the runtime cannot create a container", prepare: func(m *machine) { m.readyz, m.createErr = 500, errors.New("CreateContainerError: no program") },
+			want: temppod.Inconclusive, message: "no result after 30s: CreateContainerError: no program"},
 		{name: "anonymous requests are off", prepare: func(m *machine) { m.readyz = 401 }, want: temppod.Passed, message: "became ready"},
 
 		{name: "a missing hostPath", prepare: func(m *machine) { m.missing = []string{"/etc/kubernetes/pki"} },

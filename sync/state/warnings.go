@@ -50,6 +50,7 @@ var (
 	WarningVersion      = newWarningKind("version")      // The guards cannot check a component whose version is unknown.
 	WarningSecrets      = newWarningKind("secrets")      // This node cannot decrypt a file.
 	WarningVolumes      = newWarningKind("volumes")      // Files that a Pod mounts cannot be restored.
+	WarningFiles        = newWarningKind("files")        // The agent cannot write to a directory, or a file that a Pod needs has disappeared.
 	WarningImages       = newWarningKind("images")       // A stand-in or a rollback depends on a registry.
 	WarningRehearsal    = newWarningKind("rehearsal")    // A recent rehearsal was inconclusive.
 	WarningCertificates = newWarningKind("certificates") // A certificate expires, a renewal had a problem, or a Pod started before it.

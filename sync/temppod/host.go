@@ -63,9 +63,14 @@ func (LocalHost) FreePort() (int, error) {
 // hiddenDirs lists the directories whose content the sandbox of the systemd unit hides from the agent.
 var hiddenDirs = []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp", "/dev", "/usr/lib/modules", "/lib/modules"}
 
+// IsHiddenFromService reports whether the sandbox of the systemd unit hides a path.
+func IsHiddenFromService(path string) bool {
+	return slices.ContainsFunc(hiddenDirs, func(dir string) bool { return isWithin(path, dir) })
+}
+
 // IsMissing implements Host.
 func (LocalHost) IsMissing(path string) bool {
-	if slices.ContainsFunc(hiddenDirs, func(dir string) bool { return isWithin(path, dir) }) {
+	if IsHiddenFromService(path) {
 		return false
 	}
 	_, err := os.Stat(path)

@@ -17,6 +17,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
@@ -46,6 +47,8 @@ type Node interface {
 	CountPods(ctx context.Context) (int, error)
 	// ExitedContainers returns the containers of a Pod that have exited, by name.
 	ExitedContainers(ctx context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error)
+	// CheckCanStart returns an error if the kubelet has failed to create a container of a Pod.
+	CheckCanStart(ctx context.Context, manifest render.Manifest) error
 	// KillContainers kills the running containers of a Pod.
 	KillContainers(ctx context.Context, manifest render.Manifest) error
 }
@@ -117,6 +120,7 @@ func (r *Runner) Start(ctx context.Context, lock *manifestdir.RehearsalLock, pod
 			if err := dir.Write(volume); err != nil {
 				return err
 			}
+			r.RealVolumes.Label() // The write may have created that directory too.
 		}
 	}
 	for _, pod := range pods {
@@ -144,6 +148,9 @@ func (r *Runner) Await(ctx context.Context, pods []*Pod, timeout time.Duration) 
 		}
 	}
 	for _, pod := range pending {
+		if err := r.Node.CheckCanStart(ctx, pod.Manifest); err != nil {
+			pod.waitingFor = sanitize.Message(err.Error(), maxErrorBytes)
+		}
 		results = append(results, pod.finish(pod.NewResult(Inconclusive, fmt.Sprintf("no result after %s: %s", timeout, pod.waitingFor))))
 	}
 	return results

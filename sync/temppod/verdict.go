@@ -102,6 +102,12 @@ func (pod *Pod) JudgeExit(s Step, exit kubelet.Exit) Result {
 	return result
 }
 
+// DescribeExit says how a server has ended, and why. The result may contain secrets, so only root on this node may see it.
+func DescribeExit(exit kubelet.Exit) string {
+	cause := cmp.Or(extractError(StepStart, exit.Log), exit.Message, exit.Reason)
+	return strings.TrimSuffix(fmt.Sprintf("exited with code %d: %s", exit.Code, sanitize.Message(cause, maxErrorBytes)), ": ")
+}
+
 // isOwnError reports whether a program has ended because it found an error, rather than by a crash or a signal. A Go program
 // that is process 1 of its container exits with 2, and prints nothing, if it is terminated.
 func isOwnError(kind StepKind, code int32, text string) bool {

@@ -76,6 +76,7 @@ func (d *Dir) openForWriting() (*os.Root, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.Label()
 	root, err := os.OpenRoot(d.path)
 	if err != nil {
 		return nil, err

@@ -160,6 +160,9 @@ func (k *Kubelet) CountPods(context.Context) (int, error) {
 	return len(k.pods) + len(k.temporaryPods), nil
 }
 
+// CheckCanStart implements temppod.Node. This kubelet creates every container.
+func (k *Kubelet) CheckCanStart(context.Context, render.Manifest) error { return nil }
+
 // ExitedContainers implements temppod.Node.
 func (k *Kubelet) ExitedContainers(_ context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error) {
 	time.Sleep(k.ExtraDelay)

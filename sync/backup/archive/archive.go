@@ -66,7 +66,11 @@ type Description struct {
 	EncryptionConfig string `json:"encryptionConfig,omitempty"`
 	// DropInDir is the kubelet's --config-dir, without which it does not start. It is empty if there is none.
 	DropInDir string `json:"dropInDir,omitempty"`
-	Etcd      Etcd   `json:"etcd"`
+	// KubeletFiles lists those of the files that the kubelet's settings name, and without which it does not start.
+	KubeletFiles []string `json:"kubeletFiles,omitempty"`
+	// SELinux is nil if SELinux was disabled, and in the backups of 0.5.0 and earlier.
+	SELinux *SELinux `json:"selinux,omitempty"`
+	Etcd    Etcd     `json:"etcd"`
 	// Files maps the path of each file to its hexadecimal SHA-256.
 	Files map[string]string `json:"files"`
 	// Directories describes the directories above the files, and the empty ones that a node needs, by their paths. The first
@@ -74,8 +78,14 @@ type Description struct {
 	Directories map[string]Directory `json:"directories,omitempty"`
 	// Omitted lists the files that could not be included, each with the reason.
 	Omitted []string `json:"omitted,omitempty"`
-	// Excluded lists the mounted paths that no backup includes, such as logs, each with the reason.
+	// Excluded lists the mounted paths that no backup includes, such as logs and those in backup.exclude, each with the reason.
 	Excluded []string `json:"excluded,omitempty"`
+}
+
+// SELinux records the only label that a restore sets.
+type SELinux struct {
+	// ContainerFiles lists the files and directories that had the type container_file_t.
+	ContainerFiles []string `json:"containerFiles"`
 }
 
 // Directory is a directory of the node.

@@ -68,6 +68,7 @@ type scriptedNode struct {
 
 func (*scriptedNode) CheckReachable(context.Context, render.Manifests) error { return nil }
 func (*scriptedNode) CountPods(context.Context) (int, error)                 { return 4, nil }
+func (*scriptedNode) CheckCanStart(context.Context, render.Manifest) error   { return nil }
 func (*scriptedNode) KillContainers(context.Context, render.Manifest) error  { return nil }
 func (*scriptedNode) AvailableMemory() (uint64, error)                       { return 1 << 30, nil }
 func (n *scriptedNode) FreePort() (int, error) {

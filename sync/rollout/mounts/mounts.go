@@ -13,8 +13,10 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/selinux"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/state"
@@ -210,10 +212,11 @@ func (v *Manager) RestoreIfDue() time.Time {
 	return v.checkedAt.Add(interval)
 }
 
-// restoreMissing restores the mode of the volumes directory, and the missing volumes of the active Pods and of any
+// restoreMissing restores the mode and the label of the volumes directory, and the missing volumes of the active Pods and of any
 // additional sets.
 func (v *Manager) restoreMissing(additional ...render.Manifests) {
 	v.protectVolumes() //nolint:errcheck // Repair reports it.
+	v.config.Dir.Label()
 	active, _ := v.activeMounts(additional...)
 	for _, m := range active {
 		if v.config.Dir.Has(m.digest) {
@@ -323,5 +326,16 @@ func (v *Manager) removeVolumes(ctx context.Context, unreferenced []string) erro
 // Warnings reports the volumes that cannot be restored, and the Secrets that cannot be decrypted. next is the newest revision,
 // and may be empty.
 func (v *Manager) Warnings(next state.Revision) []state.Warning {
-	return append(v.volumeWarnings(), v.secretWarnings(next)...)
+	return slices.Concat(v.volumeWarnings(), v.labelWarnings(), v.secretWarnings(next))
+}
+
+func (v *Manager) labelWarnings() []state.Warning {
+	if !v.config.Dir.LacksLabel() {
+		return nil
+	}
+	dir := v.config.Dir.Path("")
+	return state.NewWarnings(state.WarningVolumes, lifecycle.Advice{
+		Problem: "the agent has not been able to set the SELinux label of " + dir + ", so confined containers cannot read their ConfigMaps and Secrets",
+		Fix:     "install the policy for containers, and run `chcon -R -t " + selinux.ContainerType + " " + dir + "`",
+	})
 }

@@ -93,6 +93,7 @@ var floor = map[string]int{
 	"internal/kubeapi":                       0,
 	"internal/kubeconfig":                    -2,
 	"internal/durable":                       -1,
+	"internal/selinux":                       -3,
 	"internal/sanitize":                      -3,
 	"internal/required":                      -3,
 	"internal/wait":                          -2,

@@ -14,6 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/headroom"
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/selinux"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/sync/backup"
 )
@@ -63,11 +64,14 @@ func LacksOnlyTheKubelet(err error) bool {
 // BackupHost describes the files that backups must include or leave out, apart from those that the manifests name.
 func (c AgentConfiguration) BackupHost() backup.Host {
 	host := backup.Host{
-		Files:       c.listNodeFiles(),
-		DropInDir:   c.Kubelet.DropInDir,
-		KubeletDir:  c.Kubelet.RootDir,
-		OwnDirs:     []string{filepath.Dir(DefaultPath), c.Etcd.Snapshots},
-		Credentials: []string{c.Path}, // The URL of a notification may be a secret.
+		Files:        c.listNodeFiles(),
+		KubeletFiles: c.Kubelet.Files,
+		Kubeconfig:   c.Kubelet.KubeconfigPath,
+		HasSELinux:   selinux.IsEnabled(),
+		DropInDir:    c.Kubelet.DropInDir,
+		KubeletDir:   c.Kubelet.RootDir,
+		OwnDirs:      []string{filepath.Dir(DefaultPath), c.Etcd.Snapshots},
+		Credentials:  []string{c.Path}, // The URL of a notification may be a secret.
 	}
 	for _, file := range c.fileReferences() {
 		// The agent only borrows the credentials of the kubelet and of etcd.

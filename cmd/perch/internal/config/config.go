@@ -115,6 +115,8 @@ type Kubelet struct {
 	CertDir string `json:"-"`
 	// DropInDir is the kubelet's --config-dir, or empty.
 	DropInDir string `json:"-"`
+	// Files lists the files that the kubelet's settings name, and without which it does not start.
+	Files []string `json:"-"`
 	// RotatesCertificates is true if the kubelet renews its client certificate.
 	RotatesCertificates bool `json:"-"`
 	// Rules holds the kubelet's settings for admitting Pods and pulling images.

@@ -8,10 +8,10 @@ import (
 
 // CheckContent is like Check, but takes the content of the file, and separates two kinds of problems. The error reports
 // that the content is invalid on every machine. The returned problems concern only this machine.
-func CheckContent(path string, data []byte, checkService func(AgentConfiguration) strictyaml.Problems) (AgentConfiguration, strictyaml.Problems, error) {
+func CheckContent(path string, data []byte) (AgentConfiguration, strictyaml.Problems, error) {
 	var hostProblems strictyaml.Problems
 	c, err := parse(path, data, func(c *AgentConfiguration) strictyaml.Problems {
-		hostProblems = slices.Concat(c.complete(), c.checkFiles(), checkService(*c))
+		hostProblems = slices.Concat(c.complete(), c.checkFiles())
 		return nil
 	})
 	for i, p := range hostProblems {

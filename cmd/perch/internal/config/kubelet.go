@@ -80,6 +80,7 @@ func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning 
 	if dir := flags.resolvePath("config-dir"); filepath.IsAbs(dir) {
 		c.Kubelet.DropInDir = filepath.Clean(dir)
 	}
+	c.Kubelet.Files = listKubeletFiles(file, flags)
 	c.Kubelet.RotatesCertificates = isCertificateRotationEnabled(file, flags)
 	setDefault(&c.Kubelet.KubeconfigPath, cmp.Or(flags.resolvePath("kubeconfig"), defaultKubeletKubeconfig))
 	setDefault(&c.Kubelet.Healthz, resolveHealthzURL(file, flags))
@@ -100,6 +101,21 @@ func (c *AgentConfiguration) applyKubeletSettings(flags kubeletFlags, isRunning 
 	problems.AddError("node.name", err)
 	setDefault(&c.Kubelet.NodeIP, resolveNodeIP(c.Node.Name, flags))
 	return problems
+}
+
+// listKubeletFiles returns the files that the kubelet reads at its start, apart from its configuration and its kubeconfig.
+func listKubeletFiles(file kubeletConfiguration, flags kubeletFlags) (files []string) {
+	for _, setting := range []struct{ flag, value string }{
+		{"tls-cert-file", file.TLSCertFile},
+		{"tls-private-key-file", file.TLSPrivateKeyFile},
+		{"client-ca-file", file.Authentication.X509.ClientCAFile},
+		{"image-credential-provider-config", ""},
+	} {
+		if path := cmp.Or(flags.resolvePath(setting.flag), makeAbsolute(setting.value, flags.workingDir)); path != "" {
+			files = append(files, path)
+		}
+	}
+	return files
 }
 
 func (c *AgentConfiguration) readKubeletConfig(flags kubeletFlags) (kubeletConfiguration, error) {

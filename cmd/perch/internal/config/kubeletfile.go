@@ -32,7 +32,9 @@ func readKubeletFile(path string) (kubeletConfiguration, error) {
 		return file, fmt.Errorf("parse kubelet configuration %s: %w", path, err)
 	}
 	// A relative path is relative to the file (pkg/kubelet/kubeletconfig/configfiles, resolveRelativePaths).
-	file.StaticPodPath = makeAbsolute(file.StaticPodPath, filepath.Dir(path))
+	for _, field := range []*string{&file.StaticPodPath, &file.TLSCertFile, &file.TLSPrivateKeyFile, &file.Authentication.X509.ClientCAFile} {
+		*field = makeAbsolute(*field, filepath.Dir(path))
+	}
 	return file, nil
 }
 

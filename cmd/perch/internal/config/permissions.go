@@ -42,6 +42,10 @@ func CheckDirectories(c AgentConfiguration, checkWritable func(dir string) error
 			reason = "is read-only for the agent"
 			directive = "ReadWritePaths=" + target.grantPath
 			diskHint = "; if the file system itself is mounted read-only, for example after a disk error (see dmesg), fix that instead"
+		case errors.Is(err, unix.EACCES) && slices.Contains(c.ListKubernetesDirs(), target.dir):
+			problems.Add(target.field, "%s is not writable by the agent, because it or a directory above it is owned by another user; "+
+				"run `perch setup`, which gives the service CAP_DAC_OVERRIDE", target.dir)
+			continue
 		case errors.Is(err, unix.EACCES):
 			reason = "is owned by another user and not writable by the agent"
 			directive = "CapabilityBoundingSet=CAP_DAC_OVERRIDE"
@@ -58,6 +62,12 @@ func CheckDirectories(c AgentConfiguration, checkWritable func(dir string) error
 	return problems
 }
 
+// ListKubernetesDirs returns the directories that the agent writes and that an installer may own. Kubespray gives them to the
+// user "kube" on every run.
+func (c AgentConfiguration) ListKubernetesDirs() []string {
+	return []string{c.Kubelet.StaticPodPath, c.State.Volumes}
+}
+
 // CheckWritable returns an error unless dir is writable. If dir does not exist, its closest existing ancestor is checked.
 func CheckWritable(dir string) error {
 	err := unix.Access(dir, unix.W_OK)
@@ -68,31 +78,36 @@ func CheckWritable(dir string) error {
 }
 
 // NewServiceWriteCheck returns a function like CheckWritable that applies the restrictions of perch's systemd service
-// rather than those of the calling process. It reads the unit and its drop-ins (systemd.exec(5), "ProtectSystem="). If
-// the service is not installed, every directory is considered writable.
+// rather than those of the calling process. It reads the unit and its drop-ins (systemd.exec(5), "ProtectSystem=" and
+// "CapabilityBoundingSet="). If the service is not installed, every directory is considered writable.
 func NewServiceWriteCheck(ctx context.Context) func(dir string) error {
-	allowAll := func(string) error { return nil }
-	output, err := exec.CommandContext(ctx, "systemctl", "show", "perch.service", "--property=LoadState,ProtectSystem,ReadWritePaths").Output()
-	if err != nil {
-		return allowAll
-	}
+	// The properties are empty without systemd.
+	output, _ := exec.CommandContext(ctx, "systemctl", "show", "perch.service",
+		"--property=LoadState,ProtectSystem,ReadWritePaths,User,CapabilityBoundingSet").Output()
 	properties := map[string]string{}
 	for line := range strings.Lines(string(output)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		properties[name] = value
-	}
-	if properties["LoadState"] != "loaded" || properties["ProtectSystem"] != "strict" {
-		return allowAll
 	}
 	// The unit's StateDirectory= and RuntimeDirectory= are always writable.
 	writablePaths := []string{"/var/lib/perch", "/run/perch"}
 	for path := range strings.FieldsSeq(properties["ReadWritePaths"]) {
 		writablePaths = append(writablePaths, strings.TrimLeft(path, "-+"))
 	}
+	capabilities, hasCapabilities := properties["CapabilityBoundingSet"]
+	obeysModes := hasCapabilities && !slices.Contains(strings.Fields(capabilities), "cap_dac_override")
+	isSameUser := os.Getuid() == 0 && slices.Contains([]string{"", "root", "0"}, properties["User"])
 	return func(dir string) error {
-		if slices.ContainsFunc(writablePaths, func(path string) bool { return dir == path || strings.HasPrefix(dir, path+"/") }) {
+		isListed := slices.ContainsFunc(writablePaths, func(path string) bool { return dir == path || strings.HasPrefix(dir, path+"/") })
+		switch {
+		case properties["LoadState"] != "loaded":
+			return nil
+		case properties["ProtectSystem"] == "strict" && !isListed:
+			return unix.EROFS
+		case obeysModes && isSameUser:
+			return checkWritableWithoutCapabilities(dir)
+		default:
 			return nil
 		}
-		return unix.EROFS
 	}
 }

@@ -293,7 +293,7 @@ func (kubelet) FindURLConflicts(context.Context, render.Manifests) (render.Manif
 func (kubelet) ObserveKubelet(context.Context, render.Manifests) {}
 
 func (kubelet) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) { return "", nil }
-func (kubelet) StartTimes(context.Context, render.Manifests) (map[string]time.Time, error) {
+func (kubelet) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	return nil, nil
 }
 

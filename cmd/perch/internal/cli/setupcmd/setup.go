@@ -36,6 +36,8 @@ cluster. It prompts for nothing, and is safe to repeat. It does the following:
      it prints the "perch fleet enroll" command for an administrator.
   3. Runs the checks of "perch check".
   4. Adds the settings to the agent configuration, and keeps its existing content.
+     If another user owns the manifest directory, as with Kubespray, it also gives the
+     service CAP_DAC_OVERRIDE in a drop-in.
   5. Starts the service, if no check failed and the first sync would start, stop and
      restart no Pod. Otherwise, it disables the service, unless you pass --start.
   6. Enables the renewal of certificates and the restarts that follow it, if the node

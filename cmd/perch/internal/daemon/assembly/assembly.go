@@ -112,6 +112,7 @@ func (n *Node) assemble() (err error) {
 
 		Fleet:      agent.NoFleet,
 		Node:       agent.Unobserved,
+		Host:       n.newHost(),
 		Data:       agent.NoData,
 		DirWatcher: &agent.Inotify{Path: c.Kubelet.StaticPodPath, Log: o.Log},
 		Heartbeat:  n.heartbeatWithin,

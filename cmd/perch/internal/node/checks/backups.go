@@ -76,7 +76,10 @@ func (n *Node) checkBackupDirectories(ctx context.Context) (problems []Result) {
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 			problems = append(problems, warn("the destination "+dir+" is not a directory", "create or mount it"))
 		}
-		if errors.Is(checkWritable(dir), unix.EROFS) {
+		switch err := checkWritable(dir); {
+		case errors.Is(err, unix.EACCES) && !n.willHaveAccess():
+			problems = append(problems, warn("the destination "+dir+" is owned by another user and not writable by the agent", "let root own it"))
+		case errors.Is(err, unix.EROFS):
 			// With the dash, the agent also starts while a share is missing.
 			problems = append(problems, warn("the destination "+dir+" is read-only for the agent",
 				"run `systemctl edit perch`, add ReadWritePaths=-"+dir+" under [Service], then run `systemctl restart perch`"))

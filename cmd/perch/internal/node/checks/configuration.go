@@ -23,8 +23,13 @@ func checkConfiguration(_ context.Context, n *Node) Result {
 	problems := n.describeHostProblems(func(field string) bool {
 		return !strings.HasPrefix(field, kubeletFields) && !strings.HasPrefix(field, secretsFields)
 	})
+	var failures []Result
 	if problems != "" {
-		return fail(problems, editFix)
+		failures = append(failures, fail(problems, editFix))
 	}
-	return pass("%s is valid for node %s", path, n.Config.Node.Name)
+	for _, problem := range n.accessProblems {
+		message, fix, _ := strings.Cut(problem.StringWithFile(path), "; ")
+		failures = append(failures, fail(message, fix))
+	}
+	return combine(failures, pass("%s is valid for node %s", path, n.Config.Node.Name))
 }

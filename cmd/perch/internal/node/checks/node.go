@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/sirupsen/logrus"
 
@@ -34,6 +35,8 @@ type Options struct {
 	Content []byte
 	// Version is the version of perch, which is reported to the API server.
 	Version string
+	// GrantsAccess is true if the caller gives the service access to Node.ForeignDirs, which are then no problem.
+	GrantsAccess bool
 	// OnFetchProgress, if not nil, receives the progress of the fetch.
 	OnFetchProgress func(received, total int)
 }
@@ -43,10 +46,14 @@ type Node struct {
 	Config config.AgentConfiguration
 	// ConfigErr is set if the agent configuration is missing or invalid. No other facts are collected in that case.
 	ConfigErr error
+	// ForeignDirs lists the directories of Kubernetes that the service cannot write to, because another user owns them.
+	ForeignDirs []string
 
 	options Options
 	// hostProblems lists the settings that are valid but do not work on this machine.
 	hostProblems strictyaml.Problems
+	// accessProblems lists the directories that the service cannot write to.
+	accessProblems strictyaml.Problems
 	// unit is nil if no systemd unit uses the agent configuration.
 	unit *systemd.Unit
 	// installed holds the manifests in the manifest directory, including unmanaged ones.
@@ -94,13 +101,29 @@ func (n *Node) loadConfig(ctx context.Context) {
 		}
 	}
 	n.unit, _ = systemd.Find(ctx, path) // The agent also works without systemd.
-	n.Config, n.hostProblems, n.ConfigErr = config.CheckContent(path, content, func(c config.AgentConfiguration) strictyaml.Problems {
-		if n.unit == nil {
+	n.Config, n.hostProblems, n.ConfigErr = config.CheckContent(path, content)
+	if n.ConfigErr != nil || n.unit == nil {
+		return
+	}
+	checkWritable := config.NewServiceWriteCheck(ctx)
+	n.accessProblems = config.CheckDirectories(n.Config, func(dir string) error {
+		err := checkWritable(dir)
+		if errors.Is(err, syscall.EACCES) && slices.Contains(n.Config.ListKubernetesDirs(), dir) {
+			n.ForeignDirs = append(n.ForeignDirs, dir)
+		}
+		// The capability opens all directories, and those of Kubernetes come first.
+		if errors.Is(err, syscall.EACCES) && n.willHaveAccess() {
 			return nil
 		}
-		return config.CheckDirectories(c, config.NewServiceWriteCheck(ctx))
+		return err
 	})
+	for i, problem := range n.accessProblems {
+		n.accessProblems[i].Line = strictyaml.FindLine(content, problem.Field)
+	}
 }
+
+// willHaveAccess reports whether the caller is about to let the service write to the directories of other users.
+func (n *Node) willHaveAccess() bool { return n.options.GrantsAccess && len(n.ForeignDirs) > 0 }
 
 // simulateSync runs a read-only agent up to the point at which it would start a change.
 func (n *Node) simulateSync(ctx context.Context) error {
@@ -197,11 +220,15 @@ func hasPrefix(prefix string) func(string) bool {
 }
 
 // findWarnings converts the agent's warnings of the given kinds to results.
-func (n *Node) findWarnings(kinds ...state.WarningKind) (results []Result) {
+func (n *Node) findWarnings(kinds ...state.WarningKind) []Result {
 	if n.preview == nil {
 		return nil
 	}
-	for _, warning := range n.preview.Warnings {
+	return convertWarnings(n.preview.Warnings, kinds...)
+}
+
+func convertWarnings(warnings []state.Warning, kinds ...state.WarningKind) (results []Result) {
+	for _, warning := range warnings {
 		if slices.Contains(kinds, warning.Kind) {
 			results = append(results, warn(warning.Problem(), cmp.Or(warning.Fix, "see `perch status`")))
 		}

@@ -78,6 +78,9 @@ func checkAgent(ctx context.Context, n *Node) Result {
 		problems = append(problems, fail(fmt.Sprintf("the outcome of the last sync is %s: %s", last.Outcome, last.Error),
 			"follow the advice in `perch status`, then run `perch sync --wait`"))
 	}
+	if last := current.LastSync; last != nil {
+		problems = append(problems, convertWarnings(last.Warnings, state.WarningFiles)...)
+	}
 	if n.unit != nil && !n.unit.IsEnabled {
 		problems = append(problems, warn("the agent does not start at boot", "run `systemctl enable perch`"))
 	}

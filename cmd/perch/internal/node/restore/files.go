@@ -17,14 +17,21 @@ import (
 
 // This file writes the files of a backup on a new machine.
 
+// attributes holds what a backup has recorded about the paths of this node.
+type attributes struct {
+	dirs   map[string]archive.Directory
+	labels *labeler
+}
+
 // writeFiles creates the files and the directories of a plan, each below one of the roots.
-func (r *Runner) writeFiles(plan installation, roots []string, saved map[string]archive.Directory) error {
-	dirs := map[string]archive.Directory{}
-	for path, dir := range saved {
-		dirs[r.locateFile(path)] = dir
+func (r *Runner) writeFiles(plan installation, roots []string, description archive.Description) error {
+	saved := attributes{dirs: map[string]archive.Directory{}, labels: r.newLabeler(description)}
+	defer func() { r.warnAboutLabels(saved.labels.err) }()
+	for path, dir := range description.Directories {
+		saved.dirs[r.locateFile(path)] = dir
 	}
 	for _, dir := range plan.dirs {
-		root, err := r.openDirectory(findRoot(roots, dir), dir, dirs)
+		root, err := r.openDirectory(findRoot(roots, dir), dir, saved)
 		if err == nil {
 			err = root.Close()
 		}
@@ -33,7 +40,7 @@ func (r *Runner) writeFiles(plan installation, roots []string, saved map[string]
 		}
 	}
 	for _, file := range plan.files {
-		if err := r.writeFile(findRoot(roots, file.Path), file, dirs); err != nil {
+		if err := r.writeFile(findRoot(roots, file.Path), file, saved); err != nil {
 			return fmt.Errorf("write %s: %w", file.Path, err)
 		}
 	}
@@ -42,8 +49,8 @@ func (r *Runner) writeFiles(plan installation, roots []string, saved map[string]
 
 // writeFile writes a file completely or not at all, and replaces none. No symbolic link can lead it out of its root, which
 // may be the file itself.
-func (r *Runner) writeFile(rootPath string, file archive.File, dirs map[string]archive.Directory) error {
-	dir, err := r.openDirectory(rootPath, filepath.Dir(file.Path), dirs)
+func (r *Runner) writeFile(rootPath string, file archive.File, saved attributes) error {
+	dir, err := r.openDirectory(rootPath, filepath.Dir(file.Path), saved)
 	if err != nil {
 		return err
 	}
@@ -54,6 +61,7 @@ func (r *Runner) writeFile(rootPath string, file archive.File, dirs map[string]a
 		return err
 	}
 	err = durable.CreateIn(dir, partial, file.Data, func(created *os.File) error {
+		saved.labels.apply(file.Path, created)
 		return errors.Join(created.Chown(file.UID, file.GID), created.Chmod(file.Mode))
 	})
 	if err != nil {
@@ -73,12 +81,12 @@ func (r *Runner) writeFile(rootPath string, file archive.File, dirs map[string]a
 
 // openDirectory creates a directory and those above it, and opens it. Links are followed down to rootPath, which the node or
 // the operator has chosen, and cannot lead out of it.
-func (r *Runner) openDirectory(rootPath, path string, dirs map[string]archive.Directory) (*os.Root, error) {
+func (r *Runner) openDirectory(rootPath, path string, saved attributes) (*os.Root, error) {
 	base := rootPath
 	if !backup.IsWithin(path, rootPath) { // The root is a file in the directory.
 		base = path
 	}
-	if err := createParents(base, dirs); err != nil {
+	if err := createParents(base, saved); err != nil {
 		return nil, err
 	}
 	root, err := os.OpenRoot(base)
@@ -93,7 +101,7 @@ func (r *Runner) openDirectory(rootPath, path string, dirs map[string]archive.Di
 		if !backup.IsWithin(current, rootPath) {
 			continue
 		}
-		if err := createDirectory(root, name, current, dirs); err != nil {
+		if err := createDirectory(root, name, current, saved); err != nil {
 			return nil, err
 		}
 		// Pods read their Secrets with other users, so the files rely on the mode of the volumes directory.
@@ -107,24 +115,24 @@ func (r *Runner) openDirectory(rootPath, path string, dirs map[string]archive.Di
 }
 
 // createParents creates path and the directories above it, as far as they are missing.
-func createParents(path string, dirs map[string]archive.Directory) error {
+func createParents(path string, saved attributes) error {
 	if !isMissing(path) {
 		return nil
 	}
-	if err := createParents(filepath.Dir(path), dirs); err != nil {
+	if err := createParents(filepath.Dir(path), saved); err != nil {
 		return err
 	}
 	parent, err := os.OpenRoot(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	return errors.Join(createDirectory(parent, filepath.Base(path), path, dirs), parent.Close())
+	return errors.Join(createDirectory(parent, filepath.Base(path), path, saved), parent.Close())
 }
 
-// createDirectory gives a missing or empty directory the mode and the owner that the backup has for its path. A package or an
+// createDirectory gives a missing or empty directory the mode, the owner and the label that the backup has for its path. A package or an
 // interrupted restore may have left an empty one, whereas one with content is in use.
-func createDirectory(root *os.Root, name, path string, dirs map[string]archive.Directory) error {
-	saved, isSaved := dirs[path]
+func createDirectory(root *os.Root, name, path string, saved attributes) error {
+	want, isSaved := saved.dirs[path]
 	// The first backups of the format describe no directories, and kubeadm creates its own with this mode.
 	if err := root.Mkdir(name, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -138,7 +146,8 @@ func createDirectory(root *os.Root, name, path string, dirs map[string]archive.D
 		return err
 	}
 	if isSaved {
-		err = errors.Join(dir.Chown(saved.UID, saved.GID), dir.Chmod(saved.FileMode()), dir.Sync())
+		saved.labels.apply(path, dir)
+		err = errors.Join(dir.Chown(want.UID, want.GID), dir.Chmod(want.FileMode()), dir.Sync())
 	}
 	return errors.Join(err, durable.SyncDirIn(root, filepath.Dir(name)))
 }

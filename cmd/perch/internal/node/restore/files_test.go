@@ -42,7 +42,7 @@ spec:
 `
 
 // newMachine returns the runner of an empty machine below host, with a backup whose Pod and kubelet use files elsewhere there.
-func newMachine(t *testing.T, host string) (*Runner, *agreeingConsole) {
+func newMachine(t *testing.T, host string, edits ...func(*archive.Description, *[]archive.File)) (*Runner, *agreeingConsole) {
 	t.Helper()
 	uid, gid := os.Getuid(), os.Getgid()
 	description := archive.Description{Node: "cp-1", ManifestDir: host + "/kubernetes/manifests", DropInDir: host + "/drop-ins", Directories: map[string]archive.Directory{}}
@@ -62,6 +62,9 @@ func newMachine(t *testing.T, host string) (*Runner, *agreeingConsole) {
 		"tls/sub/site.pem":                  "key",
 	} {
 		files = append(files, archive.File{Path: filepath.Join(host, name), Mode: 0o644, UID: uid, GID: gid, Data: []byte(content)})
+	}
+	for _, edit := range edits {
+		edit(&description, &files)
 	}
 	var file bytes.Buffer
 	path := filepath.Join(t.TempDir(), "backup.tar.zst")
@@ -123,7 +126,7 @@ func TestRunner_ReplacesNothingBelowAnAllowedPath(t *testing.T) {
 	check(t, errors.Join(os.Mkdir(host+"/haproxy", 0o700), os.WriteFile(host+"/haproxy/haproxy.cfg", []byte("mine"), 0o600),
 		os.MkdirAll(host+"/tls/sub", 0o700), os.Symlink("nowhere", host+"/tls/sub/site.pem")))
 	check(t, r.installFiles(t.Context()))
-	if err := r.writeFile(host+"/haproxy", archive.File{Path: host + "/haproxy/haproxy.cfg", UID: os.Getuid(), GID: os.Getgid()}, nil); !errors.Is(err, fs.ErrExist) {
+	if err := r.writeFile(host+"/haproxy", archive.File{Path: host + "/haproxy/haproxy.cfg", UID: os.Getuid(), GID: os.Getgid()}, attributes{labels: &labeler{}}); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("writing a file that has appeared since the plan: %v", err)
 	}
 	data, readErr := os.ReadFile(host + "/haproxy/haproxy.cfg")
@@ -174,5 +177,43 @@ func TestRunner_ReplacesTheManifestsOfAnAbandonedBackup(t *testing.T) {
 	}
 	if !strings.Contains(console.String(), "Keeps: "+manifests+"/haproxy.yaml") {
 		t.Errorf("the output does not name the manifest that is kept:\n%s", console)
+	}
+}
+
+func TestRunner_AsksForWhatTheKubeletNeeds(t *testing.T) {
+	host := t.TempDir()
+	r, console := newMachine(t, host, func(d *archive.Description, files *[]archive.File) {
+		d.KubeletFiles = []string{host + "/serving/kubelet.key"}
+		d.Directories[host+"/audit"] = archive.Directory{Mode: 0o700, UID: os.Getuid(), GID: os.Getgid()}
+		manifest := strings.NewReplacer("haproxy\n", "audit\n", "name: haproxy", "name: audit", "HOST/logs, type: Directory", host+"/audit/audit.log, type: FileOrCreate", "HOST", host).Replace(balancerManifest)
+		*files = append(*files, archive.File{Path: d.KubeletFiles[0], Mode: 0o600, UID: os.Getuid(), GID: os.Getgid()},
+			archive.File{Path: d.ManifestDir + "/audit.yaml", Data: []byte(manifest)})
+	})
+	allowMounts(r, host)
+	wantError(t, r.installFiles(t.Context()), "nothing was written")
+	needed := []string{host + "/serving/kubelet.key", host + "/audit"}
+	if want := " --allow-path " + strings.Join(needed, " --allow-path ") + "\n"; !strings.Contains(console.String(), want) {
+		t.Errorf("the output lacks %q:\n%s", want, console)
+	}
+	r.request.AllowedPaths = append(r.request.AllowedPaths, needed...)
+	check(t, r.installFiles(t.Context()))
+	if !exists(needed[0]) || !exists(needed[1]) {
+		t.Errorf("one of %q is missing", needed)
+	}
+}
+
+func TestRunner_PrintsTheLabelsThatABackupLacks(t *testing.T) {
+	for name, labels := range map[string]*archive.SELinux{"an older backup": nil, "a backup with labels": {}} {
+		t.Run(name, func(t *testing.T) {
+			host := t.TempDir()
+			r, console := newMachine(t, host, func(d *archive.Description, _ *[]archive.File) { d.SELinux = labels })
+			r.machine.Backups.Host.HasSELinux = true
+			allowMounts(r, host)
+			check(t, r.installFiles(t.Context()))
+			command := "chcon -R -t container_file_t " + host + "/haproxy/haproxy.cfg " + host + "/tls\n"
+			if strings.Contains(console.String(), command) != (labels == nil) {
+				t.Errorf("want %q only without labels:\n%s", command, console)
+			}
+		})
 	}
 }

@@ -96,9 +96,10 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	if err := r.Operator.Confirm("This node has no control plane. Install the keys and manifests of this backup, which will run as root?"); err != nil {
 		return err
 	}
-	if err := r.writeFiles(plan, roots, description.Directories); err != nil {
+	if err := r.writeFiles(plan, roots, description); err != nil {
 		return err
 	}
+	r.adviseOnLabels(plan, description)
 	if err := r.load(); err != nil || r.machine.KubeletErr != nil {
 		return cmp.Or(err, r.machine.KubeletErr)
 	}
@@ -185,7 +186,7 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 			plan.skipped = append(plan.skipped, dir)
 		}
 	}
-	plan.needed = listNeededPaths(plan, contents.Description.DropInDir)
+	plan.needed = listNeededPaths(plan, contents.Description)
 	return plan, nil
 }
 
@@ -221,8 +222,11 @@ func listEmptyDirectories(contents archive.Contents) []string {
 
 // listNeededPaths returns the mounts that cover the skipped files of a plan. It names a file itself rather than a directory
 // such as /etc.
-func listNeededPaths(plan installation, dropInDir string) (paths []string) {
-	mounts := append(backup.ListMounts(plan.manifests), backup.Mount{Path: dropInDir})
+func listNeededPaths(plan installation, description archive.Description) (paths []string) {
+	mounts := backup.ListMounts(plan.manifests)
+	for _, path := range append([]string{description.DropInDir}, description.KubeletFiles...) {
+		mounts = append(mounts, backup.Mount{Path: path})
+	}
 	for _, file := range plan.skipped {
 		var covering string
 		for _, mount := range mounts {
@@ -230,7 +234,7 @@ func listNeededPaths(plan installation, dropInDir string) (paths []string) {
 				covering = mount.Path
 			}
 		}
-		if backup.IsBroad(covering) || slices.ContainsFunc(mounts, func(mount backup.Mount) bool { return mount.Volume == file }) {
+		if backup.IsBroad(covering) || slices.ContainsFunc(mounts, func(mount backup.Mount) bool { return mount.Volume == file || mount.RequiredDir == file }) {
 			covering = file
 		}
 		if covering != "" && findRoot(paths, covering) == "" {

@@ -33,11 +33,11 @@ func TestRunner_WritesFilesOnlyBelowTheNodesDirectories(t *testing.T) {
 	if len(plan.files) != 2 || !slices.Equal(plan.kept, []string{root + "/admin.conf"}) || !slices.Equal(plan.skipped, []string{root + "-2/beside", outside + "/cron"}) {
 		t.Fatalf("plan = %+v", plan)
 	}
-	check(t, r.writeFile(root, plan.files[0], nil))
+	check(t, r.writeFile(root, plan.files[0], attributes{labels: &labeler{}}))
 	if target, err := os.Readlink(plan.files[0].Path); err != nil || target != "kubelet-client-restored.pem" {
 		t.Errorf("the kubelet's certificate is not a link that it can rotate: %q, %v", target, err)
 	}
-	err = r.writeFile(root, plan.files[1], nil)
+	err = r.writeFile(root, plan.files[1], attributes{labels: &labeler{}})
 	if written, _ := filepath.Glob(outside + "/*"); err == nil || len(written) > 0 {
 		t.Errorf("a link has led to %q, error = %v", written, err)
 	}

@@ -10,9 +10,11 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // This file decides from the probes of the other members whether an unfinished restore can continue.
@@ -29,8 +31,28 @@ func (r *Runner) awaitMembers(ctx context.Context, member render.Manifest, check
 		if err != nil {
 			return err
 		}
-		return check(probes)
+		err = check(probes)
+		if exit := r.describeMemberExit(ctx, member, probes); err != nil && exit != "" {
+			return fmt.Errorf("%w; on this node, %s", err, exit)
+		}
+		return err
 	})
+}
+
+// describeMemberExit returns why this node's etcd has exited since the restore started it, or "".
+func (r *Runner) describeMemberExit(ctx context.Context, member render.Manifest, probes []etcd.ProbeResult) string {
+	name := etcd.LocateData(member).Name
+	isRunning := slices.ContainsFunc(probes, func(probe etcd.ProbeResult) bool { return probe.Name == name && probe.IsRunning })
+	if isRunning || !exists(filepath.Join(r.dir.Path(), member.File)) {
+		return ""
+	}
+	component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
+	exits, _ := r.machine.Drills.Node.ExitedContainers(ctx, member) // The wait goes on without a cause.
+	exit, hasExited := exits[component.Container.Name]
+	if !hasExited || exit.Code == 0 || exit.FinishedAt.Before(r.memberStartedAt) {
+		return ""
+	}
+	return "etcd " + temppod.DescribeExit(exit)
 }
 
 func (r *Runner) listConfirmedOff() []string {

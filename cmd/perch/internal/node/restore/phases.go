@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/perch-gitops/perch/render"
@@ -205,5 +206,8 @@ func (r *Runner) startMember(ctx context.Context, member render.Manifest) error 
 		return err
 	}
 	r.Operator.Reportf("Starting etcd.")
+	if !exists(filepath.Join(r.dir.Path(), member.File)) {
+		r.memberStartedAt = time.Now()
+	}
 	return r.dir.Unpark(member.File)
 }

@@ -57,6 +57,7 @@ func (r *Runner) prepare(ctx context.Context) (*plan, error) {
 	if err := createDataDirs(p.journal, findOwner(p)); err != nil {
 		return nil, err
 	}
+	r.labelDataDirs(p.journal)
 	work := filepath.Join(p.journal.DataDir, p.journal.Incoming, "work")
 	if err := os.MkdirAll(work, 0o700); err != nil {
 		return nil, err

@@ -86,6 +86,8 @@ type Runner struct {
 	undone string
 	// isFleetPaused is true if the restored cluster has a pause that the operator must end.
 	isFleetPaused bool
+	// memberStartedAt is when this command started etcd. It is zero if an earlier one did.
+	memberStartedAt time.Time
 }
 
 // Run shows the plan for a request, and carries it out once the operator has agreed. A *control.ConflictError means that

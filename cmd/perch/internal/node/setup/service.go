@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
@@ -25,7 +26,7 @@ const (
 
 // startAgent makes the agent run with the configuration that was just written, now and after a reboot.
 func (r *runner) startAgent(ctx context.Context) error {
-	hasNewSettings := len(r.desired.applied) > 0
+	hasNewSettings := r.hasNewSettings()
 	isService := r.unit != nil && r.unit.IsActive
 	switch {
 	case r.isAgentRunning && !isService && hasNewSettings:
@@ -65,6 +66,16 @@ func (r *runner) startAgent(ctx context.Context) error {
 		r.verifyFirstSync(ctx)
 	}
 	return nil
+}
+
+// grantAccess adds a capability to the service where it needs one. Changing the owner instead would last only until the
+// installer's next run.
+func (r *runner) grantAccess(ctx context.Context) error {
+	if len(r.node.ForeignDirs) == 0 {
+		return nil
+	}
+	change := fmt.Sprintf("add CAP_DAC_OVERRIDE in %s, so that the agent can write to %s despite the owner", systemd.AccessDropIn, strings.Join(r.node.ForeignDirs, " and "))
+	return r.perform(targetService, change, func() error { return r.unit.GrantAccess(ctx) })
 }
 
 // verifyFirstSync waits for a sync of the service. The service may fail where the checks passed, because it has neither

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/checks"
@@ -71,6 +72,9 @@ func (r *runner) run(ctx context.Context) error {
 		if err := r.writeConfig(r.desired); err != nil {
 			return err
 		}
+		if err := r.grantAccess(ctx); err != nil {
+			return err
+		}
 		if err := r.startAgent(ctx); err != nil {
 			return err
 		}
@@ -78,10 +82,16 @@ func (r *runner) run(ctx context.Context) error {
 	case r.isAgentRunning:
 		r.report.Outcome = obstacle
 		r.report.Summary = "The agent keeps running with its previous settings. " + advice
+		if dirs := r.node.ForeignDirs; len(dirs) > 0 {
+			r.report.Notes = append(r.report.Notes, "the service cannot write to "+strings.Join(dirs, " and ")+" until this command has succeeded")
+		}
 		return r.protectExistingConfig(ctx)
 	default:
 		// The Debian package enables the unit, and the unit starts as soon as the configuration has a URL.
 		if err := r.disableService(ctx); err != nil {
+			return err
+		}
+		if err := r.grantAccess(ctx); err != nil {
 			return err
 		}
 		r.report.Outcome = obstacle
@@ -106,7 +116,8 @@ func (r *runner) inspect(ctx context.Context) (err error) {
 	if r.desired, err = r.buildConfig(); err != nil {
 		return &InputError{err}
 	}
-	r.node, err = checks.Inspect(ctx, checks.Options{ConfigPath: r.ConfigPath, Content: r.desired.bytes(), Version: r.Version, OnFetchProgress: r.OnFetchProgress})
+	r.node, err = checks.Inspect(ctx, checks.Options{ConfigPath: r.ConfigPath, Content: r.desired.bytes(), Version: r.Version,
+		GrantsAccess: true, OnFetchProgress: r.OnFetchProgress})
 	if err != nil {
 		return err
 	}
@@ -132,7 +143,7 @@ func (r *runner) runChecks(ctx context.Context) {
 func (r *runner) findObstacle() (obstacle Outcome, advice string) {
 	changes, isKnown := r.node.PendingChanges()
 	// A running agent would apply these changes anyway, unless the new settings cause them.
-	isCausedBySetup := !r.isAgentRunning || len(r.desired.applied) > 0
+	isCausedBySetup := !r.isAgentRunning || r.hasNewSettings()
 	switch {
 	case r.node.IsBootstrapRefused():
 		return BootstrapRefused, "The next sync could create a new etcd cluster. Join this node to its cluster first, or pass --bootstrap-etcd and --start to create one."
@@ -147,6 +158,9 @@ func (r *runner) findObstacle() (obstacle Outcome, advice string) {
 	}
 	return "", ""
 }
+
+// hasNewSettings reports whether setup changes the agent configuration or the unit.
+func (r *runner) hasNewSettings() bool { return len(r.desired.applied)+len(r.node.ForeignDirs) > 0 }
 
 // protectExistingConfig is called if the desired configuration is not written. If the existing one lets an agent run, it
 // still forbids an etcd bootstrap, so that a failed setup of a replaced node is as safe as a successful one.

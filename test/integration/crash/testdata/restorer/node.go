@@ -155,6 +155,7 @@ func (n *node) CheckRunning(context.Context) error {
 
 func (*node) CheckReachable(context.Context, render.Manifests) error { return nil }
 func (*node) CountPods(context.Context) (int, error)                 { return 2, nil }
+func (*node) CheckCanStart(context.Context, render.Manifest) error   { return nil }
 func (*node) StopPod(context.Context, render.Manifest) error         { return nil }
 func (*node) KillContainers(context.Context, render.Manifest) error  { return nil }
 

@@ -66,6 +66,7 @@ func sync(url, stateDir, manifests string, times int, rehearses bool) error {
 	// Faults are injected by the number of a system call, so the calls must not depend on how long a run takes.
 	dir.AlwaysRead = true
 	a := agent.New(agent.Dependencies{
+		Host:       agent.NoHost,
 		Poller:     &agent.Poller{Node: nodeselect.Node{Name: "n"}, Source: source, Store: store, Log: log, ManifestDir: manifests},
 		Rollout:    rollout.New(d, rollout.Settings{VolumeCheckInterval: time.Hour}),
 		Store:      store,
@@ -112,7 +113,8 @@ func (node) UpdatableUID(_ context.Context, inPlace render.Manifest) (string, er
 	return "3a5f0c9d2b7e41668c0d9e8f7a6b5c4d", nil
 }
 
-func (node) CountPods(context.Context) (int, error) { return 0, nil }
+func (node) CountPods(context.Context) (int, error)               { return 0, nil }
+func (node) CheckCanStart(context.Context, render.Manifest) error { return nil }
 
 // ExitedContainers makes a check command fail in the images that are unhealthy.
 func (node) ExitedContainers(_ context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error) {

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package config
+
+func checkWritableWithoutCapabilities(dir string) error { return CheckWritable(dir) }

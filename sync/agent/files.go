@@ -1,0 +1,140 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/sirupsen/logrus"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// maxSeenPaths limits how many paths that no installed Pod needs are remembered for a rollback or a repair.
+const maxSeenPaths = 500
+
+// Host describes what the agent's process may do on this machine.
+type Host interface {
+	// FindAccessProblems returns the directories that the agent must write to, but cannot.
+	FindAccessProblems() []lifecycle.Advice
+	// IsHidden reports whether the agent cannot see a path, even if it exists.
+	IsHidden(path string) bool
+}
+
+// NoHost is the Host of an agent that warns about no files. The observer recognizes it, and never calls it.
+var NoHost Host = struct{ Host }{}
+
+// fileWatch warns about what would fail at the next change or restart. A running Pod keeps its mounts and has read its files,
+// so it stays healthy without them. Only a path that has existed counts, because a program may create a file or do without it.
+type fileWatch struct {
+	host     Host
+	dir      *manifestdir.Dir
+	stateDir string
+	log      logrus.FieldLogger
+	warnings *warningSource
+}
+
+func (w *fileWatch) check(context.Context) {
+	if w.host == NoHost {
+		return
+	}
+	scan, err := w.dir.Scan()
+	if err != nil {
+		return // The sync reports the error.
+	}
+	advice := w.host.FindAccessProblems()
+	stored := state.ReadHostFiles(w.stateDir)
+	seen := slices.Clone(stored)
+	var needed []string
+	for _, manifest := range scan.Pods() {
+		var gone []string
+		for _, file := range listNeededPaths(manifest.Pod) {
+			needed = append(needed, file.path)
+			info, err := os.Stat(file.path)
+			switch wasSeen := slices.Contains(seen, file.path); {
+			case w.host.IsHidden(file.path):
+			case err == nil && !wasSeen && info.IsDir() == file.isDir && (file.isDir || info.Mode().IsRegular()):
+				seen = append(seen, file.path)
+			// The container runtime creates a directory in the place of a missing file that a volume without a type names.
+			case wasSeen && (errors.Is(err, fs.ErrNotExist) || (err == nil && info.IsDir() != file.isDir)):
+				gone = append(gone, file.path)
+			}
+		}
+		if len(gone) > 0 {
+			advice = append(advice, adviseOnMissingPaths(manifest.String(), gone))
+		}
+	}
+	w.warnings.replace(state.NewWarnings(state.WarningFiles, advice...))
+	if len(seen) > len(needed)+maxSeenPaths {
+		seen = slices.DeleteFunc(seen, func(path string) bool { return !slices.Contains(needed, path) })
+	}
+	if !slices.Equal(seen, stored) {
+		if err := state.SaveHostFiles(w.stateDir, seen); err != nil {
+			w.log.WithError(err).Debug("failed to record the files that the Pods need")
+		}
+	}
+}
+
+func adviseOnMissingPaths(pod string, paths []string) lifecycle.Advice {
+	const maxNamed = 5
+	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
+	list := strings.Join(paths[:min(len(paths), maxNamed)], ", ")
+	if len(paths) > maxNamed {
+		list += fmt.Sprintf(" and %d more", len(paths)-maxNamed)
+	}
+	return lifecycle.Advice{
+		Problem: fmt.Sprintf("Pod %s may not survive a restart, because a path that it needs has disappeared: %s", pod, list),
+		Fix:     "put it back, or push a commit that no longer uses it",
+	}
+}
+
+// neededPath is a host path that neither the kubelet nor the Pod creates.
+type neededPath struct {
+	path  string
+	isDir bool
+}
+
+// listNeededPaths omits ConfigMaps and Secrets, which the agent restores. The rules for volumes are the kubelet's
+// (pkg/volume/hostpath, checkTypeInternal and makeFile).
+func listNeededPaths(pod *corev1.Pod) (paths []neededPath) {
+	for _, volume := range pod.Spec.Volumes {
+		if volume.HostPath == nil {
+			continue
+		}
+		hostPath, kind := path.Clean(volume.HostPath.Path), corev1.HostPathUnset
+		if volume.HostPath.Type != nil {
+			kind = *volume.HostPath.Type
+		}
+		switch kind {
+		case corev1.HostPathFile, corev1.HostPathUnset:
+			paths = append(paths, neededPath{path: hostPath})
+		case corev1.HostPathDirectory:
+			paths = append(paths, neededPath{path: hostPath, isDir: true})
+		case corev1.HostPathFileOrCreate:
+			paths = append(paths, neededPath{path: path.Dir(hostPath), isDir: true})
+		default:
+		}
+	}
+	components := controlplane.Detect(pod)
+	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		// Apart from logs, the control plane writes no file that a flag names. Another program may.
+		isComponent := slices.ContainsFunc(components, func(c controlplane.Component) bool { return c.Container.Name == container.Name })
+		for _, name := range controlplane.ListFlagPaths(container) {
+			hostPath, err := controlplane.HostFile(pod, container, name)
+			if err == nil && (isComponent || controlplane.IsMountedReadOnly(container, name)) {
+				paths = append(paths, neededPath{path: hostPath})
+			}
+		}
+	}
+	return slices.DeleteFunc(paths, func(p neededPath) bool { return strings.HasPrefix(p.path+"/", configmap.Root+"/") })
+}
