@@ -5,7 +5,7 @@ COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 GO      ?= go
 PREFIX  ?= /usr
-TAGS    := e2e,e2efleet,e2ekubeadm,package,bench,crash,soak,packages,scale
+TAGS    := e2e,e2efleet,e2ekubeadm,package,bench,crash,soak,packages,scale,vm
 GO_DIRS := cmd sync render gitsrc nodeselect internal examples packaging test
 
 # The binary and the tests use the same flags so that they share the build cache, and the tests run the prebuilt binary.

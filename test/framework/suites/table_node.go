@@ -240,5 +240,17 @@ func serverShards() []Shard {
 			full:  variant{nodes: 2},
 			smoke: variant{nodes: 2, tests: subtests("TestProvisioning_InstallsARelease", "Ansible_installs_and_upgrades_perch")},
 		},
+		Shard{
+			Name: "vm-node", tag: "vm", packages: []string{"e2e/virtualmachine"}, setup: []string{"test/needs.sh vm"},
+			tests: []string{"TestMachine_RunsPerch"},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestMachine_RunsPerch", "the_Pods_are_adopted", "a_bad_commit_is_rolled_back")},
+		},
+		Shard{
+			Name: "vm-power", tag: "vm", packages: []string{"e2e/virtualmachine"}, setup: []string{"test/needs.sh vm"},
+			tests: []string{"TestMachine_SurvivesPowerCuts"},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestMachine_SurvivesPowerCuts", "ext4/a_manifest_appears")},
+		},
 	)
 }

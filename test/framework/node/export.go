@@ -1,0 +1,30 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+)
+
+// ExportStandalone writes what another machine needs to run a standalone kubelet with etcd and the test application: the program
+// kubelet, and images.tar in the format of "docker save".
+func ExportStandalone(ctx context.Context, dir string) error {
+	p, err := buildPrograms(ctx)
+	if err != nil {
+		return err
+	}
+	if err := say(ctx, "cp", p.kubelet(NewestKubelet), dir); err != nil {
+		return err
+	}
+	archive, err := os.Create(filepath.Join(dir, "images.tar")) //nolint:gosec // The test chooses the directory.
+	if err != nil {
+		return err
+	}
+	err = writeArchive(archive, []Image{
+		{Name: PauseImage, Program: p.helper("pause"), As: "pause"},
+		{Name: App1, Program: p.helper("app"), As: "app", Env: []string{"VERSION=1"}},
+		{Name: Etcd37, Program: p.etcd("3.7"), As: "etcd", Tool: p.etcdTool("3.7", "etcdutl")},
+	})
+	return errors.Join(err, archive.Close())
+}
