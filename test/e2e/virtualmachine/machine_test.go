@@ -47,7 +47,7 @@ spec:
 
 const appManifest = `apiVersion: v1
 kind: Pod
-metadata: {name: app, namespace: default}
+metadata: {name: app, namespace: kube-system}
 spec:
   hostNetwork: true
   containers:
@@ -145,7 +145,7 @@ func (m machine) setMessage(message string) {
 	m.WriteFile(repository+"/node/app.yaml", []byte(strings.Replace(appManifest, "  volumes:\n",
 		"    - {name: settings, mountPath: /settings}\n  volumes:\n  - {name: settings, configMap: {name: settings}}\n", 1)))
 	m.WriteFile(repository+"/node/kustomization.yaml", fmt.Appendf(nil,
-		"resources: [etcd.yaml, app.yaml]\nconfigMapGenerator: [{name: settings, namespace: default, literals: [message=%s]}]\n", message))
+		"resources: [etcd.yaml, app.yaml]\nconfigMapGenerator: [{name: settings, namespace: kube-system, literals: [message=%s]}]\n", message))
 	m.commit("Set the message to " + message)
 }
 
