@@ -35,7 +35,7 @@ func (m machine) adopt(t *testing.T) {
 	if m.findProcess("etcd") != etcd || m.findProcess("app") != app {
 		t.Error("a Pod has restarted")
 	}
-	m.Await("perch status | grep -E '^Health: +Healthy'")
+	m.Await("perch status | grep -E '^Health: +healthy'")
 	if output := m.Run("perch status"); strings.Contains(output, "\nPods:") || strings.Contains(output, "\nWarning:") {
 		t.Errorf("the status suggests a problem:\n%s", output)
 	}

@@ -28,6 +28,10 @@ const (
 	pollInterval = 2 * time.Second
 )
 
+// speedFlags omits work at boot. Without random addresses, the emulator can reuse the code that it has translated for a library.
+const speedFlags = "norandmaps mitigations=off cryptomgr.notests audit=0 fsck.mode=skip systemd.mask=modprobe@.service " +
+	"systemd.mask=systemd-udev-load-credentials.service systemd.mask=systemd-network-generator.service systemd.mask=e2scrub_reap.service"
+
 // Options selects the features of a machine.
 type Options struct {
 	// HasSELinux loads Debian's policy in permissive mode.
@@ -79,7 +83,7 @@ func (m *Machine) Boot() {
 	check(m.T, err)
 	address := listener.Addr().String()
 	check(m.T, listener.Close())
-	kernelFlags := "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 mitigations=off cryptomgr.notests audit=0 fsck.mode=skip"
+	kernelFlags := "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 " + speedFlags
 	if m.options.HasSELinux {
 		kernelFlags += " security=selinux enforcing=0"
 	}
