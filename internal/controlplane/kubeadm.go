@@ -40,3 +40,7 @@ func KubeadmUnstableFlag(kubeadmVersion string) string {
 		return " --allow-experimental-upgrades"
 	}
 }
+
+// KubeProxyCaution accompanies the commands of kubeadm 1.32 and later, which no longer skip an add-on that is missing
+// (kubernetes/kubeadm#3137).
+const KubeProxyCaution = "if the cluster has no kube-proxy, first set proxy.disabled in kubeadm-config, or kubeadm installs it"

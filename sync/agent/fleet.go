@@ -29,6 +29,7 @@ type Fleet interface {
 	SyncStatus(ctx context.Context, current status.Node) (retryAfter time.Duration)
 	ReportShutdown(ctx context.Context) error
 	MayHoldSlot() bool
+	HasLostSlot(ctx context.Context) bool
 }
 
 // NoFleet is the Fleet of a node without rollout slots. The agent recognizes it, and never calls it.

@@ -100,12 +100,14 @@ func adviseOnKubeadmLag(recorded string, server controlplane.Component) lifecycl
 		target = controlplane.KubeadmVersion("v" + server.Release())
 	}
 	flags := controlplane.KubeadmUnstableFlag(target)
+	caution := ""
 	if next >= controlplane.MinKubeadmSkipPhasesMinor {
+		caution = "; " + controlplane.KubeProxyCaution
 		flags = " --skip-phases=control-plane" + flags
 	}
 	return lifecycle.Advice{
 		Problem: fmt.Sprintf("the upgrade to %s is final, but kubeadm-config still has kubernetesVersion %s, so CoreDNS, kube-proxy and the RBAC rules are behind",
 			server.EffectiveVersion(), recorded),
-		Fix: fmt.Sprintf("run `kubeadm upgrade apply %s%s` with kubeadm 1.%d on one control-plane node", target, flags, next),
+		Fix: fmt.Sprintf("run `kubeadm upgrade apply %s%s` with kubeadm 1.%d on one control-plane node%s", target, flags, next, caution),
 	}
 }

@@ -30,6 +30,7 @@ func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
 	if trigger == TriggerDrift {
 		result = a.reconcileDrift(ctx)
 	} else {
+		a.maintenance.checkRecovery(ctx) // A node that has recovered frees its slot before it applies a commit.
 		a.startRecord()
 		a.restart.retryAt = time.Now().Add(restartRetryInterval) // This applies if the sync ends before it gets to restarts.
 		req := request{trigger: trigger}

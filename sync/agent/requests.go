@@ -27,6 +27,8 @@ type Requests struct {
 	mutex   sync.Mutex
 	pending request
 	cancel  context.CancelCauseFunc // cancel ends the most recent step. Calling it after that step is harmless.
+	// maintenance is the request whose command is waiting, or nil.
+	maintenance *maintenanceRequest
 }
 
 // RecheckHolds interrupts the sync in progress, which restarts with the revision that is pinned now.

@@ -35,6 +35,7 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 	}
 	return []task{
 		{run: do(func(ctx context.Context) { a.standIns.check(ctx) }), dueAt: func() time.Time { return a.standIns.nextCheck }, runsBeforeSleep: true},
+		{run: do(a.maintenance.advance), dueAt: a.maintenance.dueAt, runsBeforeSleep: true},
 		{run: do(a.renewMirrorPods), runsBeforeSleep: true, isSlow: true},
 		{run: do(a.maintainImages), runsBeforeSleep: true, isSlow: true},
 

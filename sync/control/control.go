@@ -135,10 +135,14 @@ func (n Node) Release(pod string) (CommandResult, error) {
 		}
 		return n.updateHolds(func(h *state.Holds) { delete(h.Pods, name) }, fmt.Sprintf("released Pod %s", name))
 	}
-	if holds.Node == nil {
+	message := "released: the node will follow Git again from the next sync"
+	switch {
+	case holds.Maintenance != nil: // The command can be repeated to wait for the node.
+		message = releasedFromMaintenance
+	case holds.Node == nil:
 		return CommandResult{}, &ConflictError{"this node is not held"}
 	}
-	result, err := n.updateHolds(func(h *state.Holds) { h.Node = nil }, "released: the node will follow Git again from the next sync")
+	result, err := n.updateHolds(func(h *state.Holds) { h.Node = nil }, message)
 	if err != nil {
 		return result, err
 	}

@@ -29,6 +29,8 @@ type Fleet struct {
 	Departed []rule.Node
 	// Uncoordinated lists the control-plane nodes on which no agent has joined a group.
 	Uncoordinated []string
+	// Kubelets holds the version of every Node's kubelet. Only InspectWithKubelets sets it.
+	Kubelets map[string]string
 }
 
 // Inspect reads the state of a fleet. It requires only read access to Nodes and Leases. It returns a *WrongClusterError
@@ -84,6 +86,25 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	uncoordinated, err := client.listNodes(ctx, labelControlPlane+",!"+LabelGroup)
 	for _, node := range uncoordinated {
 		f.Uncoordinated = append(f.Uncoordinated, node.Name)
+	}
+	return f, err
+}
+
+// InspectWithKubelets is like Inspect, but also lists the Nodes without perch, of which there may be thousands.
+func InspectWithKubelets(ctx context.Context, c Config) (Fleet, error) {
+	f, err := Inspect(ctx, c)
+	if err != nil || !slices.ContainsFunc(f.Members, func(m Member) bool { return m.Kubernetes != nil }) {
+		return f, err
+	}
+	client, err := newAPIClient(c, defaultTimeouts.request)
+	if err != nil {
+		return f, err
+	}
+	defer client.close()
+	others, err := client.listNodes(ctx, "!"+LabelGroup)
+	f.Kubelets = map[string]string{}
+	for _, node := range slices.Concat(f.Members, others) {
+		f.Kubelets[node.Name] = node.KubeletVersion
 	}
 	return f, err
 }

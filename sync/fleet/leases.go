@@ -33,6 +33,8 @@ const (
 	AnnotationSlotCommit = "perch/commit"
 	// AnnotationEtcd marks a slot whose holder is changing its etcd member.
 	AnnotationEtcd = "perch/etcd"
+	// AnnotationMaintenance holds the rule.OperatorAction of `perch hold --slot`.
+	AnnotationMaintenance = "perch/maintenance"
 	// AnnotationSlotRetry marks a slot whose holder is retrying a commit that it had rolled back.
 	AnnotationSlotRetry = "perch/again"
 )
@@ -81,6 +83,7 @@ func parseSlot(l *coordinationv1.Lease) (rule.Slot, bool) {
 	if l.Spec.AcquireTime != nil && slot.Holder != "" {
 		slot.Since = l.Spec.AcquireTime.Time
 	}
+	slot.Maintenance = parseMaintenance(l, slot)
 	return slot, true
 }
 
@@ -144,6 +147,7 @@ func annotateSlot(l *coordinationv1.Lease, want rule.Request) {
 	setAnnotation(l, AnnotationSlotCommit, want.Commit)
 	setAnnotation(l, AnnotationEtcd, formatFlag(want.ChangesEtcd))
 	setAnnotation(l, AnnotationSlotRetry, formatFlag(want.IsRetry))
+	setAnnotation(l, AnnotationMaintenance, encodeMaintenance(l, want))
 }
 
 // formatFlag returns the annotation value for a boolean. The empty string removes the annotation.
@@ -164,6 +168,7 @@ func (c *apiClient) releaseLease(ctx context.Context, l *coordinationv1.Lease, r
 	l.Spec.AcquireTime = nil
 	l.Spec.RenewTime = &now
 	delete(l.Labels, LabelTakeover)
+	delete(l.Annotations, AnnotationMaintenance)
 	_, err := c.updateLease(ctx, l)
 	return err
 }

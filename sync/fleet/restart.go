@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,19 +15,20 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// AcquireForRestart acquires a rollout slot for a restart of the node's Pods. An operator's pause applies only if
+// AcquireForRestart acquires a rollout slot for a restart of the node's Pods, or for its maintenance. An operator's pause applies only if
 // honorsPause is true. If no slot is acquired, it returns a *rule.RetryAfterError, or the cause of ctx.
 func (c *Cluster) AcquireForRestart(ctx context.Context, node status.Node, restartsEtcd, honorsPause bool) error {
+	want := rule.Request{Node: c.config.Node, Place: *node.Place, ChangesEtcd: restartsEtcd}
+	addMaintenance(&want, node)
 	timeoutCtx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if err := c.lock(timeoutCtx); err != nil {
-		return newRestartUnreachableError(initialBackoff, err)
+		return newRestartUnreachableError(want, initialBackoff, err)
 	}
 	defer c.unlock()
 	if wait := c.connection.remainingBackoff(time.Now()); wait > 0 {
-		return newRestartUnreachableError(wait, c.connection.lastErr)
+		return newRestartUnreachableError(want, wait, c.connection.lastErr)
 	}
-	want := rule.Request{Node: c.config.Node, Place: *node.Place, ChangesEtcd: restartsEtcd}
 	err := c.acquireForRestart(timeoutCtx, node, want, honorsPause)
 	wait, isWaiting := errors.AsType[*rule.RetryAfterError](err)
 	switch {
@@ -40,12 +42,15 @@ func (c *Cluster) AcquireForRestart(ctx context.Context, node status.Node, resta
 		c.connection.close()
 		return context.Cause(ctx)
 	}
-	return newRestartUnreachableError(c.connection.recordFailure(err, time.Now()), err)
+	return newRestartUnreachableError(want, c.connection.recordFailure(err, time.Now()), err)
 }
 
-func newRestartUnreachableError(after time.Duration, err error) error {
-	return &rule.RetryAfterError{After: after, Reason: fmt.Sprintf("the restart is waiting: failed to request a rollout slot from the cluster: %v; "+
-		"run `perch restart --alone` to proceed anyway", err)}
+func newRestartUnreachableError(want rule.Request, after time.Duration, err error) error {
+	reason := fmt.Sprintf("%s is waiting: failed to request a rollout slot from the cluster: %v", want.RestartSubject(), err)
+	if want.Maintenance == nil {
+		reason += "; run `perch restart --alone` to proceed anyway"
+	}
+	return &rule.RetryAfterError{After: after, Reason: reason}
 }
 
 func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want rule.Request, honorsPause bool) error {
@@ -63,7 +68,7 @@ func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want 
 	}
 	if err := c.claimSlot(ctx, client, slot, want); err != nil {
 		if errors.As(err, new(*rule.RetryAfterError)) {
-			return &rule.RetryAfterError{After: time.Second, Reason: "the restart is waiting for a rollout slot: another node acquired it first"}
+			return &rule.RetryAfterError{After: time.Second, Reason: want.RestartSubject() + " is waiting for a rollout slot: another node acquired it first"}
 		}
 		return err
 	}
@@ -73,7 +78,7 @@ func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want 
 			return err
 		}
 	}
-	c.config.Log.WithField("group", want.Place.Group.Name).Info("acquired rollout slot for a restart")
+	c.config.Log.WithField("group", want.Place.Group.Name).Info("acquired rollout slot for " + strings.Replace(want.RestartSubject(), "the ", "a ", 1))
 	return nil
 }
 

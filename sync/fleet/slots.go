@@ -94,6 +94,7 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 	want.ReleasedStep = node.ReleasedStep
 	want.HasOwnRoute = node.HasOwnRoute
 	want.HasRegression = node.Regression != nil
+	addMaintenance(&want, node)
 	// A node that requests a rolled-back commit again was only backing off from it.
 	if want.IsRetry && block.Until.IsZero() {
 		block.Until = block.Time

@@ -12,7 +12,10 @@ import (
 
 // maxMinorLag is the number of minor versions by which each client may be older than the API server. No client may be
 // newer (https://kubernetes.io/releases/version-skew-policy/).
-var maxMinorLag = map[string]int{controllerManager: 1, scheduler: 1, cloudControllerManager: 1, kubelet: 3}
+var maxMinorLag = map[string]int{controllerManager: 1, scheduler: 1, cloudControllerManager: 1, kubelet: MaxKubeletLag}
+
+// MaxKubeletLag is the number of minor versions by which a kubelet may be older than an API server.
+const MaxKubeletLag = 3
 
 // checkVersionSkew enforces the Kubernetes version skew policy at every step of a change. Pods are updated one at a
 // time, so an updated API server temporarily runs alongside clients that have not been updated.

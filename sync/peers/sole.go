@@ -35,3 +35,8 @@ func (t *Tracker) ObserveSoleAPIServer(ctx context.Context, installed []*corev1.
 	}
 	return time.Since(t.soleDownSince), true
 }
+
+// IsSole reports whether the last check has shown that no other node runs an etcd member or an API server of this cluster.
+func (t *Tracker) IsSole() bool {
+	return t.discoveryErr == nil && len(t.record.Peers) == 0 && len(t.record.Membership.Members) == 1
+}

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -56,10 +57,10 @@ func (pf *preflight) checkSnapshotSpace(ctx context.Context, p *plan) error {
 	if !isOrdinary {
 		return nil
 	}
-	for _, member := range pf.findEtcdStops(p) {
-		if err := pf.member.CheckSnapshotSpace(ctx, *member.Old); err != nil && pf.isHealthyBefore(ctx, p) {
+	for _, member := range pf.listMembersToSave(p) {
+		if err := pf.member.CheckSnapshotSpace(ctx, member); err != nil && pf.isHealthyBefore(ctx, p) {
 			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because a snapshot of Pod %s could make the kubelet evict Pods: %v; "+
-				"to continue anyway, run `perch sync --alone`", p.next.Short(), member.Old, err))
+				"to continue anyway, run `perch sync --alone`", p.next.Short(), member, err))
 		}
 	}
 	return nil
@@ -71,23 +72,46 @@ func (pf *preflight) isHealthyBefore(ctx context.Context, p *plan) bool {
 	return err == nil && len(unhealthy) == 0
 }
 
-// takeSnapshots saves the data of the members that a change stops, as its policy requires.
+// takeSnapshots saves the data of the members that a change puts at risk, as its policy requires.
 func (pf *preflight) takeSnapshots(ctx context.Context, p *plan) error {
 	if p.policy().Snapshot == ledger.SnapshotNever {
 		return nil
 	}
-	for _, member := range pf.findEtcdStops(p) {
-		err := pf.etcd.TakeSnapshot(ctx, *member.Old)
+	for _, member := range pf.listMembersToSave(p) {
+		err := pf.etcd.TakeSnapshot(ctx, member)
 		switch {
 		case err == nil:
 		case p.policy().Snapshot == ledger.SnapshotBestEffort && ctx.Err() == nil:
 			ledger.WithOrigin(pf.log, p.next.Origin).WithError(err).Warn("continuing without a snapshot, because this node is unhealthy")
 		default:
-			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it changes Pod %s and there is no snapshot of its data: %v",
-				p.next.Short(), member.Old, err))
+			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it %s and there is no snapshot of its data: %v",
+				p.next.Short(), pf.describeRisk(p, member), err))
 		}
 	}
 	return nil
+}
+
+// listMembersToSave returns the members that a change stops, or all of them if a revert would not undo the change.
+func (pf *preflight) listMembersToSave(p *plan) (members render.Manifests) {
+	for _, stop := range pf.findEtcdStops(p) {
+		members = append(members, *stop.Old)
+	}
+	if !p.isIrreversible || !pf.etcd.IsConnected() {
+		return members
+	}
+	for _, m := range p.inPlace {
+		if controlplane.HasComponent(m.Pod, controlplane.Etcd) && members.Of(m.File) == nil {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+func (pf *preflight) describeRisk(p *plan, member render.Manifest) string {
+	if slices.ContainsFunc(pf.findEtcdStops(p), func(stop manifestdir.Change) bool { return stop.Old.File == member.File }) {
+		return "changes Pod " + member.String()
+	}
+	return "cannot be undone for Pod " + member.String()
 }
 
 // findEtcdStops returns the changes of a plan that stop an etcd member, at most one per file.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -39,6 +40,34 @@ func TestRollout_RespectsEvictionThresholdsOnlyInAnOrdinaryUpdate(t *testing.T) 
 			}
 			if test.want == lifecycle.Held {
 				has(t, err, "could make the kubelet evict Pods", "the disk is nearly full", "perch sync --alone")
+			}
+		})
+	}
+}
+
+func TestRollout_TakesASnapshotBeforeAnIrreversibleStep(t *testing.T) {
+	for name, test := range map[string]struct {
+		image               string
+		isDiskFull, isAlone bool
+		want                lifecycle.Outcome
+		wantSnapshot        bool
+	}{
+		"a patch release needs none":    {image: "kube-apiserver:v1.36.4", isDiskFull: true, want: lifecycle.Confirmed},
+		"a final upgrade gets one":      {image: "kube-apiserver:v1.37.2", want: lifecycle.Confirmed, wantSnapshot: true},
+		"it waits on a full disk":       {image: "kube-apiserver:v1.37.2", isDiskFull: true, want: lifecycle.Held},
+		"--alone gets past a full disk": {image: "kube-apiserver:v1.37.2", isDiskFull: true, isAlone: true, want: lifecycle.Confirmed, wantSnapshot: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, etcd := withEtcd(t)
+			m.apply(revision("c2", "etcd=etcd:3.6.1", "kube-apiserver=kube-apiserver:v1.36.3"), lifecycle.Confirmed)
+			etcd.saved = time.Time{}
+			m.IsAlone = func() bool { return test.isAlone }
+			if test.isDiskFull {
+				m.Etcd.CheckSnapshotSpace = func(context.Context, render.Manifest) error { return errors.New("the disk is nearly full") }
+			}
+			err := m.apply(revision("c3", "etcd=etcd:3.6.1", "kube-apiserver="+test.image), test.want)
+			if hasSnapshot := !etcd.saved.IsZero(); hasSnapshot != test.wantSnapshot {
+				t.Errorf("a snapshot was taken = %t, error = %v", hasSnapshot, err)
 			}
 		})
 	}

@@ -70,6 +70,7 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 		change.Baseline = new(pf.etcd.WithVolumes(manifestset.Union(pf.ledger.FindServedAPIServer(*p.replaces), p.from.Manifests, untouched)))
 	}
 	p.preexisting = guard.PreexistingObjections(change)
+	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
 	objections := slices.Concat(guard.Check(change), pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {
 		return newRefusalError(lifecycle.CheckGuard, err)

@@ -50,6 +50,8 @@ type plan struct {
 	overridden []guard.Objection
 	// preexisting lists the objections that already apply to the node, and therefore do not refuse the change.
 	preexisting []guard.Objection
+	// isIrreversible is true if a revert would not undo the change.
+	isIrreversible bool
 	// leaderFiles lists the files whose Pods must have a working leader after the change.
 	leaderFiles []string
 	// fleetApprovedAt is when the other nodes last had no objection. It is zero if they were not asked.

@@ -31,6 +31,29 @@ type Holds struct {
 	Node *Hold `json:"node,omitempty"`
 	// Pods is keyed by namespace/name. No change that affects one of these Pods is started.
 	Pods map[string]Hold `json:"pods,omitempty"`
+	// Maintenance is set from `perch hold --slot` until the node is released and has recovered.
+	Maintenance *Maintenance `json:"maintenance,omitempty"`
+}
+
+// Maintenance describes why a node is out of service, and what it must return to.
+type Maintenance struct {
+	// Reason also identifies the holder.
+	Reason   string    `json:"reason,omitempty"`
+	Operator string    `json:"by,omitempty"`
+	Since    time.Time `json:"since"`
+	// HasSlot is true while the node keeps a rollout slot for it.
+	HasSlot bool `json:"slot,omitempty"`
+	// IsControlPlane is true if the node runs etcd or an API server. Its slot then excludes all other such nodes.
+	IsControlPlane bool `json:"controlPlane,omitempty"`
+	// HealthyFiles lists the manifests whose Pods were healthy before.
+	HealthyFiles []string `json:"healthy,omitempty"`
+	// Problem explains why a released node has not recovered yet.
+	Problem string `json:"problem,omitempty"`
+}
+
+// IsHeldForMaintenance reports whether the node has no other hold than that of a maintenance with the given reason.
+func (h Holds) IsHeldForMaintenance(reason string) bool {
+	return h.Node != nil && h.Node.IsMaintenance && h.Node.Reason == reason
 }
 
 // Hold describes a hold on the node or on a Pod.
@@ -44,8 +67,10 @@ type Hold struct {
 	Revision string `json:"revision,omitempty"`
 	// Overrides lists the guard overrides for that revision.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
-	// KeepsStandIns is true for the hold of a restore, which stops only changes. An operator's hold also stops stand-ins.
+	// KeepsStandIns is true for the hold of a restore or a maintenance, which stops only changes. Any other hold also stops stand-ins.
 	KeepsStandIns bool `json:"keepsStandIns,omitempty"`
+	// IsMaintenance is true for the hold of `perch hold --slot`. A later hold or rollback replaces it.
+	IsMaintenance bool `json:"maintenance,omitempty"`
 	// File is the path of the file that causes the hold. It is empty if a command has set the hold.
 	File string `json:"file,omitempty"`
 }
@@ -119,7 +144,7 @@ func UpdateHolds(dir string, update func(*Holds)) error {
 			holds = Holds{Node: &Hold{Reason: "the previous holds could not be read", Since: time.Now().UTC().Truncate(time.Second)}}
 		}
 		update(&holds)
-		if holds.Node == nil && len(holds.Pods) == 0 {
+		if holds.Node == nil && len(holds.Pods) == 0 && holds.Maintenance == nil {
 			return nil
 		}
 		return holds

@@ -32,6 +32,8 @@ type Node struct {
 	// Wait explains why the desired revision has not been applied.
 	Wait *state.Wait `json:"waits,omitempty"`
 	Held *state.Hold `json:"held,omitempty"`
+	// Maintenance is set from `perch hold --slot` until the node is released and has recovered.
+	Maintenance *state.Maintenance `json:"maintenance,omitempty"`
 	// HeldPods holds the Pod holds, keyed by namespace/name.
 	HeldPods   map[string]state.Hold `json:"heldPods,omitempty"`
 	InProgress *state.Transaction    `json:"inFlight"`
@@ -126,6 +128,7 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n := Node{State: stored.Phase(), Confirmed: stored.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: stored.InProgress,
 		Rejected: convertRejections(stored.Rejected), Deferred: convertRejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
 	n.Facts = stored.Facts
+	n.Maintenance = holds.Maintenance
 	n.Rehearsal = stored.Rehearsal
 	if last != nil {
 		n.Newest = last.Newest
@@ -182,10 +185,14 @@ func (n Node) hasWaitEnded(waits *state.Wait) bool {
 // count.
 func (n Node) IsChanging() bool { return n.InProgress != nil && n.InProgress.Problem() == "" }
 
-// IsIdle reports whether the node has no unfinished change, meaning that it is not changing, degraded or interrupted.
+// IsIdle reports whether the node needs no rollout slot, meaning that it is not changing, degraded, interrupted or in maintenance.
 func (n Node) IsIdle() bool {
-	return n.InProgress == nil && (n.LastSync == nil || n.LastSync.Outcome != lifecycle.Interrupted)
+	isInterrupted := n.LastSync != nil && n.LastSync.Outcome == lifecycle.Interrupted
+	return n.InProgress == nil && !isInterrupted && !n.HasMaintenanceSlot()
 }
+
+// HasMaintenanceSlot reports whether the node keeps a rollout slot for a maintenance.
+func (n Node) HasMaintenanceSlot() bool { return n.Maintenance != nil && n.Maintenance.HasSlot }
 
 // NeedsFix reports whether the newest commit was refused or has failed, which requires an operator to intervene.
 func (n Node) NeedsFix() bool {

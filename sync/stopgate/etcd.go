@@ -24,6 +24,8 @@ type Etcd struct {
 	CheckRestart func(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error)
 	// TimeSliceDelay returns the time until the member's next time slice, during which no other member is stopped.
 	TimeSliceDelay func(ctx context.Context, member *corev1.Pod) time.Duration
+	// CheckJoined returns an error unless a member is part of a quorum.
+	CheckJoined func(ctx context.Context, member *corev1.Pod) error
 	// TransferLeadership, if not nil, makes another member the leader.
 	TransferLeadership func(ctx context.Context, old, next *corev1.Pod) (successor string, err error)
 }

@@ -13,28 +13,31 @@ const restartRetryInterval = 10 * time.Second
 // IsRestart reports whether a slot is held for a restart, which has no commit.
 func (s Slot) IsRestart() bool { return s.Holder != "" && s.Commit == "" }
 
-// DecideRestart returns the slot in which a node may restart its Pods, or a *RetryAfterError. Blocked commits and earlier
+// DecideRestart returns the slot in which a node may restart its Pods or enter a maintenance, or a *RetryAfterError. Blocked commits and earlier
 // groups are irrelevant, because the node keeps its revision. The request has no commit. The fleet must hold the slots of
 // all groups and the node's own group, and holders must hold the Nodes of all slot holders.
 func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 	group := w.Place.Group.Name
 	if pause, isPaused := f.Control.findPause(group); isPaused {
-		return Slot{}, newRestartWaitError("the rollout was paused %s; run `perch fleet resume` to continue", pause)
+		return Slot{}, w.newRestartWaitError("the rollout was paused %s; run `perch fleet resume` to continue", pause)
 	}
 	for _, slot := range f.Slots {
 		holder := findNode(slot.Holder, holders)
 		switch {
 		case holder == nil || holder.Name == w.Node:
+		case slot.Maintenance != nil && w.ChangesEtcd && slot.ChangesEtcd:
+			return Slot{}, w.newRestartWaitError("node %s is in maintenance %s", holder.Name, slot.Maintenance)
+		case slot.Maintenance != nil: // Such a node is expected to be down, and counts against its own group.
 		case slot.IsRestart() && (holder.Outcome == lifecycle.Degraded || !holder.Ready):
-			return Slot{}, newRestartWaitError("node %s has not recovered from its own restart; repair it, or see `perch fleet unlock --help`", holder.Name)
+			return Slot{}, w.newRestartWaitError("node %s has not recovered from its own restart; repair it, or see `perch fleet unlock --help`", holder.Name)
 		case w.ChangesEtcd && slot.ChangesEtcd:
-			return Slot{}, newRestartWaitError("node %s is changing or restarting its etcd member", holder.Name)
+			return Slot{}, w.newRestartWaitError("node %s is changing or restarting its etcd member", holder.Name)
 		}
 	}
 	members := f.Groups[group].Members
 	self := findNode(w.Node, members)
 	if self == nil {
-		return Slot{}, newRestartWaitError("Node %s does not exist, or does not have this agent's status yet", w.Node)
+		return Slot{}, w.newRestartWaitError("Node %s does not exist, or does not have this agent's status yet", w.Node)
 	}
 	queue := &slotQueue{
 		queueKey:         queueKey{group: group, maxUnavailable: w.Place.Group.Most(len(members))},
@@ -48,7 +51,7 @@ func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 	unavailable := queue.findUnavailable(self)
 	free := queue.availableSlots()
 	if len(unavailable.names) >= queue.maxUnavailable || len(free) == 0 {
-		return Slot{}, newRestartWaitError("%s, and maxUnavailable of group %q is %d", unavailable.description, group, queue.maxUnavailable)
+		return Slot{}, w.newRestartWaitError("%s, and maxUnavailable of group %q is %d", unavailable.description, group, queue.maxUnavailable)
 	}
 	return free[0], nil
 }
@@ -62,6 +65,14 @@ func (c Control) findPause(group string) (OperatorAction, bool) {
 	return pause, isPaused
 }
 
-func newRestartWaitError(format string, args ...any) error {
-	return &RetryAfterError{After: restartRetryInterval, Reason: "the restart is waiting for a rollout slot: " + fmt.Sprintf(format, args...)}
+// RestartSubject names, in a message, what a request without a commit is for.
+func (w Request) RestartSubject() string {
+	if w.Maintenance != nil {
+		return "the maintenance"
+	}
+	return "the restart"
+}
+
+func (w Request) newRestartWaitError(format string, args ...any) error {
+	return &RetryAfterError{After: restartRetryInterval, Reason: w.RestartSubject() + " is waiting for a rollout slot: " + fmt.Sprintf(format, args...)}
 }

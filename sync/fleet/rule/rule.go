@@ -39,6 +39,9 @@ type Request struct {
 	// HasOwnRoute is true if an agent that does not plan routes would take other steps than the node.
 	HasOwnRoute bool
 
+	// Maintenance is set if the node is entering a maintenance, or has not returned from one.
+	Maintenance *OperatorAction
+
 	// HasRegression is true if the node's own revision is suspect. It then ignores the regressions of other nodes, since two
 	// failing nodes would otherwise hold back each other's fix.
 	HasRegression bool
@@ -138,6 +141,8 @@ type Slot struct {
 	ChangesEtcd bool
 	// IsRetry is true if the holder is retrying a commit that it had rolled back.
 	IsRetry bool
+	// Maintenance is set if the holder is in maintenance. Released agents ignore it.
+	Maintenance *OperatorAction
 	// Blocked lists the blocks of the slot's holders, newest first. They apply if those Nodes have been deleted.
 	Blocked []NodeBlock
 	// ResourceVersion is the Lease's resource version, which an update must match.

@@ -160,6 +160,8 @@ func (l *slotQueue) describeUnavailable(names []string) string {
 // to do about it.
 func (l *slotQueue) describeStuckHolder(slot Slot) string {
 	switch node := findNode(slot.Holder, l.Members); {
+	case slot.Maintenance != nil:
+		return " for a maintenance " + slot.Maintenance.String()
 	case node == nil:
 		return ""
 	case !node.Ready:

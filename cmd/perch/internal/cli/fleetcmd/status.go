@@ -46,7 +46,8 @@ func newStatusCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
   WAITING  what it is waiting for
 
 The output also lists problems that need an operator, and the reason why each node
-is waiting, as it appears in that node's log.
+is waiting, as it appears in that node's log. If a kubelet has another version than
+the control plane, it lists all kubelets by version, including those without perch.
 
 This command only reads Nodes and Leases.`,
 		Example: `  perch fleet status
@@ -63,7 +64,7 @@ This command only reads Nodes and Leases.`,
 			if watch {
 				return cli.WrapFailure(watchFleet(o, cmd, c))
 			}
-			f, err := fleet.Inspect(cmd.Context(), c)
+			f, err := fleet.InspectWithKubelets(cmd.Context(), c)
 			if err != nil {
 				return wrapClusterError(c, err)
 			}
@@ -108,7 +109,7 @@ func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
 
 // renderFrame reads the fleet and returns one update for --watch. Text is truncated to the terminal size of out.
 func renderFrame(ctx context.Context, o *cli.Options, c fleet.Config, out io.Writer) (string, error) {
-	f, err := fleet.Inspect(ctx, c)
+	f, err := fleet.InspectWithKubelets(ctx, c)
 	if err != nil {
 		return "", err
 	}
@@ -137,6 +138,13 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	if s.Kubernetes != nil {
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
 	}
+	for _, kubelets := range s.Kubelets {
+		text, color := kubelets.Version+" on "+formatNodeNames(kubelets.Nodes), terminal.NoColor
+		if kubelets.BlocksNextMinor {
+			text, color = text+"; upgrade these before the next minor version of the control plane", colors.Yellow
+		}
+		printField("Kubelets", text, color)
+	}
 	if s.Backups != nil {
 		printField("Backups", explain.DescribeBackups(s.Backups.BackupTimes, s.Time), terminal.NoColor)
 	}
@@ -152,6 +160,11 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		}
 		if g.PausedInFleetFile {
 			printField("Paused", "group "+g.Name+", in the fleet file (pause: true)", colors.Yellow)
+		}
+		for _, n := range g.Nodes {
+			if n.Slot != nil && n.Slot.Maintenance != nil {
+				printField("Maintenance", "node "+n.Name+", "+n.Slot.Maintenance.String(), colors.Yellow)
+			}
 		}
 	}
 	for _, c := range s.Blocked {
@@ -187,18 +200,24 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 
 // listWarnings returns each warning after the nodes that have it. Both are limited, so that a large fleet's nodes stay in view.
 func (s Status) listWarnings() (lines []string) {
-	const maxWarnings, maxNodes = 20, 3
+	const maxWarnings = 20
 	for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings)] {
-		nodes := strings.Join(warning.Nodes[:min(len(warning.Nodes), maxNodes)], ", ")
-		if more := len(warning.Nodes) - maxNodes; more > 0 {
-			nodes += fmt.Sprintf(" and %d more", more)
-		}
-		lines = append(lines, nodes+": "+warning.Message)
+		lines = append(lines, formatNodeNames(warning.Nodes)+": "+warning.Message)
 	}
 	if more := len(s.Warnings) - maxWarnings; more > 0 {
 		lines = append(lines, fmt.Sprintf("%d more; run `perch fleet status -o json`", more))
 	}
 	return lines
+}
+
+// formatNodeNames names the first few nodes, and counts the others.
+func formatNodeNames(nodes []string) string {
+	const maxNodes = 3
+	text := strings.Join(nodes[:min(len(nodes), maxNodes)], ", ")
+	if more := len(nodes) - maxNodes; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
 }
 
 func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorizer) {

@@ -100,6 +100,11 @@ func runAndPrintOperation(o *cli.Options, cmd *cobra.Command, op operation) erro
 	if err != nil {
 		return err
 	}
+	return printOperation(o, cmd, c, op)
+}
+
+// printOperation is like runAndPrintOperation for a configuration that is loaded already.
+func printOperation(o *cli.Options, cmd *cobra.Command, c config.AgentConfiguration, op operation) error {
 	result, err := runOperation(cmd, c, op)
 	if err != nil {
 		return err

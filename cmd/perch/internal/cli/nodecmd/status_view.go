@@ -53,6 +53,7 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 		v.PrintField("Kubernetes", v.Kubernetes.String())
 	}
 	v.printHolds()
+	v.printMaintenance()
 	v.printWaitReason()
 	v.printPendingRestart()
 	v.printChange()

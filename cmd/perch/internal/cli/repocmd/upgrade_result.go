@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
@@ -104,6 +105,7 @@ func printKubeadmCommands(w *terminal.Writer, indent string, part upgrade.Kubead
 	if part.Apply == "" {
 		w.Printf("%s# Do not run \"upgrade apply\" of kubeadm %s, which would replace the manifests.\n", indent, part.Version)
 	} else {
+		w.Printf("%s# Caution: %s.\n", indent, controlplane.KubeProxyCaution)
 		w.Printf("%s%s    # on one control-plane node\n", indent, part.Apply)
 	}
 	w.Printf("%s%s    # on each node, with its new kubelet\n", indent, part.Node)

@@ -41,6 +41,9 @@ func (h handler) commands() map[string]commandFunc {
 	return map[string]commandFunc{
 		"/v1/hold":    func(n control.Node, req Request) (control.CommandResult, error) { return n.Hold(req.Pod, req.Reason) },
 		"/v1/release": func(n control.Node, req Request) (control.CommandResult, error) { return n.Release(req.Pod) },
+		"/v1/release-maintenance": func(n control.Node, req Request) (control.CommandResult, error) {
+			return n.ReleaseMaintenance(req.Reason)
+		},
 		"/v1/rollback": func(n control.Node, req Request) (control.CommandResult, error) {
 			return n.Rollback(req.To, req.Reason, req.Overrides)
 		},
@@ -66,16 +69,10 @@ func (h handler) newCommandHandler(run commandFunc) http.Handler {
 		if !ok {
 			return
 		}
-		var request Request
-		decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes))
-		decoder.DisallowUnknownFields()
-		// The body is optional, so io.EOF is not an error.
-		if err := decoder.Decode(&request); err != nil && !errors.Is(err, io.EOF) {
-			writeJSON(w, http.StatusBadRequest, errorResponse{fmt.Sprintf("invalid request body: %v", err)})
+		node, request, ok := h.readRequest(w, r)
+		if !ok {
 			return
 		}
-		node := h.Node
-		node.Operator = sanitize.Text(r.Header.Get(operatorHeader), 64)
 		result, err := run(node, request)
 		switch {
 		case errors.As(err, new(*control.ConflictError)):
@@ -101,4 +98,18 @@ func (h handler) newCommandHandler(run commandFunc) http.Handler {
 		}
 		writeJSON(w, http.StatusOK, response)
 	})
+}
+
+// readRequest returns the node with the operator's name, and the body. If that is invalid, it writes an error response and returns false.
+func (h handler) readRequest(w http.ResponseWriter, r *http.Request) (node control.Node, request Request, ok bool) {
+	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes))
+	decoder.DisallowUnknownFields()
+	// The body is optional, so io.EOF is not an error.
+	if err := decoder.Decode(&request); err != nil && !errors.Is(err, io.EOF) {
+		writeJSON(w, http.StatusBadRequest, errorResponse{fmt.Sprintf("invalid request body: %v", err)})
+		return node, request, false
+	}
+	node = h.Node
+	node.Operator = sanitize.Text(r.Header.Get(operatorHeader), 64)
+	return node, request, true
 }

@@ -96,6 +96,12 @@ func (c *Client) Get(ctx context.Context, resource string, out any) error {
 	return c.doJSON(ctx, http.MethodGet, "/v1/"+resource, nil, false, out)
 }
 
+// IsListening reports whether an agent has the socket open, even if it does not respond.
+func (c *Client) IsListening(ctx context.Context) bool {
+	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "unix", c.path)
+	return err == nil && conn.Close() == nil
+}
+
 // Watch calls onStatus for each status update until ctx is canceled, the agent stops or onStatus returns an error.
 func (c *Client) Watch(ctx context.Context, onStatus func(json.RawMessage) error) error {
 	response, err := c.sendRequest(ctx, http.MethodGet, "/v1/status?watch=true", nil)

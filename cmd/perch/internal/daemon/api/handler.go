@@ -27,6 +27,7 @@ func newHandler(o Options) http.Handler {
 	h := handler{o}
 	mux := http.NewServeMux()
 	mux.Handle("/v1/sync", requireMethod(http.MethodPost, http.HandlerFunc(h.serveSync)))
+	mux.Handle("/v1/maintenance", requireMethod(http.MethodPost, http.HandlerFunc(h.serveMaintenance)))
 	mux.Handle("/v1/status", requireMethod(http.MethodGet, http.HandlerFunc(h.serveStatus)))
 	mux.Handle("/v1/history", requireMethod(http.MethodGet, http.HandlerFunc(h.serveHistory)))
 	for path, command := range h.commands() {

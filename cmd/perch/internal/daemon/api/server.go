@@ -57,6 +57,8 @@ type Options struct {
 	Node control.Node
 	// RecheckHolds makes a sync in progress reload the holds.
 	RecheckHolds func()
+	// AwaitMaintenance is agent.Requests.AwaitMaintenance.
+	AwaitMaintenance func(ctx context.Context, request control.MaintenanceRequest, wake func(), onWait func(reason string)) (control.CommandResult, error)
 	// SkipSlot lets the next sync proceed without a rollout slot.
 	SkipSlot func()
 	// RepairDrift lets the next sync revert manual edits.

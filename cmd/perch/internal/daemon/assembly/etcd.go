@@ -38,6 +38,14 @@ func (n *Node) wireEtcd(r *rollout.Dependencies, members *etcd.Client) {
 			n.heartbeat()
 			return members.CheckRestart(ctx, old, next)
 		},
+		CheckJoined: func(ctx context.Context, member *corev1.Pod) error {
+			n.heartbeat()
+			status, err := members.Status(ctx, member)
+			if err == nil && !status.HasQuorum {
+				return errors.New("it cannot reach a quorum; see `perch etcd status`")
+			}
+			return err
+		},
 		TransferLeadership: func(ctx context.Context, old, next *corev1.Pod) (string, error) {
 			n.heartbeat()
 			return members.TransferLeadership(ctx, old, next)

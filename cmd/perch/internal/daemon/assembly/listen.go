@@ -60,17 +60,18 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 		}
 	})
 	socket, err := api.Listen(api.Options{
-		Path:         c.Socket,
-		RequestSync:  requestSync,
-		Syncs:        syncs,
-		Metrics:      m.Handler(),
-		Ready:        m.ReadinessHandler(),
-		Log:          log,
-		Node:         NewControlNode(c),
-		RecheckHolds: n.Agent.Requests.RecheckHolds,
-		RetryImages:  n.Agent.Requests.RetryImages,
-		SkipSlot:     n.Agent.Requests.SkipSlot,
-		RepairDrift:  n.Agent.Requests.ForceDriftRepair,
+		Path:             c.Socket,
+		RequestSync:      requestSync,
+		Syncs:            syncs,
+		Metrics:          m.Handler(),
+		Ready:            m.ReadinessHandler(),
+		Log:              log,
+		Node:             NewControlNode(c),
+		RecheckHolds:     n.Agent.Requests.RecheckHolds,
+		AwaitMaintenance: n.Agent.Requests.AwaitMaintenance,
+		RetryImages:      n.Agent.Requests.RetryImages,
+		SkipSlot:         n.Agent.Requests.SkipSlot,
+		RepairDrift:      n.Agent.Requests.ForceDriftRepair,
 		Status: func(ctx context.Context) (any, error) {
 			now, err := ReadStatus(ctx, c, n.Report)
 			now.AgentRunning = true

@@ -27,6 +27,7 @@ func NewReport(f fleet.Fleet) Report {
 		r.Groups = append(r.Groups, g)
 	}
 	r.Kubernetes = findNewestKubernetes(f.Members)
+	r.Kubelets = groupKubelets(f.Kubelets, r.Kubernetes)
 	r.Warnings = mergeWarnings(f.Members)
 	r.UpgradeWarnings = mergeUpgradeWarnings(f.Members)
 	r.Backups = mergeBackups(f.Members)
@@ -99,7 +100,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 		History:      m.History,
 	}
 	if slot != nil {
-		n.Slot = &HeldSlot{Name: slot.Name, Commit: slot.Commit, Since: slot.Since}
+		n.Slot = &HeldSlot{Name: slot.Name, Commit: slot.Commit, Since: slot.Since, Maintenance: slot.Maintenance}
 	}
 	if !v.isUpdated(m) && !hasAcquiredSlot {
 		n.Reason = v.explainWait(m)

@@ -72,6 +72,9 @@ func (v *view) describeSlotHolders() []string {
 	slots := v.listHeldSlots()
 	for _, slot := range slots[:min(len(slots), maxListedNodes)] {
 		text := "node " + slot.Holder + " holds a rollout slot"
+		if slot.Maintenance != nil {
+			text = "node " + slot.Holder + " is in maintenance"
+		}
 		if !slot.Since.IsZero() {
 			text += " (for " + duration.HumanDuration(v.Time.Sub(slot.Since)) + ")"
 		}
@@ -110,6 +113,10 @@ func (v *view) listNodeProblems(n Node) []string {
 		problems = append(problems, fmt.Sprintf("node %s is degraded and keeps its rollout slot until it is healthy: %s", n.Name, n.Message))
 	case n.Outcome == lifecycle.Degraded:
 		problems = append(problems, fmt.Sprintf("node %s is degraded: %s", n.Name, n.Message))
+	case n.Slot != nil && n.Slot.Maintenance != nil && (rule.Slot{Since: n.Slot.Since}).IsOverdue(v.Time):
+		problems = append(problems, fmt.Sprintf("node %s has been in maintenance for %s, and other nodes may be waiting; run `perch release` there, "+
+			"or see `perch fleet unlock --help`", n.Name, duration.HumanDuration(v.Time.Sub(n.Slot.Since))))
+	case n.Slot != nil && n.Slot.Maintenance != nil: // The node is expected to be down.
 	case !n.Ready && n.Slot != nil:
 		problems = append(problems, fmt.Sprintf("node %s holds slot %s and is not ready", n.Name, n.Slot.Name))
 	case !n.Ready:

@@ -33,6 +33,8 @@ type Report struct {
 	Done bool `json:"done"`
 	// Kubernetes is the version of the API server that has advanced furthest, and whether its upgrade is reversible.
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
+	// Kubelets is set by `perch fleet status` if a kubelet has another version than the control plane.
+	Kubelets []Kubelets `json:"kubelets,omitempty"`
 	// Warnings lists the warnings of all nodes.
 	Warnings []Warning `json:"warnings,omitempty"`
 	// UpgradeWarnings lists the nodes' warnings about upgrades by other tools, and about kubeadm's recorded version.
@@ -139,6 +141,8 @@ type HeldSlot struct {
 	// Commit is the commit for which the slot was acquired.
 	Commit string    `json:"commit,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
+	// Maintenance is set if an operator has taken the node out with `perch hold --slot`.
+	Maintenance *rule.OperatorAction `json:"maintenance,omitempty"`
 }
 
 // BlockedCommit is a commit that a node has blocked, or that is suspect because of a regression.
