@@ -132,6 +132,10 @@ func simulatorShards() []Shard {
 		Name: "simulate-maintenance", tests: []string{"TestFleet_MaintainsEtcdBesideChanges"},
 		full:  variant{args: today(0) + "-simulate.maintenance=300"},
 		smoke: variant{args: "-simulate.maintenance=10"},
+	}, Shard{
+		Name: "simulate-reboots", tests: []string{"TestFleet_TakesNodesOutInTurn"},
+		full:  variant{args: today(0) + "-simulate.reboots=4000"},
+		smoke: variant{args: "-simulate.reboots=10"},
 	})
 	return withDefaults(Shard{module: ".", packages: []string{"cmd/perch/internal/simulator"}}, shards...)
 }
