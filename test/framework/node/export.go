@@ -28,3 +28,8 @@ func ExportStandalone(ctx context.Context, dir string) error {
 	})
 	return errors.Join(err, archive.Close())
 }
+
+// EnterCommand returns the start of a command line that runs a program in the node's namespaces.
+func (n *Node) EnterCommand() string {
+	return "nsenter --mount=" + n.keeper.namespace("mnt") + " --net=" + n.keeper.namespace("net") + " --"
+}

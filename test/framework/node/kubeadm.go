@@ -112,6 +112,12 @@ func (n *Node) Kubeadm36(ctx context.Context) error {
 
 // StartControlPlane36 is the part of Kubeadm36 that every member of a cluster needs. The members must call it concurrently.
 func (n *Node) StartControlPlane36(ctx context.Context) error {
+	return n.StartEditedControlPlane36(ctx, kubeadmEtcd6, func(config string) string { return config })
+}
+
+// StartEditedControlPlane36 is like StartControlPlane36 with another image of etcd, and with an edit of kubeadm's configuration. That
+// does not name the image, so kubeadm still upgrades etcd.
+func (n *Node) StartEditedControlPlane36(ctx context.Context, etcdImage string, edit func(config string) string) error {
 	p := n.programs
 	images := append(n.KubeadmEtcds(), Image{Name: "registry.k8s.io/kube-scheduler:" + FormerKubernetes36, Program: p.kube36("kube-scheduler"), As: "kube-scheduler"})
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
@@ -124,7 +130,7 @@ func (n *Node) StartControlPlane36(ctx context.Context) error {
 	if strings.Contains(n.Member().EtcdMembers, ",") {
 		config = strings.Replace(config, "kind: ClusterConfiguration\n", "kind: ClusterConfiguration\n"+kubeadmEtcdCluster, 1)
 	}
-	if err := n.writeTemplate(n.kubeadmConfig(), config); err != nil {
+	if err := n.writeTemplate(n.kubeadmConfig(), edit(config)); err != nil {
 		return err
 	}
 	const kubeletFiles = `cp "$1" "$2" /var/lib/kubelet/
@@ -132,8 +138,17 @@ printf 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nc
 	if _, err := n.Do(ctx, "sh", "-ec", kubeletFiles, "sh", n.KubeletConfig, n.KubeadmFlags, n.CRIEndpoint); err != nil { // where kubeadm upgrade looks for them
 		return err
 	}
+	patches := filepath.Join(n.Dir, "kubeadm-patches")
+	patch := fmt.Appendf(nil, "spec: {containers: [{name: etcd, image: %q}]}", etcdImage)
+	if err := errors.Join(os.MkdirAll(patches, 0o700), os.WriteFile(filepath.Join(patches, "etcd.yaml"), patch, 0o600)); err != nil {
+		return err
+	}
 	for _, phase := range []string{"etcd local", "control-plane all"} {
-		if _, err := n.Do(ctx, append(append([]string{p.kube36("kubeadm"), "init", "phase"}, strings.Fields(phase)...), "--config="+n.kubeadmConfig())...); err != nil {
+		args := append([]string{p.kube36("kubeadm"), "init", "phase"}, strings.Fields(phase)...)
+		if args = append(args, "--config="+n.kubeadmConfig()); etcdImage != kubeadmEtcd6 {
+			args = append(args, "--patches="+patches)
+		}
+		if _, err := n.Do(ctx, args...); err != nil {
 			return err
 		}
 	}

@@ -45,6 +45,17 @@ func fleetShards() []Shard {
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringMinorUpgrade", "adopt")},
 		},
+		Shard{
+			Name: "fleet-playbook", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{"TestPlaybook_UpgradesWithPerch"},
+			full:  variant{nodes: maxNodes, exclusive: true},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithPerch", "adopt", "it_stops_before_kubeadm_installs_kube-proxy")},
+		},
+		Shard{
+			Name: "fleet-playbook-plain", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{"TestPlaybook_UpgradesWithoutPerch"},
+			full:  variant{nodes: maxNodes, exclusive: true},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithoutPerch", "prepare")},
+		},
+		shard("fleet-maintenance", "TestMaintenance_OnThreeNodes/all_nodes_ask_at_once_during_a_rollout", "TestMaintenance_OnThreeNodes"),
 		shard("fleet-clients-failure", "TestClients_DuringNodeFailure/graceful/a_follower_hangs", "TestClients_DuringNodeFailure"),
 		shard("fleet-restart", "TestRestart_OnThreeNodes/perch_restart", "TestRestart_OnThreeNodes"),
 		Shard{

@@ -1,0 +1,25 @@
+# The Kubernetes version of an upgrade, such as v1.37.2.
+maintenance_version: ""
+# perch identifies a maintenance by its reason, so a playbook releases only its own.
+maintenance_reason: "{{ 'upgrade to ' + maintenance_version if maintenance_action == 'upgrade' else 'reboot' }} by Ansible"
+# How long to wait for a node's turn, for its drain, and for its recovery.
+maintenance_timeout_seconds: 3600
+# Further flags for `perch hold --slot`. A cluster without rollout slots, or with two etcd members, needs [--alone].
+maintenance_hold_args: []
+# Further flags for `kubectl drain`, such as [--delete-emptydir-data].
+maintenance_drain_args: []
+
+maintenance_node_name: "{{ ansible_facts.nodename | lower }}"
+maintenance_manifest_dir: /etc/kubernetes/manifests
+# kubectl runs on a control-plane node with this kubeconfig.
+maintenance_kubeconfig: /etc/kubernetes/admin.conf
+
+maintenance_renew_certificates: true
+# The directory of your kubeadm patches on each node. Without it, kubeadm drops them from the kubelet's configuration.
+maintenance_kubeadm_patches: ""
+maintenance_ignored_preflight_errors: []
+
+# You can replace these task files. The first installs maintenance_package, which is kubeadm or kubelet, and starts nothing.
+maintenance_install_tasks: install_package.yaml
+maintenance_restart_kubelet_tasks: restart_kubelet.yaml
+maintenance_reboot_tasks: reboot_machine.yaml

@@ -1,0 +1,3 @@
+- name: Reboot
+  ansible.builtin.reboot:
+    reboot_timeout: "{{ maintenance_timeout_seconds }}"

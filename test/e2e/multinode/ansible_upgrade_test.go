@@ -1,0 +1,201 @@
+//go:build e2efleet
+
+package multinode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/test/framework/cluster"
+	"github.com/perch-gitops/perch/test/framework/node"
+)
+
+// TestPlaybook_UpgradesWithPerch follows the manual from 1.36 to 1.37, with etcd and the kubelets, and with the agent's default timings.
+func TestPlaybook_UpgradesWithPerch(t *testing.T) {
+	ctx := limit(t, 45*time.Minute)
+	w := startKubeadmCluster(ctx, t)
+	w.run("adopt", func(*testing.T) { w.adoptKubeadmCluster(ctx) })
+	a := w.newAnsible(ctx)
+	w.run("it stops before kubeadm installs kube-proxy", func(t *testing.T) {
+		a.editKubeadmConfig(ctx, "proxy: {disabled: true}", "proxy: {disabled: false}")
+		if output, err := a.playUpgrade(ctx, "prepare"); err == nil || !strings.Contains(output, "Set proxy.disabled to true") {
+			t.Errorf("got %v, want a refusal:\n%s", err, output)
+		}
+		a.editKubeadmConfig(ctx, "proxy: {disabled: false}", "proxy: {disabled: true}")
+	})
+	w.run("upgrade", func(t *testing.T) {
+		var total time.Duration
+		result := w.observeClients(ctx, func() {
+			started := time.Now()
+			a.mergeUpgradeSteps(ctx, a.prepareUpgrade(ctx))
+			total = time.Since(started)
+		})
+		if len(result.Failed) > 0 {
+			t.Errorf("%d requests failed during perch's steps, want none", len(result.Failed))
+		}
+		w.Say("the whole upgrade took %.0f s", (total + a.finishUpgrade(ctx)).Seconds())
+		w.wantNoBlame(t)
+	})
+}
+
+// TestPlaybook_UpgradesWithoutPerch measures the baseline, in which kubeadm upgrades the static Pods too.
+func TestPlaybook_UpgradesWithoutPerch(t *testing.T) {
+	ctx := limit(t, 35*time.Minute)
+	w := startKubeadmCluster(ctx, t)
+	a := w.newAnsible(ctx)
+	var took time.Duration
+	w.run("prepare", func(*testing.T) {
+		started := time.Now()
+		a.prepareUpgrade(ctx)
+		took = time.Since(started)
+	})
+	w.run("finish", func(*testing.T) { w.Say("the whole upgrade took %.0f s", (took + a.finishUpgrade(ctx)).Seconds()) })
+}
+
+// gracefulKubeadmSettings gives kubeadm the flags of the graceful component. The nodes have no network for the add-ons.
+const gracefulKubeadmSettings = `kind: ClusterConfiguration
+proxy: {disabled: true}
+dns: {disabled: true}
+apiServer:
+  extraArgs:
+  - {name: shutdown-delay-duration, value: 3s}
+  - {name: shutdown-watch-termination-grace-period, value: 2s}
+  - {name: etcd-servers, value: "https://%s:2379,https://%s:2379,https://%s:2379"}
+`
+
+// startKubeadmCluster returns three nodes as kubeadm 1.36 makes them, with an etcd that is recent enough for 3.7.
+func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
+	t.Helper()
+	balancer, err := os.ReadFile("../../../examples/configmaps/load-balancer/haproxy.cfg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{Kubeadm: true, Kubelet: node.OldKubelet, HAProxy: string(balancer)})}
+	settings := fmt.Sprintf(gracefulKubeadmSettings, w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
+	w.onAllNodes(func(m *cluster.Member) error {
+		return m.StartEditedControlPlane36(ctx, node.Etcd36, func(config string) string {
+			return strings.Replace(config, "kind: ClusterConfiguration\n", settings, 1)
+		})
+	})
+	first := w.Nodes[0]
+	err = errors.Join(w.AwaitWell(ctx), w.MarkControlPlanes(ctx), first.GrantKubeletClient(ctx), first.UploadKubeadmConfig(ctx))
+	if err := errors.Join(err, w.Apply(ctx, []byte(kubeadmAdmins))); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+// kubeadmAdmins is the binding with which kubeadm init authorizes admin.conf.
+const kubeadmAdmins = `apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "kubeadm:cluster-admins"}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "kubeadm:cluster-admins"}]
+`
+
+func (w *world) adoptKubeadmCluster(ctx context.Context) {
+	w.t.Helper()
+	w.git = &cluster.Repository{Repo: gittest.New(w.t)}
+	w.git.URL, _ = w.git.Serve(w.Switch.IP)
+	args := []string{"init", w.git.Dir}
+	for _, m := range w.Nodes {
+		args = append(args, "--from", m.Name+"="+m.StaticPodPath())
+	}
+	if output, err := exec.CommandContext(ctx, perch, args...).CombinedOutput(); err != nil { //nolint:gosec // The arguments are the test's.
+		w.t.Fatalf("perch init: %v\n%s", err, output)
+	}
+	w.commit = w.git.CommitAll("Adopt the control plane")
+	w.schedule = "@every 30s"
+	w.health = "deadline: 5m, soak: 30s"
+	w.adoptWithSlots(ctx, "")
+}
+
+func (a *ansible) editKubeadmConfig(ctx context.Context, from, to string) {
+	a.t.Helper()
+	first := a.Nodes[0]
+	err := first.EditKubeadmConfig(func(text string) string { return strings.Replace(text, from, to, 1) })
+	if err := errors.Join(err, first.UploadKubeadmConfig(ctx)); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+func (a *ansible) playUpgrade(ctx context.Context, part string) (string, error) {
+	return a.play(ctx, "upgrade.yaml", "--tags", part, "-e", "maintenance_version="+node.KubernetesVersion)
+}
+
+// prepareUpgrade returns the arguments of the perch command that the playbook prints, if any.
+func (a *ansible) prepareUpgrade(ctx context.Context) []string {
+	a.t.Helper()
+	output, err := a.playUpgrade(ctx, "prepare")
+	if err != nil {
+		a.t.Fatalf("prepare: %v\n%s", err, output)
+	}
+	return strings.Fields(regexp.MustCompile(`upgrade --to \S+ --etcd [\w.-]+`).FindString(output))
+}
+
+// mergeUpgradeSteps commits all steps at once, because the barriers keep them in order, and waits for the last one.
+func (a *ansible) mergeUpgradeSteps(ctx context.Context, args []string) {
+	a.t.Helper()
+	for {
+		output, err := exec.CommandContext(ctx, perch, append(args, a.git.Dir, "-o", "json")...).Output() //nolint:gosec // The arguments are the test's.
+		var result struct{ Commit string }
+		if err := errors.Join(err, json.Unmarshal(output, &result)); err != nil {
+			a.t.Fatalf("perch %s: %v\n%s", args, err, output)
+		}
+		if result.Commit == "" {
+			break
+		}
+		commit := exec.CommandContext(ctx, "sh", "-c", result.Commit) //nolint:gosec // The user runs this command too.
+		commit.Env = append(os.Environ(), gittest.Env...)
+		if output, err := commit.CombinedOutput(); err != nil {
+			a.t.Fatalf("%s: %v\n%s", result.Commit, err, output)
+		}
+	}
+	a.awaitAll(a.git.Head(), 25*time.Minute)
+	for _, m := range a.Nodes {
+		snapshots, err := filepath.Glob(filepath.Join(m.Agent().State, "etcd", "*"))
+		if err != nil || len(snapshots) < 2 {
+			a.t.Errorf("%s has the snapshots %q, %v; want one from before the upgrade of etcd, and one from before the final step", m.Name, snapshots, err)
+		}
+	}
+}
+
+// finishUpgrade kills the playbook once the first kubelet has restarted, and runs it again. It returns the time of both runs.
+func (a *ansible) finishUpgrade(ctx context.Context) (took time.Duration) {
+	a.t.Helper()
+	firstRun, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	stop := a.serveRestarts(ctx, func(m *cluster.Member) error {
+		defer interrupt()
+		return m.UpgradeKubelet(ctx)
+	})
+	defer stop()
+	a.observeClients(ctx, func() {
+		started := time.Now()
+		if output, err := a.playUpgrade(firstRun, "finish"); firstRun.Err() == nil {
+			a.t.Fatalf("the playbook has restarted no kubelet: %v\n%s", err, output)
+		}
+		if output, err := a.playUpgrade(ctx, "finish"); err != nil {
+			a.t.Fatalf("finish: %v\n%s", err, output)
+		}
+		took = time.Since(started)
+	})
+	(&upgradeWorld{world: a.world}).wantKubernetes37(ctx, "37")
+	versions := a.kubectl(ctx, "get", "nodes", "--output=jsonpath={.items[*].status.nodeInfo.kubeletVersion}")
+	recorded := a.kubectl(ctx, "get", "configmap/kubeadm-config", "--namespace=kube-system", "--output=jsonpath={.data.ClusterConfiguration}")
+	if strings.Count(versions, node.KubernetesVersion) != len(a.Nodes) || !strings.Contains(recorded, "kubernetesVersion: "+node.KubernetesVersion) {
+		a.t.Errorf("got the kubelets %s, and this configuration of kubeadm:\n%s", versions, recorded)
+	}
+	a.wantOnlyCordoned(ctx, "")
+	return took
+}
