@@ -1,6 +1,7 @@
 package temppod
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +16,13 @@ const (
 	killedExitCode = 137
 	// ampleMemoryBytes is more than any component needs without data.
 	ampleMemoryBytes = 1 << 30
+	// runtimeMemoryBytes is more than a container runtime needs to start a program.
+	runtimeMemoryBytes = 32 << 20
 )
+
+// starvedRuntimePattern matches the errors of a runtime that runs out of memory before it has started the program. With cgroup v2,
+// runc may only notice that its own process is gone. See https://github.com/opencontainers/runc/issues/2736.
+var starvedRuntimePattern = regexp.MustCompile(`init-p: (connection reset by peer|broken pipe)|pid from pipe\b.*: EOF|unable to set memory limit`)
 
 // copyMemoryLimit gives a temporary container the memory limit of the real one, and records whether the change lowers it.
 func (pod *Pod) copyMemoryLimit(env Environment, source corev1.Container, container *corev1.Container) {
@@ -48,7 +55,8 @@ func (pod *Pod) findExceededLimit(s Step, exit kubelet.Exit) string {
 	// A runtime can miss the kernel's notification, and then reports only the signal. The kubelet sends that at the deadline.
 	isEarly := time.Since(pod.startedAt) < time.Duration(*pod.Object.Spec.ActiveDeadlineSeconds)*time.Second
 	isLikely := exit.Code == killedExitCode && isEarly && limit.Value() < ampleMemoryBytes
-	wasKilled := exit.Reason == "OOMKilled" || strings.Contains(exit.Message, "OOM-killed") || isLikely
+	isStarved := starvedRuntimePattern.MatchString(exit.Message) && limit.Value() < runtimeMemoryBytes
+	wasKilled := exit.Reason == "OOMKilled" || strings.Contains(exit.Message, "OOM-killed") || isLikely || isStarved
 	if !wasKilled || !slices.Contains(pod.loweredLimits, limit.Value()) {
 		return ""
 	}

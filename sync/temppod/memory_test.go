@@ -1,0 +1,32 @@
+package temppod
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/sync/kubelet"
+)
+
+func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
+	const starved = "runc create failed: unable to start container process: waiting for init preliminary setup: read init-p: connection reset by peer"
+	for name, tt := range map[string]struct {
+		limit   int64
+		message string
+		want    string
+	}{
+		"a tiny limit":              {8 << 20, starved, "8Mi"},
+		"a limit that is enough":    {256 << 20, starved, ""},
+		"another error of starting": {8 << 20, `runc create failed: exec: "etcd": executable file not found in $PATH`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pod := &Pod{loweredLimits: []int64{tt.limit}, Object: &corev1.Pod{Spec: corev1.PodSpec{
+				ActiveDeadlineSeconds: new(int64(60)),
+				Containers:            []corev1.Container{{Name: "etcd", Resources: LimitMemory(tt.limit)}},
+			}}}
+			if got := pod.findExceededLimit(Step{Container: "etcd"}, kubelet.Exit{Code: 128, Reason: "StartError", Message: tt.message}); got != tt.want {
+				t.Errorf("got the limit %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
