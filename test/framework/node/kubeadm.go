@@ -130,6 +130,14 @@ func (n *Node) StartEditedControlPlane36(ctx context.Context, etcdImage string, 
 	if strings.Contains(n.Member().EtcdMembers, ",") {
 		config = strings.Replace(config, "kind: ClusterConfiguration\n", "kind: ClusterConfiguration\n"+kubeadmEtcdCluster, 1)
 	}
+	if etcdImage != kubeadmEtcd6 {
+		patches := filepath.Join(n.Dir, "kubeadm-patches")
+		patch := fmt.Appendf(nil, "spec: {containers: [{name: etcd, image: %q}]}", etcdImage)
+		if err := errors.Join(os.MkdirAll(patches, 0o700), os.WriteFile(filepath.Join(patches, "etcd.yaml"), patch, 0o600)); err != nil {
+			return err
+		}
+		config = strings.Replace(config, "kind: InitConfiguration\n", "kind: InitConfiguration\npatches: {directory: "+patches+"}\n", 1)
+	}
 	if err := n.writeTemplate(n.kubeadmConfig(), edit(config)); err != nil {
 		return err
 	}
@@ -138,17 +146,9 @@ printf 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nc
 	if _, err := n.Do(ctx, "sh", "-ec", kubeletFiles, "sh", n.KubeletConfig, n.KubeadmFlags, n.CRIEndpoint); err != nil { // where kubeadm upgrade looks for them
 		return err
 	}
-	patches := filepath.Join(n.Dir, "kubeadm-patches")
-	patch := fmt.Appendf(nil, "spec: {containers: [{name: etcd, image: %q}]}", etcdImage)
-	if err := errors.Join(os.MkdirAll(patches, 0o700), os.WriteFile(filepath.Join(patches, "etcd.yaml"), patch, 0o600)); err != nil {
-		return err
-	}
 	for _, phase := range []string{"etcd local", "control-plane all"} {
 		args := append([]string{p.kube36("kubeadm"), "init", "phase"}, strings.Fields(phase)...)
-		if args = append(args, "--config="+n.kubeadmConfig()); etcdImage != kubeadmEtcd6 {
-			args = append(args, "--patches="+patches)
-		}
-		if _, err := n.Do(ctx, args...); err != nil {
+		if _, err := n.Do(ctx, append(args, "--config="+n.kubeadmConfig())...); err != nil {
 			return err
 		}
 	}
