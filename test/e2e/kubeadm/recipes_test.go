@@ -30,7 +30,7 @@ func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 	u.git.Edit("base/kube-controller-manager.yaml", "--controllers=*,", "--controllers=*,-daemonset-controller,")
 	u.enableEncryptionAndAudit()
 	u.protectAgainstPlainKubeadm()
-	blocks := u.blocks("sh", "upgrade.md", "Upgrade a kubeadm cluster", 7)
+	blocks := u.blocks("sh", "upgrade.md", "Upgrade by hand", 7)
 	if testing.Short() {
 		return // The smoke size ends before the upgrade.
 	}

@@ -47,7 +47,7 @@ var toured = map[string]map[string]string{
 		"Join a control-plane node": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
 		"Plain kubeadm":             "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
 	},
-	"docs/upgrade.md":  {"Upgrade a kubeadm cluster": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
+	"docs/upgrade.md":  {"Upgrade by hand": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
 	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
 		"Move etcd's data":      "TestEtcdData_SurvivesOneLineChanges",
