@@ -6,6 +6,7 @@
 - name: Inspect the nodes
   hosts: all
   become: true
+  gather_subset: [min]
   any_errors_fatal: true
   tasks:
     - name: Require one part

@@ -23,6 +23,14 @@ import (
 const restartTasks = `- ansible.builtin.shell: touch {{ request }}; while [ -e {{ request }} ]; do sleep 0.2; done
 `
 
+// ansibleConfig keeps Ansible from taking CPU time from the nodes while it waits.
+const ansibleConfig = `[defaults]
+display_skipped_hosts = false
+internal_poll_interval = 0.02
+[connection]
+pipelining = true
+`
+
 // ansible runs the example playbooks. It reaches a node through a Python interpreter in that node's namespaces.
 type ansible struct {
 	*world
@@ -34,7 +42,8 @@ func (w *world) newAnsible(ctx context.Context) *ansible {
 	w.t.Helper()
 	a := &ansible{world: w, dir: w.t.TempDir()}
 	kubectl, err := built.Kubectl()
-	err = errors.Join(err, a.write("restart.yaml", restartTasks), a.write("install.yaml", "- ansible.builtin.command: kubeadm version\n"))
+	err = errors.Join(err, a.write("ansible.cfg", ansibleConfig), a.write("restart.yaml", restartTasks))
+	err = errors.Join(err, a.write("install.yaml", "- ansible.builtin.command: kubeadm version\n"))
 	hosts := map[string]any{}
 	for _, m := range w.Nodes {
 		bin := filepath.Join(a.dir, m.Name)
@@ -93,8 +102,7 @@ func (a *ansible) serveRestarts(ctx context.Context, restart func(*cluster.Membe
 func (a *ansible) play(ctx context.Context, playbook string, args ...string) (string, error) {
 	command := exec.CommandContext(ctx, "ansible-playbook", append([]string{"-i", filepath.Join(a.dir, "inventory.json"), playbook}, args...)...) //nolint:gosec // The arguments are the test's.
 	command.Dir = "../../../examples/ansible"
-	command.Env = append(os.Environ(), "LC_ALL=C.UTF-8", "ANSIBLE_GATHER_SUBSET=min", "ANSIBLE_PIPELINING=1", "ANSIBLE_DISPLAY_SKIPPED_HOSTS=0",
-		"ANSIBLE_HOME="+filepath.Join(a.dir, "home"))
+	command.Env = append(os.Environ(), "LC_ALL=C.UTF-8", "ANSIBLE_CONFIG="+filepath.Join(a.dir, "ansible.cfg"), "ANSIBLE_HOME="+filepath.Join(a.dir, "home"))
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
 	started := time.Now()

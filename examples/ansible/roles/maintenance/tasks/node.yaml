@@ -34,7 +34,8 @@
   ansible.builtin.import_tasks: hold.yaml
 
 - name: Restart the kubelet or the machine
-  ansible.builtin.include_tasks: "{{ maintenance_restart_kubelet_tasks if maintenance_action == 'upgrade' else maintenance_reboot_tasks }}"
+  ansible.builtin.include_tasks:
+    file: "{{ maintenance_restart_kubelet_tasks if maintenance_action == 'upgrade' else maintenance_reboot_tasks }}"
 
 - name: Read the ID of this boot
   ansible.builtin.slurp:
