@@ -16,7 +16,7 @@ export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
 export PERCH := $(CURDIR)/bin/perch
 
 .DEFAULT_GOAL := help
-.PHONY: help release release-check suites shard-names vulncheck build test test-product test-program test-parity simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
+.PHONY: help release repositories release-check suites shard-names vulncheck build test test-product test-program test-parity simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -67,7 +67,7 @@ e2e-kubeadm: needs-e2e build ## Test kubeadm upgrade and join on Kubernetes 1.36
 	$(shards) 'kubeadm-*'
 
 e2e-package: needs-package ## Test the packages from install to purge on Debian with a real kubelet (requires root, debootstrap and systemd-nspawn)
-	$(shards) package-install package-setup package-provisioning
+	$(shards) package-install package-setup package-provisioning package-repositories
 
 crash: ## Inject a kill, an error and a power loss at every system call that modifies the disk (Linux amd64, ptrace)
 	$(shards) -v 'crash-*'
@@ -133,6 +133,11 @@ packages: ## Build reproducible deb and rpm packages for amd64 and arm64 into di
 release: needs-release ## Build the files of a release into dist/, reproducibly (requires VERSION=vX.Y.Z and a clean working tree)
 	rm -rf dist
 	packaging/release.sh '$(VERSION)' dist
+
+RELEASES ?= dist
+repositories: needs-repositories ## Sign the releases in the directories RELEASES with the GnuPG key KEY, into apt and dnf repositories in dist/repositories/
+	rm -rf dist/repositories
+	packaging/repositories.sh '$(KEY)' dist/repositories $(RELEASES)
 
 packages-check: packages ## Check the packages' reproducibility and contents, and run lintian and rpmlint (requires Debian and root)
 	packaging/check.sh dist

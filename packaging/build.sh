@@ -15,6 +15,11 @@ SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || 
 VERSION=$(packaging/version.sh "$described")
 export SOURCE_DATE_EPOCH VERSION
 
+# An untagged build is numbered by its count of commits, which is too low in a shallow clone.
+if [[ $described == *-dev.* && -e .git && $(git rev-parse --is-shallow-repository) == true ]]; then
+  echo "warning: this clone is shallow, so version $VERSION sorts below earlier builds and will not upgrade them; run: git fetch --unshallow" >&2
+fi
+
 # Keep the build path out of the binary and out of the tools, whose hash is recorded in the SBOM.
 export CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false -buildvcs=false -mod=readonly"
 ldflags="-s -w -X main.version=$described -X main.commit=$commit"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes sure that a machine has what a part of the tests needs, before anything is compiled. As root on Debian it installs what is missing, and says so.
-# Usage: needs.sh demo|test|e2e|package|ci|lint|release|podman|vm   Each part up to ci includes the ones before it.
+# Usage: needs.sh demo|test|e2e|package|ci|lint|release|repositories|podman|vm   Each part up to ci includes the ones before it.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin # where sshd is, whoever asks
 
@@ -9,21 +9,22 @@ declare -A needs=(
   [demo]='git make=make'
   [test]='sshd=openssh-server ssh=openssh-client gpg=gnupg curl gh openssl prometheus promtool=prometheus prometheus-node-exporter man=man-db'
   [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age zstd strace'
-  [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools'
+  [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools apt-ftparchive=apt-utils createrepo_c=createrepo-c dnf ansible-playbook=ansible-core'
   [ci]='gcc lintian rpmlint cpio shellcheck ansible-lint'
   [podman]='podman runc'
   [vm]='debootstrap qemu-system-x86_64=qemu-system-x86 qemu-img=qemu-utils mke2fs=e2fsprogs ssh-keygen=openssh-client'
   [lint]='git shellcheck ansible-lint'
   [release]='git dpkg-deb=dpkg mksquashfs=squashfs-tools'
+  [repositories]='gpg=gnupg dpkg-deb=dpkg apt-ftparchive=apt-utils rpmsign=rpm createrepo_c=createrepo-c'
 )
 parts=(demo test e2e package ci)
 
 if [ $# != 1 ] || [ -z "${needs[$1]:-}" ]; then
-  echo "usage: needs.sh ${parts[*]} lint release podman vm" >&2
+  echo "usage: needs.sh ${parts[*]} lint release repositories podman vm" >&2
   exit 2
 fi
 case $1 in
-  lint | release | podman | vm) parts=("$1") ;;
+  lint | release | repositories | podman | vm) parts=("$1") ;;
   e2e | package) [ "$(id -u)" = 0 ] || { echo 'these tests start a kubelet and a container runtime: run them as root' >&2; exit 1; } ;;
 esac
 missing=()

@@ -48,6 +48,32 @@ func TestDescribeScript_NamesEveryTree(t *testing.T) {
 	}
 }
 
+func TestBuildScript_WarnsInAnUntaggedShallowClone(t *testing.T) {
+	packaging, err := filepath.Abs("../../../packaging")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	runScript(t, dir, "git init -q origin; cd origin; mkdir -p packaging cmd/perch; cp '"+packaging+"'/*.sh packaging; "+
+		"echo v1.2.0 > cmd/perch/VERSION; git add -A; git commit -q -m one; git commit -q --allow-empty -m two")
+	for _, tt := range []struct {
+		name, clone string
+		wantWarning bool
+	}{
+		{"a full clone", "git clone -q origin clone", false},
+		{"a shallow clone", "git clone -q --depth 1 file://$PWD/origin clone", true},
+		{"a shallow clone of a tag", "git clone -q --depth 1 file://$PWD/origin clone; git -C clone tag v1.2.0", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			// The clone has no Go code, so the build fails after it has chosen its version.
+			output := runScript(t, dir, "rm -rf clone; "+tt.clone+"; env -u VERSION clone/packaging/build.sh dist 2>&1 || true")
+			if strings.Contains(output, "sorts below earlier builds") != tt.wantWarning {
+				t.Errorf("want a warning: %t, got:\n%s", tt.wantWarning, output)
+			}
+		})
+	}
+}
+
 func TestRelease_IsTheOneThatUsersAreToldToInstall(t *testing.T) {
 	const root = "../../.."
 	release := strings.TrimPrefix(runScript(t, root, "cat cmd/perch/VERSION"), "v")

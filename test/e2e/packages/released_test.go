@@ -13,8 +13,8 @@ import (
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-// lastRelease is the commit of the newest release.
-const lastRelease = "eb4a26a3"
+// lastRelease and lastReleaseVersion are the commit and the version of the newest release.
+const lastRelease, lastReleaseVersion = "eb4a26a3", "v0.5.0"
 
 func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	released := buildReleasedDeb(t)
@@ -33,8 +33,18 @@ func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	r.scene("the upgrade restarts no Pod", upgraded)
 }
 
-// buildReleasedDeb builds the package of lastRelease with the scripts of that commit.
+// buildReleasedDeb returns the deb of lastRelease, with the version that its commit reports.
 func buildReleasedDeb(t *testing.T) string {
+	t.Helper()
+	debs, err := filepath.Glob(filepath.Join(buildLastRelease(t, ""), "*.deb"))
+	if err != nil || len(debs) != 1 {
+		t.Fatalf("found the packages %q, want one (%v)", debs, err)
+	}
+	return debs[0]
+}
+
+// buildLastRelease builds the packages of lastRelease with the scripts of that commit, and returns their directory.
+func buildLastRelease(t *testing.T, version string) string {
 	t.Helper()
 	module, err := node.ModuleRoot(t.Context())
 	if err != nil {
@@ -47,14 +57,10 @@ func buildReleasedDeb(t *testing.T) string {
 		{filepath.Join(source, "packaging", "build.sh"), dist},
 	} {
 		command := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
-		command.Env = append(os.Environ(), "VERSION=", "COMMIT=", "ARCHES="+runtime.GOARCH)
+		command.Env = append(os.Environ(), "VERSION="+version, "COMMIT=", "ARCHES="+runtime.GOARCH)
 		if out, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", command, err, out)
 		}
 	}
-	debs, err := filepath.Glob(filepath.Join(dist, "*.deb"))
-	if err != nil || len(debs) != 1 {
-		t.Fatalf("found the packages %q, want one (%v)", debs, err)
-	}
-	return debs[0]
+	return dist
 }

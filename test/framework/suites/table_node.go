@@ -241,6 +241,12 @@ func serverShards() []Shard {
 			smoke: variant{nodes: 2, tests: subtests("TestProvisioning_InstallsARelease", "Ansible_installs_and_upgrades_perch")},
 		},
 		Shard{
+			Name: "package-repositories", tag: "package", packages: []string{"e2e/packages"},
+			tests: []string{"TestRepositories_ServeSignedReleases"},
+			full:  variant{nodes: 1},
+			smoke: variant{nodes: 1, tests: subtests("TestRepositories_ServeSignedReleases", "apt/installs_and_upgrades", "dnf/installs_and_upgrades")},
+		},
+		Shard{
 			Name: "vm-node", tag: "vm", packages: []string{"e2e/virtualmachine"}, setup: []string{"test/needs.sh vm"},
 			tests: []string{"TestMachine_RunsPerch"},
 			full:  variant{nodes: maxNodes},
