@@ -1,4 +1,4 @@
-# Installs or upgrades perch on every host of the inventory. See docs/install.md.
+# Installs or upgrades perch on every host of the inventory. See roles/perch/README.md.
 - name: Install perch
   hosts: all
   become: true

@@ -23,4 +23,10 @@ argument_specs:
       perch_checksum:
         description: The checksum of the package, or the URL of a checksum file, in the format of the get_url module.
         type: str
+      perch_repository_url:
+        description: The URL of perch's apt and dnf repositories. If it is set, the role installs from there instead of downloading a release.
+        type: str
+      perch_repository_key:
+        description: The public key of the repositories, in ASCII armor. Required with perch_repository_url.
+        type: str
       # perch_files is not listed, because Ansible would print its content if the validation failed.

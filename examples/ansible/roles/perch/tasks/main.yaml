@@ -1,3 +1,7 @@
+- name: Install the package from the repository
+  ansible.builtin.include_tasks: repository-{{ perch_format }}.yaml
+  when: perch_has_repository
+
 - name: Download the package
   ansible.builtin.get_url:
     url: "{{ perch_release_url }}/{{ perch_package }}"
@@ -5,21 +9,22 @@
     checksum: "{{ perch_checksum }}"
     mode: "0644"
   register: perch_download
+  when: not perch_has_repository
 
-# In check mode, a new package is not downloaded, so the remaining tasks could not predict anything.
+# In check mode, a new package is neither downloaded nor installed, so the remaining tasks could not predict anything.
 - name: Install and set up perch
-  when: not (ansible_check_mode and perch_download is changed)
+  when: not (ansible_check_mode and perch_has_new_package)
   block:
     - name: Install the deb
       ansible.builtin.apt:
         deb: "{{ perch_package_path }}"
-      when: perch_format == 'deb'
+      when: perch_format == 'deb' and not perch_has_repository
 
     - name: Install the rpm
       ansible.builtin.dnf:
         name: "{{ perch_package_path }}"
         disable_gpg_check: true # The checksum has verified the package, which has no signature of its own.
-      when: perch_format == 'rpm'
+      when: perch_format == 'rpm' and not perch_has_repository
 
     - name: Write the credentials and keys
       ansible.builtin.copy:

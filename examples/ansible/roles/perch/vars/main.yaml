@@ -1,7 +1,10 @@
 perch_architectures: {x86_64: amd64, aarch64: arm64}
 perch_format: "{{ 'deb' if ansible_facts.pkg_mgr == 'apt' else 'rpm' }}"
-perch_package: perch_{{ perch_version | regex_replace('^v', '') }}_linux_{{ perch_architectures[ansible_facts.architecture] }}.{{ perch_format }}
+perch_version_number: "{{ perch_version | regex_replace('^v', '') }}"
+perch_package: perch_{{ perch_version_number }}_linux_{{ perch_architectures[ansible_facts.architecture] }}.{{ perch_format }}
 perch_package_path: /var/cache/perch.{{ perch_format }}
+perch_has_repository: "{{ perch_repository_url | length > 0 }}"
+perch_has_new_package: "{{ (perch_install is changed or perch_install is skipped) if perch_has_repository else (perch_download is changed) }}"
 perch_config_path: /etc/perch/perch.yaml
 perch_current_config: "{{ perch_config_file.content | b64decode | from_yaml }}"
 perch_merged_config: "{{ perch_current_config | combine(perch_config, recursive=true) }}"
