@@ -97,8 +97,8 @@ Exit codes:
 		Example: `  # Configure this node and start the agent, without restarting a Pod
   perch setup --url https://git.example.com/fleet.git
 
-  # Preview the changes that the next sync would make on this node
-  perch plan
+  # Check a change in a clone, push it, and wait until all nodes run it
+  perch validate --since origin/main && git push && perch fleet wait
 
   # Show the current revision, health and suggested next step
   perch status
@@ -114,33 +114,35 @@ Exit codes:
 	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "enable debug logging, including every poll")
 	cli.AddLogFormatFlag(o, root)
 
-	addCommandGroup(root, "daily-repository", "Daily commands in a clone of the repository:",
+	addCommandGroup(root, "adoption", "Adopt a cluster:",
+		repocmd.NewInit(o, nodecmd.FindPod),
+		setupcmd.NewSetupCommand(o),
+	)
+	addCommandGroup(root, "repository", "Change the cluster, in a clone of the repository:",
 		repocmd.NewValidate(o),
 		repocmd.NewDiff(o),
 		repocmd.NewUpgrade(o),
-		repocmd.NewEncryption(o),
 		fleetcmd.NewFleetCommand(o),
 	)
-	addCommandGroup(root, "daily-node", "Daily commands on a node:",
+	addCommandGroup(root, "node", "Operate a node:",
 		nodecmd.NewStatusCommand(o),
-		nodecmd.NewPlanCommand(o),
-		nodecmd.NewSyncCommand(o),
 		nodecmd.NewRollbackCommand(o),
 		nodecmd.NewHoldCommand(o),
 		nodecmd.NewReleaseCommand(o),
 		etcdcmd.NewEtcdCommand(o),
 	)
-	addCommandGroup(root, "setup", "Setting up:",
-		repocmd.NewInit(o, nodecmd.FindPod),
-		setupcmd.NewSetupCommand(o),
+	addCommandGroup(root, "troubleshooting", "Troubleshoot a node:",
 		setupcmd.NewCheckCommand(o),
-		repocmd.NewPrepareJoin(o),
-		configcmd.NewConfig(o),
+		nodecmd.NewHistoryCommand(o),
+		nodecmd.NewPlanCommand(o),
+		nodecmd.NewRestartCommand(o),
+		nodecmd.NewRetryCommand(o),
+		nodecmd.NewSyncCommand(o),
 	)
 	addCommandGroup(root, "occasional", "Occasional commands:",
-		nodecmd.NewHistoryCommand(o),
-		nodecmd.NewRetryCommand(o),
-		nodecmd.NewRestartCommand(o),
+		configcmd.NewConfig(o),
+		repocmd.NewEncryption(o),
+		repocmd.NewPrepareJoin(o),
 		setupcmd.NewRenewCommand(o),
 		repocmd.NewRender(o),
 		nodecmd.NewRunCommand(o),
