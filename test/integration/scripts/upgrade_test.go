@@ -38,19 +38,14 @@ func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
 	}
 	_, section, _ := strings.Cut(string(readme), "\n## `kubeadm upgrade`\n")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 2 {
-		t.Fatalf("the section has %d blocks of commands, want 2", len(blocks))
-	}
-	here := strings.NewReplacer("NODE", "$NODE", "VERSION", "v1.37.2")
-	run("cp-1", "cd fleet\n"+here.Replace(blocks[0][1]))
-	for _, node := range nodes {
-		run(node, "perch once")
+	if len(blocks) != 1 {
+		t.Fatalf("the section has %d blocks of commands, want 1", len(blocks))
 	}
 	for _, node := range nodes {
-		if out := run(node, "cd fleet\n"+here.Replace(blocks[1][1])); !strings.Contains(out, "3.6.8 is too old to upgrade to 3.7") || !strings.Contains(out, "restarts no Pod on any node") {
-			t.Errorf("on %s they say\n%s", node, out)
-		}
+		run(node, "perch once; kubeadm upgrade")
 	}
+	record := strings.NewReplacer("ETCD_VERSION", "3.7.0-0", "VERSION", "v1.37.2").Replace(blocks[0][1])
+	run("cp-1", "cd fleet; git pull -q; unset -f perch\n"+record+"git commit -qam 'Record the upgrade'; git push -q origin HEAD:main")
 	for _, node := range nodes { // that none changes on the way is a test of package scaffold
 		if out := run(node, "perch plan"); !strings.Contains(out, "No changes.") {
 			t.Errorf("all are upgraded, and on %s perch plan says\n%s", node, out)
