@@ -1,5 +1,5 @@
 #cloud-config
-# Installs perch on Debian or Ubuntu, and sets it up. See docs/install.md.
+# Installs perch on Debian or Ubuntu, and sets it up. See README.md.
 write_files:
 - path: /etc/perch/token
   permissions: "0600"

@@ -9,6 +9,7 @@ groups:
     for: 2m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-node-is-degraded
       summary: Node {{ $labels.instance }} is unhealthy even with its last good revision
       description: >-
         perch rolled back to the last good revision, or has none, and the node is still unhealthy, so the revision is
@@ -20,6 +21,7 @@ groups:
     for: 0m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-pod-is-failing
       summary: A static Pod on {{ $labels.instance }} is failing
       description: >-
         The Pod has not been ready for two minutes, or keeps crashing. Run `perch status` on the node for the Pod and the
@@ -29,6 +31,7 @@ groups:
     for: 0m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-commit-was-rolled-back-or-refused
       summary: A revision was rolled back on {{ $labels.instance }}
       description: >-
         The node is back on its last good revision because the new one failed its health checks or an operator ran
@@ -41,6 +44,7 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-change-takes-too-long
       summary: A change on {{ $labels.instance }} has been in progress for {{ $value | humanizeDuration }}
       description: >-
         Run `perch status` on the node to see what the change is waiting for, and `journalctl -u perch` for its history.
@@ -51,6 +55,7 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#manifests-have-drifted
       summary: Manifests on {{ $labels.instance }} have drifted
       description: >-
         {{ $value }} manifests differ from the confirmed revision and have not been repaired. Either `drift: report` is
@@ -61,6 +66,7 @@ groups:
     for: 1h
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#perch-has-a-warning
       summary: perch on {{ $labels.instance }} has a warning of kind {{ $labels.kind }}
       description: >-
         The node is still syncing from Git. Run `perch status` on the node for a description of the problem and how to
@@ -70,6 +76,7 @@ groups:
     for: 24h
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-node-is-held
       summary: A hold on {{ $labels.instance }} has been active for more than a day
       description: >-
         New commits are not applied to a held node or Pod. Run `perch status` on the node to see the hold and its
@@ -79,6 +86,7 @@ groups:
     for: 8d
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-maintenance-window-does-not-open
       summary: A revision on {{ $labels.instance }} has been waiting for a maintenance window for more than a week
       description: >-
         No window has opened, no window was long enough, or the agent was not running during the window. Run `perch
@@ -88,25 +96,28 @@ groups:
     for: 24h
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-rollout-is-stuck
       summary: A revision on {{ $labels.instance }} has been waiting for a rollout slot or etcd for more than a day
       description: >-
-        Run `perch status` on the node to see what it is waiting for. `perch fleet status` shows slot holders, pauses
-        and unhealthy nodes that block the rollout. A long soak in the fleet file can also cause this alert.
+        Run `perch fleet status` to see what each node is waiting for, and the slot holders, pauses and unhealthy nodes
+        that block the rollout. A long soak in the fleet file can also cause this alert.
   - alert: PerchCertificateEnds
     expr: perch_certificate_expiry_timestamp_seconds - time() > 0 and perch_certificate_renew_by_timestamp_seconds < time()
     for: 15m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-certificate-expires
       summary: A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
       description: >-
         {{ $labels.used_by }} uses {{ $labels.file }}. Run `perch status` on the node for renewal instructions and other
-        certificates that are due. Renew kubeadm certificates with `kubeadm certs renew all`. Pods read most
-        certificates only at startup, so this alert continues until you have run `perch restart`.
+        certificates that are due. Renew kubeadm certificates with `perch renew-certificates --force`. Pods read
+        most certificates only at startup, so this alert continues until you have run `perch restart`.
   - alert: PerchCertificateEnded
     expr: time() - (perch_certificate_expiry_timestamp_seconds > 0) > 0
     for: 0m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-certificate-expires
       summary: A certificate on {{ $labels.instance }} expired {{ $value | humanizeDuration }} ago
       description: >-
         {{ $labels.used_by }} uses {{ $labels.file }}, which peers now reject. Run `perch status` on the node for
@@ -119,6 +130,7 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#backups-are-old
       summary: The newest backup on {{ $labels.instance }} is {{ $value | humanizeDuration }} old
       description: >-
         Run `perch status` on the node for the cause, and check backup.schedule in the agent configuration. Then run
@@ -128,6 +140,7 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#backups-are-old
       summary: The newest off-node backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old
       description: >-
         Newer backups would be lost with the node's disk. Run `perch status` on the node for the cause, and then
@@ -137,6 +150,7 @@ groups:
     for: 2h
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#backups-are-not-proven
       summary: No restore drill has passed on {{ $labels.instance }} for three days
       description: >-
         The node's backups may not restore. Run `perch etcd verify` on the node for the cause.
@@ -145,6 +159,7 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#etcd-is-full-or-has-an-alarm
       summary: etcd on {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its quota
       description: >-
         At the quota, the cluster rejects all writes. Run `perch etcd status` on the node to see how much is in use, and
@@ -154,6 +169,7 @@ groups:
     for: 0m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#etcd-is-full-or-has-an-alarm
       summary: etcd on {{ $labels.instance }} has an alarm
       description: >-
         The cluster rejects writes, although its probes succeed. Run `perch etcd status` on the node for the alarm and
@@ -163,6 +179,7 @@ groups:
     for: 2m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#etcd-has-split
       summary: The etcd members that {{ $labels.instance }} knows belong to two clusters
       description: >-
         API servers may serve different data. This is expected only while a restore is under way. Run `perch status` on
@@ -174,6 +191,7 @@ groups:
     for: 0m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-commit-is-not-trusted
       summary: "{{ $labels.instance }} refused a commit or tag without a trusted signature"
       description: >-
         The node stays on its last good revision. Run `perch status` on the node to see the commit and the key. If the
@@ -184,6 +202,7 @@ groups:
     for: 0m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-commit-is-not-trusted
       summary: "{{ $labels.instance }} refused a commit that does not descend from the last accepted commit"
       description: >-
         A branch or tag was rewound or rewritten, and the node stays on its current revision. Run `perch status` on the
@@ -194,6 +213,7 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#git-is-down
       summary: "{{ $labels.instance }} has not fetched an acceptable commit recently"
       description: >-
         The node may be missing fixes, and an attacker may be withholding commits. Check the alarm and the last error in
@@ -203,6 +223,7 @@ groups:
     for: 30m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#git-is-down
       summary: "{{ $labels.instance }} is using a mirror because its primary Git server is failing"
       description: >-
         New commits reach the node only after the mirror replicates them, and the node cannot verify that the mirror is
@@ -213,6 +234,7 @@ groups:
     for: 30m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#git-is-down
       summary: Syncs on {{ $labels.instance }} are failing
       description: >-
         The node is unchanged but no longer receives updates from Git. The server may be unreachable, the commit may
@@ -223,6 +245,7 @@ groups:
     for: 30m
     labels: {severity: warning}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-commit-was-rolled-back-or-refused
       summary: "{{ $labels.instance }} refused the desired revision"
       description: >-
         The revision is blocked by a guard, was rolled back earlier, uses an image that cannot be pulled, or is not
@@ -234,6 +257,7 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#the-agent-is-down
       summary: The perch agent on {{ $labels.instance }} is down
       description: >-
         The node's Pods keep running, but new commits, rollbacks and drift repairs are not applied. Run `systemctl
@@ -243,6 +267,7 @@ groups:
     for: 10m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#the-agent-is-down
       summary: No perch agent is reporting metrics
       description: >-
         Prometheus has no metrics from any perch agent. Check its targets, and metrics.listen or metrics.textfile in the
@@ -252,6 +277,7 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#the-agent-is-down
       summary: The perch agent on {{ $labels.instance }} has not written its metrics for {{ $value | humanizeDuration }}
       description: >-
         The agent writes the file every 15 seconds, so it is either not running or unable to write. The node's other
@@ -261,6 +287,7 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations:
+      runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#the-agent-hangs
       summary: The perch agent on {{ $labels.instance }} is running but stalled
       description: >-
         The reconcile loop has not sent a heartbeat for {{ $value | humanizeDuration }}. Run `systemctl restart perch`

@@ -15,7 +15,7 @@ var joined = regexp.MustCompile(`" \+\s*"`)
 // Who pastes a message into a search finds it only if it is written as the program says it.
 func TestEveryMessageOfTroubleshootingIsWhatTheProgramSays(t *testing.T) {
 	code := productCode(t)
-	page, err := os.ReadFile("../../../docs/troubleshooting.md")
+	page, err := os.ReadFile("../../../docs/runbook.md")
 	if err != nil {
 		t.Fatal(err)
 	}

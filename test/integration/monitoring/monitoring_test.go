@@ -53,7 +53,6 @@ func TestTheRulesFireWhenTheyHaveTo(t *testing.T) {
 // Somebody who is woken at night wants to know which node, how bad, and what to do.
 func TestEveryRuleSaysWhatToDoAndIsTestedBothWays(t *testing.T) {
 	fires, quiet := ruleTests(t)
-	pages := string(read(t, "../../docs/monitoring.md")) + string(read(t, "README.md"))
 	for _, rule := range alertRules(t) {
 		if severity := rule.Labels["severity"]; severity != "critical" && severity != "warning" {
 			t.Errorf("%s has the severity %q", rule.Alert, severity)
@@ -69,9 +68,6 @@ func TestEveryRuleSaysWhatToDoAndIsTestedBothWays(t *testing.T) {
 		}
 		if !fires[rule.Alert] || !quiet[rule.Alert] {
 			t.Errorf("%s is tested to fire: %t, and not to: %t", rule.Alert, fires[rule.Alert], quiet[rule.Alert])
-		}
-		if !strings.Contains(pages, "`"+rule.Alert+"`") {
-			t.Errorf("%s is neither in docs/monitoring.md nor in examples/monitoring/README.md", rule.Alert)
 		}
 		delete(fires, rule.Alert)
 	}

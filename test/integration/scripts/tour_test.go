@@ -14,11 +14,10 @@ import (
 // toured maps each page and section that contains perch commands to the test that runs them.
 var toured = map[string]map[string]string{
 	"docs/install.md": {
-		"Make the repository":        "TestREADME_AdoptsRecordedManifests",
-		"First start":                "TestSetup_RunsAsInstallDocumentsIt",
-		"Check a node":               "TestSetup_RunsAsInstallDocumentsIt",
-		"Try it without any change":  "TestSetup_TrialChangesNothing",
-		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver", // which needs a kubelet, and so is in test/e2e/singlenode
+		"Make the repository":       "TestREADME_AdoptsRecordedManifests",
+		"First start":               "TestSetup_RunsAsInstallDocumentsIt",
+		"Check a node":              "TestSetup_RunsAsInstallDocumentsIt",
+		"Try it without any change": "TestSetup_TrialChangesNothing",
 	},
 	"docs/everyday-changes.md": {"Push a change": "TestEverydayChanges_AreConfirmed", "Rotate the service account key": "TestEverydayChanges_OnThreeNodes"},
 	"docs/secrets.md":          {"Encryption at rest": "TestEncryption_OnThreeNodes"},
@@ -29,13 +28,17 @@ var toured = map[string]map[string]string{
 		"Make a change":             "TestGettingStartedAsItIsWritten",
 		"Make a mistake":            "TestGettingStartedAsItIsWritten",
 	},
-	"docs/pull-requests.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten", "Sample values": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/pull-requests.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/several-clusters.md": {
 		"Add a cluster":       "TestMonorepo_AdoptsAndUpgradesOneCluster",
 		"Upgrade one cluster": "TestMonorepo_AdoptsAndUpgradesOneCluster",
 		"Review a change":     "TestScripts",
 	},
-	"docs/fleet-file.md": {"Stand-ins": "TestAStandIn"}, // which needs a kubelet, and so is in test/e2e/singlenode
+	"docs/special-cases.md": {
+		"Sample values":              "TestCheckingARepositoryAsItIsWritten",
+		"Stand-ins":                  "TestAStandIn", // These two need a kubelet, so they are in test/e2e/singlenode.
+		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver",
+	},
 	"docs/operations.md": {
 		"See where a node stands":          "TestOperationsAsTheyAreWritten",
 		"Roll back":                        "TestOperationsAsTheyAreWritten",
@@ -204,6 +207,8 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 
 func TestRollouts_ShowsRealFleetStatus(t *testing.T) {
 	golden := read(t, "cmd/perch/internal/cli/fleetcmd/testdata/fleet-in-progress.txt.golden")
+	// The fixture's version is older than any that an agent reports.
+	golden = strings.ReplaceAll(golden, "v0.1.0", "v0.5.0")
 	says(t, read(t, "docs/rollouts.md"), "$ perch fleet status\n"+golden+"```")
 }
 
@@ -213,13 +218,27 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	s.sh("cd fleet; sed -i 's/cpu: 100m/cpu: 200m/' base/kube-scheduler.yaml; git checkout -q -b more; git commit -q -a -m more")
 	says(t, s.tour("cd fleet\n"+section(t, "docs/pull-requests.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
 	s.sh("cd fleet; sed -i 's/$(HOST_IP)/${node.ip}/' base/*.yaml; ! perch validate .")
-	says(t, s.tour("cd fleet\n"+section(t, "docs/pull-requests.md", "Sample values", 1)[0]), "valid: 3 nodes")
+	says(t, s.tour("cd fleet\n"+section(t, "docs/special-cases.md", "Sample values", 1)[0]), "valid: 3 nodes")
 }
 
 func TestExampleFleet_UpgradesAsItsREADMESays(t *testing.T) {
 	s := fleetSite(t)
 	says(t, s.sh("cd fleet\n"+commands(read(t, "examples/fleet/README.md"))[0]), "git commit")
 	says(t, s.sh("cd fleet; perch render . --node cp-1 --label node-role.kubernetes.io/control-plane="), "kube-apiserver:v1.37.3", "kube-scheduler:v1.37.3")
+}
+
+func TestExampleFleet_ChangesSomeNodesAsItsREADMESays(t *testing.T) {
+	s := fleetSite(t)
+	_, overlays, _ := strings.Cut(read(t, "examples/fleet/README.md"), "```yaml\n")
+	overlays, _, _ = strings.Cut(overlays, "```")
+	s.write("fleet/perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\n"+overlays)
+	s.sh("cd fleet; mkdir overlays/large; printf 'resources: [../control-plane]\\ncommonAnnotations: {size: large}\\n' > overlays/large/kustomization.yaml")
+	says(t, s.sh("cd fleet; perch validate . --nodes nodes.yaml"), "valid: 3 nodes")
+	for node, isChanged := range map[string]bool{"cp-1": false, "cp-3": true} {
+		if strings.Contains(s.sh("cd fleet; perch render . --node "+node), "size: large") != isChanged {
+			t.Errorf("want the setting on %s: %t", node, isChanged)
+		}
+	}
 }
 
 func TestOperationsAsTheyAreWritten(t *testing.T) {
