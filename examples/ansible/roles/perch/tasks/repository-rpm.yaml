@@ -29,7 +29,8 @@
   register: perch_repository
 
 # dnf keeps a copy of the key with the repository's cache, and does not update it when the key is extended.
-- name: Find dnf's caches of the repository
+# A handler would remove that copy too late, after the installation.
+- name: Find dnf's caches of the repository # noqa: no-handler
   ansible.builtin.find:
     paths: /var/cache/dnf
     patterns: perch-*
