@@ -4,12 +4,12 @@
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin # where sshd is, whoever asks
 
-# command=package, for each part what it needs besides Go
+# command=package, or path=package for a library: for each part what it needs besides Go
 declare -A needs=(
   [demo]='git make=make'
   [test]='sshd=openssh-server ssh=openssh-client gpg=gnupg curl gh openssl prometheus promtool=prometheus prometheus-node-exporter man=man-db'
   [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age zstd strace'
-  [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools apt-ftparchive=apt-utils createrepo_c=createrepo-c dnf ansible-playbook=ansible-core'
+  [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools apt-ftparchive=apt-utils createrepo_c=createrepo-c dnf ansible-playbook=ansible-core /usr/lib/python3/dist-packages/apt=python3-apt'
   [ci]='gcc lintian rpmlint cpio shellcheck ansible-lint'
   [podman]='podman runc'
   [vm]='debootstrap qemu-system-x86_64=qemu-system-x86 qemu-img=qemu-utils mke2fs=e2fsprogs ssh-keygen=openssh-client'
@@ -30,7 +30,7 @@ esac
 missing=()
 for part in "${parts[@]}"; do
   for need in ${needs[$part]}; do
-    command -v "${need%%=*}" >/dev/null || missing+=("${need##*=}")
+    command -v "${need%%=*}" >/dev/null || [[ $need == /* && -e ${need%%=*} ]] || missing+=("${need##*=}")
   done
   [ "$part" = "$1" ] && break
 done
