@@ -4,9 +4,12 @@ package packages
 
 import (
 	"bufio"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -44,12 +47,39 @@ exec chroot root sh -c 'echo ready; exec cat'`
 		t.Fatalf("mount the overlay: %v", err)
 	}
 	o := overlay{T: t, pid: holder.Process.Pid}
+	// An open namespace keeps its identity, so no other process can be mistaken for one in the overlay.
+	namespace, err := os.Open("/proc/" + strconv.Itoa(o.pid) + "/ns/mnt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		defer namespace.Close()
+		killProcesses(t, namespace)
+	})
 	o.run(`
 rm -rf /etc/apt/sources.list /etc/apt/sources.list.d/* /etc/yum.repos.d /usr/bin/perch
 ! dpkg-query --status perch >/dev/null 2>&1 || dpkg --purge perch
 mkdir -p /etc/yum.repos.d /etc/pki/rpm-gpg /etc/dnf/vars
 echo 9 >/etc/dnf/vars/releasever`)
 	return o
+}
+
+// killProcesses ends the daemons in a mount namespace, such as dnf's gpg-agent, which would keep the overlay in memory.
+func killProcesses(t *testing.T, namespace *os.File) {
+	t.Helper()
+	want, err := namespace.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	processes, _ := filepath.Glob("/proc/[0-9]*") // The pattern is valid.
+	for _, process := range processes {
+		if got, err := os.Stat(process + "/ns/mnt"); err != nil || !os.SameFile(got, want) {
+			continue
+		}
+		if pid, err := strconv.Atoi(filepath.Base(process)); err == nil {
+			_ = syscall.Kill(pid, syscall.SIGKILL) // The process may have exited meanwhile.
+		}
+	}
 }
 
 // path returns the path under which this machine sees a file of the overlay.
