@@ -80,6 +80,7 @@ func following(t *testing.T, url string) *Agent {
 		Fleet:      NoFleet,
 		Node:       Unobserved,
 		Data:       NoData,
+		Host:       NoHost,
 		DirWatcher: &Inotify{Path: dir, Log: log},
 		Heartbeat:  func(time.Duration) {},
 	}, Settings{})
