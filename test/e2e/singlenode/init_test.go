@@ -4,6 +4,7 @@ package singlenode
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"os/exec"
 	"slices"
@@ -94,14 +95,25 @@ func (r *rig) runsWhatKubeadmWrote(asOthers func(manifest []byte) []byte) {
 		}
 	}
 	r.tl.Add("test   the folder holds the manifests")
+	lastSeen := "no answer from the kubelet"
+	defer func() {
+		if r.Failed() {
+			r.Log("last state of the control plane:", lastSeen)
+		}
+	}()
 	r.until(4*time.Minute, "all four Pods are ready, and have mirrors", func() bool {
 		ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
 		defer cancel()
 		pods, err := r.n.Pods(ctx)
+		lastSeen = fmt.Sprintf("error %v", err)
+		for i := range pods {
+			lastSeen += "; " + node.Describe(&pods[i])
+		}
 		if err != nil || len(pods) != 4 || slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return !node.Ready(&pod) }) {
 			return false
 		}
 		mirrors, err := r.mirrors(ctx)
+		lastSeen += fmt.Sprintf("; mirrors %v, error %v", mirrors, err)
 		return err == nil && len(mirrors) == 4
 	})
 	time.Sleep(15 * time.Second) // the clients of the API server exit once or twice before it is there

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -69,15 +70,15 @@ const inContainer = `^/spec/containers/\d+`
 
 // placementRules adapts the paths, ports and resource requests, without which a Pod cannot run on a test node.
 func placementRules(n *node.Node) rules {
-	ports := strings.NewReplacer(portPairs(n)...)
+	ports := portMapper(n)
 	hostPaths := strings.NewReplacer("/etc/kubernetes", n.KubeconfigDir, "/var/lib/etcd", n.EtcdDataDir)
-	portInText := regexp.MustCompile(`(?:[:=])\d{4,5}\b`)
+	portInText := regexp.MustCompile(`[:=]\d{4,5}\b`)
 	return rules{
 		{regexp.MustCompile(`^/spec/volumes/\d+/hostPath/path$`), hostPaths.Replace},
-		{regexp.MustCompile(inContainer + `/ports/\d+/(containerPort|hostPort)$`), ports.Replace},
-		{regexp.MustCompile(inContainer + `/(startup|readiness|liveness)Probe/httpGet/port$`), ports.Replace},
+		{regexp.MustCompile(inContainer + `/ports/\d+/(containerPort|hostPort)$`), ports},
+		{regexp.MustCompile(inContainer + `/(startup|readiness|liveness)Probe/httpGet/port$`), ports},
 		{regexp.MustCompile(inContainer + `/command/\d+$`), func(old string) string {
-			return portInText.ReplaceAllStringFunc(old, ports.Replace)
+			return portInText.ReplaceAllStringFunc(old, func(match string) string { return match[:1] + ports(match[1:]) })
 		}},
 		{regexp.MustCompile(inContainer + `/resources/requests/cpu$`), constant("10m")},
 		{regexp.MustCompile(inContainer + `/resources/requests/memory$`), constant("32Mi")},
@@ -86,16 +87,18 @@ func placementRules(n *node.Node) rules {
 
 func constant(value string) func(string) string { return func(string) string { return value } }
 
-func portPairs(n *node.Node) []string {
+// portMapper returns a function that maps kubeadm's default ports to those of the node. It compares whole numbers, because
+// a manifest may already contain one of the node's random ports, and 26443 contains 6443.
+func portMapper(n *node.Node) func(port string) string {
 	usual := node.KubeadmPorts()
-	var pairs []string
+	ports := map[string]string{}
 	for _, p := range [][2]int{
 		{usual.EtcdClient, n.EtcdClient}, {usual.EtcdPeer, n.EtcdPeer}, {usual.EtcdMetrics, n.EtcdMetrics},
 		{usual.APIServer, n.APIServer}, {usual.ControllerManager, n.ControllerManager}, {usual.Scheduler, n.Scheduler},
 	} {
-		pairs = append(pairs, strconv.Itoa(p[0]), strconv.Itoa(p[1]))
+		ports[strconv.Itoa(p[0])] = strconv.Itoa(p[1])
 	}
-	return pairs
+	return func(port string) string { return cmp.Or(ports[port], port) }
 }
 
 // walk returns the operations that turn value, which lies at path, into what the rules want.
