@@ -48,6 +48,7 @@ var toured = map[string]map[string]string{
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
 
 		"Join a control-plane node": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
+		"Reboot a node":             "TestMaintenance_OnThreeNodes",
 		"Plain kubeadm":             "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
 	},
 	"docs/upgrade.md":  {"Upgrade by hand": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
