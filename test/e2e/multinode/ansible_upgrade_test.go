@@ -24,6 +24,8 @@ import (
 func TestPlaybook_UpgradesWithPerch(t *testing.T) {
 	ctx := limit(t, 45*time.Minute)
 	w := startKubeadmCluster(ctx, t)
+	w.git = &cluster.Repository{Repo: gittest.New(t)}
+	w.git.URL, _ = w.git.Serve(w.Switch.IP)
 	w.run("adopt", func(*testing.T) { w.adoptKubeadmCluster(ctx) })
 	a := w.newAnsible(ctx)
 	w.run("it stops before kubeadm installs kube-proxy", func(t *testing.T) {
@@ -105,8 +107,6 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "kubeadm:clu
 
 func (w *world) adoptKubeadmCluster(ctx context.Context) {
 	w.t.Helper()
-	w.git = &cluster.Repository{Repo: gittest.New(w.t)}
-	w.git.URL, _ = w.git.Serve(w.Switch.IP)
 	args := []string{"init", w.git.Dir}
 	for _, m := range w.Nodes {
 		args = append(args, "--from", m.Name+"="+m.StaticPodPath())
@@ -147,7 +147,9 @@ func (a *ansible) prepareUpgrade(ctx context.Context) []string {
 func (a *ansible) mergeUpgradeSteps(ctx context.Context, args []string) {
 	a.t.Helper()
 	for {
-		output, err := exec.CommandContext(ctx, perch, append(args, a.git.Dir, "-o", "json")...).Output() //nolint:gosec // The arguments are the test's.
+		upgrade := exec.CommandContext(ctx, perch, append(args, a.git.Dir, "-o", "json")...) //nolint:gosec // The arguments are the test's.
+		upgrade.Stderr = os.Stderr
+		output, err := upgrade.Output()
 		var result struct{ Commit string }
 		if err := errors.Join(err, json.Unmarshal(output, &result)); err != nil {
 			a.t.Fatalf("perch %s: %v\n%s", args, err, output)
