@@ -75,6 +75,16 @@ apiServer:
   - {name: etcd-servers, value: "https://%s:2379,https://%s:2379,https://%s:2379"}
 `
 
+// writeProbePatches gives kubeadm the startup probes of the graceful component.
+func writeProbePatches(dir string) error {
+	const patch = "spec: {containers: [{name: %s, startupProbe: {initialDelaySeconds: 0, periodSeconds: 1, failureThreshold: 250}}]}"
+	err := os.MkdirAll(dir, 0o700)
+	for _, name := range cluster.Components[1:] {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name+".yaml"), fmt.Appendf(nil, patch, name), 0o600))
+	}
+	return err
+}
+
 // startKubeadmCluster returns three nodes as kubeadm 1.36 makes them, with an etcd that is recent enough for 3.7.
 func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
 	t.Helper()
@@ -85,6 +95,9 @@ func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
 	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{Kubeadm: true, Kubelet: node.OldKubelet, HAProxy: string(balancer)})}
 	settings := fmt.Sprintf(gracefulKubeadmSettings, w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
 	w.onAllNodes(func(m *cluster.Member) error {
+		if err := writeProbePatches(m.KubeadmPatchesDir()); err != nil {
+			return err
+		}
 		return m.StartEditedControlPlane36(ctx, node.Etcd36, func(config string) string {
 			return strings.Replace(config, "kind: ClusterConfiguration\n", settings, 1)
 		})
@@ -130,7 +143,11 @@ func (a *ansible) editKubeadmConfig(ctx context.Context, from, to string) {
 }
 
 func (a *ansible) playUpgrade(ctx context.Context, part string) (string, error) {
-	return a.play(ctx, "upgrade.yaml", "--tags", part, "-e", "maintenance_version="+node.KubernetesVersion)
+	patches := filepath.Join(a.dir, "patches")
+	if err := writeProbePatches(patches); err != nil {
+		return "", err
+	}
+	return a.play(ctx, "upgrade.yaml", "--tags", part, "-e", "maintenance_version="+node.KubernetesVersion, "-e", "maintenance_kubeadm_patches="+patches)
 }
 
 // prepareUpgrade returns the arguments of the perch command that the playbook prints, if any.

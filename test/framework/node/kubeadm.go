@@ -131,7 +131,7 @@ func (n *Node) StartEditedControlPlane36(ctx context.Context, etcdImage string, 
 		config = strings.Replace(config, "kind: ClusterConfiguration\n", "kind: ClusterConfiguration\n"+kubeadmEtcdCluster, 1)
 	}
 	if etcdImage != kubeadmEtcd6 {
-		patches := filepath.Join(n.Dir, "kubeadm-patches")
+		patches := n.KubeadmPatchesDir()
 		patch := fmt.Appendf(nil, "spec: {containers: [{name: etcd, image: %q}]}", etcdImage)
 		if err := errors.Join(os.MkdirAll(patches, 0o700), os.WriteFile(filepath.Join(patches, "etcd.yaml"), patch, 0o600)); err != nil {
 			return err
@@ -156,6 +156,11 @@ printf 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nc
 		return fmt.Errorf("wait for the API server: %w", err)
 	}
 	return nil
+}
+
+// KubeadmPatchesDir returns the directory of the patches that StartEditedControlPlane36 applies if it has to patch etcd's image.
+func (n *Node) KubeadmPatchesDir() string {
+	return filepath.Join(n.Dir, "kubeadm-patches")
 }
 
 // UploadKubeadmConfig puts the configuration in the node's folder where kubeadm upgrade reads it.
