@@ -42,7 +42,12 @@ func NewError(objections []Objection) error {
 // Error returns a message that starts with the quickest remedies, because logs and terminals may truncate the rest. One
 // line per objection follows, and then the overrides in a form that can be copied.
 func (e *Error) Error() string {
-	lines := []string{e.headline()}
+	return e.headline() + "\n" + e.Details()
+}
+
+// Details returns the objections and the overrides, without the first line of the message.
+func (e *Error) Details() string {
+	var lines []string
 	for _, o := range e.Objections {
 		lines = append(lines, "- "+o.String())
 	}
