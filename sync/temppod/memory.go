@@ -31,6 +31,11 @@ func (pod *Pod) copyMemoryLimit(env Environment, source corev1.Container, contai
 		return
 	}
 	container.Resources = LimitMemory(limit.Value())
+	if limit.Value() < runtimeMemoryBytes {
+		// The kubelet limits the whole Pod to its containers' limits plus its overhead (ResourceConfigForPod in pkg/kubelet/cm). Without
+		// an overhead, the runtime could not even create the sandbox, so no container would exit and give a verdict.
+		pod.Object.Spec.Overhead = LimitMemory(runtimeMemoryBytes).Limits
+	}
 	if env.Incoming.Of(pod.Source.File) == nil {
 		return
 	}

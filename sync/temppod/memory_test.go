@@ -30,3 +30,14 @@ func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 		})
 	}
 }
+
+func TestCopyMemoryLimit_LeavesRoomForTheSandbox(t *testing.T) {
+	for limit, wantOverhead := range map[int64]int64{8 << 20: runtimeMemoryBytes, 256 << 20: 0} {
+		pod := &Pod{Object: &corev1.Pod{}}
+		var container corev1.Container
+		pod.copyMemoryLimit(Environment{}, corev1.Container{Resources: LimitMemory(limit)}, &container)
+		if got, overhead := container.Resources.Limits.Memory().Value(), pod.Object.Spec.Overhead.Memory().Value(); got != limit || overhead != wantOverhead {
+			t.Errorf("got the limit %d and the overhead %d, want %d and %d", got, overhead, limit, wantOverhead)
+		}
+	}
+}
