@@ -123,7 +123,7 @@ func TestUpgrade_PrintsCommandsThatKubeadmAccepts(t *testing.T) {
 func TestUpgrade_PutsKubeadmBetweenMinorVersions(t *testing.T) {
 	r := newAPIServerRepo(t, controlPlanePod("kube-apiserver", "v1.35.1"))
 	const args = "--to v1.37.2 --via v1.36.3 --no-emulation"
-	const reminder = "has been run for 1.36"
+	const reminder = "finish its upgrade to 1.36 first"
 	rest, _ := r.run(args)
 	for _, want := range []string{"kubeadm upgrade apply v1.36.3", reminder, "kubeadm upgrade apply v1.37.2", "pull requests, open one for each step", "as shown above"} {
 		var found bool

@@ -81,7 +81,7 @@ func (p *planner) planMinorUpgrade(current states, minor uint) {
 		// kubeadm refuses a version that is two minor versions below the API server, and a cluster whose recorded version is
 		// two below its own. See EnforceVersionPolicies and NormalizeKubernetesVersion in k8s.io/kubernetes/cmd/kubeadm.
 		step := &p.plan.Steps[firstStep]
-		step.Notes = append(step.Notes, fmt.Sprintf("With kubeadm, first make sure that `kubeadm upgrade apply` has been run for %s.", previous))
+		step.Notes = append(step.Notes, fmt.Sprintf("With kubeadm, finish its upgrade to %s first, so that the ConfigMap kubeadm-config names that version.", previous))
 	}
 	if !keepsEmulating {
 		p.addKubeadmPart(current)
