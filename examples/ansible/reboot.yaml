@@ -13,6 +13,7 @@
   hosts: maintenance_unfinished
   become: true
   gather_facts: false
+  order: sorted
   serial: 1
   any_errors_fatal: true
   tasks: &maintain
@@ -24,6 +25,7 @@
   hosts: maintenance_control_plane
   become: true
   gather_facts: false
+  order: sorted
   serial: 1
   any_errors_fatal: true
   tasks: *maintain
@@ -32,6 +34,7 @@
   hosts: maintenance_perch_workers
   become: true
   gather_facts: false
+  order: sorted
   serial: "{{ maintenance_workers_at_once | default(1) }}"
   any_errors_fatal: true
   tasks: *maintain
@@ -40,6 +43,7 @@
   hosts: maintenance_other_nodes
   become: true
   gather_facts: false
+  order: sorted
   serial: 1
   any_errors_fatal: true
   tasks: *maintain

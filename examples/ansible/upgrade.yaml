@@ -38,6 +38,7 @@
   hosts: maintenance_unfinished
   become: true
   gather_facts: false
+  order: sorted
   serial: 1
   any_errors_fatal: true
   tags: finish
@@ -50,6 +51,7 @@
   hosts: maintenance_control_plane
   become: true
   gather_facts: false
+  order: sorted
   serial: 1
   any_errors_fatal: true
   tags: finish
@@ -59,6 +61,7 @@
   hosts: maintenance_perch_workers
   become: true
   gather_facts: false
+  order: sorted
   serial: "{{ maintenance_workers_at_once | default(1) }}"
   any_errors_fatal: true
   tags: finish
@@ -68,6 +71,7 @@
   hosts: maintenance_other_nodes
   become: true
   gather_facts: false
+  order: sorted
   serial: 1
   any_errors_fatal: true
   tags: finish
