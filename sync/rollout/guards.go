@@ -37,15 +37,16 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 		objection = guard.KubeletNotReadyObjection(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
 			"connection to it; override this only if the API server cannot recover without this change", err))
 	}
-	refusal, isRefused := errors.AsType[*guard.Error](p.checkObjections(objection))
+	err = p.checkObjections(objection)
+	refusal, isGuardError := errors.AsType[*guard.Error](err)
 	switch {
-	case !isRefused:
+	case err == nil:
 		return nil
-	case pf.store.Holds().Maintenance != nil:
+	case isGuardError && pf.store.Holds().Maintenance != nil:
 		// The kubelet was restarted on purpose. A refusal would report a good commit as failed to the fleet and to the Git host.
 		return newWaitError(lifecycle.CheckMaintenance, fmt.Sprintf("%s is waiting for the kubelet after the maintenance:\n%s", p.subject(), refusal.Details()))
 	default:
-		return newRefusalError(lifecycle.CheckGuard, refusal)
+		return newRefusalError(lifecycle.CheckGuard, err)
 	}
 }
 
