@@ -33,7 +33,7 @@ func checkDowntime(_ context.Context, n *Node) Result {
 	}
 	if len(filterByComponent(manifests, controlplane.Etcd)) > 0 && !n.Config.Runtime.InterruptAPIServer {
 		problems = append(problems, warn("when the etcd Pod is replaced, the kubelet first waits for a request to the API server to time out",
-			"set runtime.interruptAPIServer in "+n.options.ConfigPath+" if perch may kill the API server at that point"))
+			"set runtime.interruptAPIServer in "+n.options.ConfigPath+" to let perch kill the API server at that point"))
 	}
 	return combine(problems, pass("no setting would shorten restarts"))
 }
