@@ -14,8 +14,8 @@ func TestListKubeletFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	file, err := readKubeletFile(path)
-	got := listKubeletFiles(file, kubeletFlags{values: map[string]string{"tls-private-key-file": "a.key"}, workingDir: "/work"})
-	if want := []string{dir + "/pki/a.crt", "/work/a.key", "/ca.crt"}; err != nil || !slices.Equal(got, want) {
+	got := listKubeletFiles(file, kubeletFlags{values: map[string]string{"tls-private-key-file": "a.key"}, workingDir: "/opt/kubelet"})
+	if want := []string{dir + "/pki/a.crt", "/opt/kubelet/a.key", "/ca.crt"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
