@@ -14,7 +14,7 @@ import (
 )
 
 // lastRelease and lastReleaseVersion are the commit and the version of the newest release.
-const lastRelease, lastReleaseVersion = "eb4a26a3", "v0.5.0"
+const lastRelease, lastReleaseVersion = "3fa302b7", "v0.6.0"
 
 func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	released := buildReleasedDeb(t)
