@@ -29,7 +29,7 @@ func TestTheExamplesOfConfigMapsRender(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pod, want := range map[string][]string{"kube-apiserver": {"policy.yaml 0644"}, "haproxy": {"haproxy.cfg 0644"}, "keepalived": {"check_apiserver.sh 0555", "keepalived.conf 0644"}} {
+	for pod, want := range map[string][]string{"kube-apiserver": {"policy.yaml 0644"}, "haproxy": {"haproxy.cfg 0644"}, "keepalived": {"check_apiserver.sh 0555", "check_haproxy.sh 0555", "keepalived.conf 0644"}} {
 		m := manifests.Of(pod + ".yaml")
 		if m == nil || len(m.Volumes) != 1 {
 			t.Errorf("%s mounts no files", pod)

@@ -10,6 +10,8 @@ spec:
   hostNetwork: true
   priority: 2000001000
   priorityClassName: system-node-critical
+  # The image stops haproxy with SIGUSR1, which closes the port and then waits for watches that never end.
+  terminationGracePeriodSeconds: 1
   containers:
   - name: haproxy
     image: docker.io/library/haproxy:3.0

@@ -15,6 +15,7 @@ spec:
     volumeMounts:
     - {name: config, mountPath: /usr/local/etc/keepalived/keepalived.conf, subPath: keepalived.conf}
     - {name: config, mountPath: /etc/keepalived/check_apiserver.sh, subPath: check_apiserver.sh}
+    - {name: config, mountPath: /etc/keepalived/check_haproxy.sh, subPath: check_haproxy.sh}
   volumes:
   - name: config
     configMap:
@@ -22,3 +23,4 @@ spec:
       items:
       - {key: keepalived.conf, path: keepalived.conf}
       - {key: check_apiserver.sh, path: check_apiserver.sh, mode: 0555}
+      - {key: check_haproxy.sh, path: check_haproxy.sh, mode: 0555}

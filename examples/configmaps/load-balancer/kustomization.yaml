@@ -4,4 +4,4 @@ namespace: kube-system
 resources: [haproxy.yaml, keepalived.yaml]
 configMapGenerator:
 - {name: haproxy, files: [haproxy.cfg]}
-- {name: keepalived, files: [keepalived.conf, check_apiserver.sh]}
+- {name: keepalived, files: [keepalived.conf, check_apiserver.sh, check_haproxy.sh]}
