@@ -29,6 +29,13 @@ var collections = map[string]struct {
 	"RoleBinding":                      {"/apis/rbac.authorization.k8s.io/v1", "rolebindings", true},
 	"ValidatingAdmissionPolicy":        {"/apis/admissionregistration.k8s.io/v1", "validatingadmissionpolicies", false},
 	"ValidatingAdmissionPolicyBinding": {"/apis/admissionregistration.k8s.io/v1", "validatingadmissionpolicybindings", false},
+	"Pod":                              {"/api/v1", "pods", true},
+	"Secret":                           {"/api/v1", "secrets", true},
+	"Service":                          {"/api/v1", "services", true},
+	"DaemonSet":                        {"/apis/apps/v1", "daemonsets", true},
+	"Deployment":                       {"/apis/apps/v1", "deployments", true},
+	"PodDisruptionBudget":              {"/apis/policy/v1", "poddisruptionbudgets", true},
+	"ValidatingWebhookConfiguration":   {"/apis/admissionregistration.k8s.io/v1", "validatingwebhookconfigurations", false},
 	"Lease":                            {"/apis/coordination.k8s.io/v1", "leases", true},
 }
 

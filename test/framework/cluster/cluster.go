@@ -40,6 +40,9 @@ type Options struct {
 	EditManifest func(m *Member, file, manifest string) string
 	// HAProxy, if not empty, is the configuration of an haproxy that replaces Balancer; see startHAProxy.
 	HAProxy string
+	// InUse makes a virtual address the endpoint, and gives the nodes a Pod network. Manifests then include the example's
+	// keepalived and haproxy, which replace Balancer. StartWorkloads adds the rest of a cluster that is in use.
+	InUse bool
 }
 
 // Cluster is three nodes, wired together. Their manifest folders are empty until Boot, or until an agent fills them.
@@ -110,16 +113,20 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		backends = append(backends, c.address(i)+":6443")
 		etcds = append(etcds, fmt.Sprintf("%s=https://%s:2380", name, c.address(i)))
 	}
-	if c.options.HAProxy != "" {
+	endpoint := c.Switch.IP + ":6443"
+	switch {
+	case c.options.InUse:
+		endpoint = c.VirtualAddress() + ":" + loadBalancerPort
+	case c.options.HAProxy != "":
 		err = c.startHAProxy(ctx, c.options.HAProxy)
-	} else {
-		c.Balancer, err = startBalancer(c.Switch.IP+":6443", backends)
+	default:
+		c.Balancer, err = startBalancer(endpoint, backends)
 	}
 	if err != nil {
 		return err
 	}
-	c.URL = "https://" + c.Switch.IP + ":6443"
-	membership := node.Membership{Switch: c.Switch, Endpoint: c.Switch.IP + ":6443", EtcdMembers: strings.Join(etcds, ","), Grace: c.options.Grace}
+	c.URL = "https://" + endpoint
+	membership := node.Membership{Switch: c.Switch, Endpoint: endpoint, EtcdMembers: strings.Join(etcds, ","), Grace: c.options.Grace}
 	membership.Authorities = c.t.TempDir()
 	if err := node.MakeAuthorities(ctx, membership.Authorities); err != nil {
 		return err
@@ -133,6 +140,11 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if err := errors.Join(failed[:]...); err != nil {
 		return err
 	}
+	if c.options.InUse {
+		if err := c.routePodSubnets(ctx); err != nil {
+			return err
+		}
+	}
 	c.Kubeconfig = c.Nodes[0].Kubeconfig // kubeadm has it speak to the endpoint
 	c.admin, err = newAdmin(c.URL, c.Kubeconfig)
 	return err
@@ -142,6 +154,9 @@ func (c *Cluster) address(i int) string { return c.Switch.Address(11 + i) }
 
 func (c *Cluster) join(ctx context.Context, i int, m node.Membership) error {
 	m.IP = c.address(i)
+	if c.options.InUse {
+		m.PodSubnet = podSubnet(i)
+	}
 	n, err := node.New(ctx, node.Options{Name: Names[i], Member: &m, Kubelet: c.options.Kubelet, Images: c.options.Images, Kubeadm: c.options.Kubeadm})
 	if err != nil {
 		return fmt.Errorf("node %s: %w", Names[i], err)

@@ -48,6 +48,9 @@ func (m *Member) Manifests(ctx context.Context) (map[string][]byte, error) {
 			manifests[name] = []byte(edit(m, name, string(manifests[name])))
 		}
 	}
+	if m.cluster.options.InUse {
+		return manifests, m.addLoadBalancer(manifests)
+	}
 	return manifests, nil
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of the test node from their own Go modules, each once on a machine: the cache lies outside the checkout, keyed by the module's version.
-# Usage: build.sh [kubernetes-1.36|stack-1.31|kubelet-1.NN|runc|sops|haproxy|gitea|minio|kubectl]   each of them only where it is named: few proofs need it. Prints the cache folder.
+# Usage: build.sh [kubernetes-1.36|stack-1.31|kubelet-1.NN|runc|sops|haproxy|addons|gitea|minio|kubectl]   each of them only where it is named: few proofs need it. Prints the cache folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
@@ -85,18 +85,63 @@ if [ "${1:-}" = sops ]; then
   exit
 fi
 
-# Debian's, with the libraries that this machine lacks: unpacked, since an installed one would start a server here.
+# unpack_debian DIRECTORY PACKAGE...: unpacks packages with the libraries that this machine lacks. Installing them would
+# start their servers.
+unpack_debian() {
+  local out=$1 packages package
+  shift
+  packages=$(mktemp -d)
+  mkdir "$packages/partial"
+  get() { apt-get install -q -y --reinstall --no-install-recommends --download-only -o Dir::Cache::archives="$packages" "$@" >&2; }
+  get "$@" || { apt-get update -q >&2 && get "$@"; }
+  mkdir -p "$out"
+  for package in "$packages"/*.deb; do dpkg-deb -x "$package" "$out"; done
+  rm -r "$packages"
+}
+
 if [ "${1:-}" = haproxy ]; then
   if [ ! -x "$cache/haproxy/usr/sbin/haproxy" ]; then
     exec 9>"$cache/.haproxy.lock" && flock 9
-    packages=$(mktemp -d)
-    mkdir "$packages/partial"
-    get() { apt-get install -q -y --no-install-recommends --download-only -o Dir::Cache::archives="$packages" haproxy >&2; }
-    get || { apt-get update -q >&2 && get; }
-    mkdir -p "$cache/haproxy"
-    for package in "$packages"/*.deb; do dpkg-deb -x "$package" "$cache/haproxy"; done
-    rm -r "$packages"
+    unpack_debian "$cache/haproxy" haproxy
   fi
+  exit
+fi
+
+# make_root DIRECTORY PROGRAM...: creates the file system of an image, with programs in /bin and the libraries that they load.
+make_root() {
+  local root=$1 program library
+  shift
+  mkdir -p "$root"/{bin,etc,lib,run,tmp}
+  echo 'root:x:0:0::/:/bin/sh' >"$root/etc/passwd"
+  echo 'root:x:0:' >"$root/etc/group"
+  for program; do
+    cp -L "$program" "$root/bin/"
+    # ldd fails for a static program. It lists the loader without an arrow, and that must keep its path.
+    { ldd "$program" 2>/dev/null || true; } | awk '$2 == "=>" {print $3}' | while read -r library; do cp -L "$library" "$root/lib/"; done
+    { ldd "$program" 2>/dev/null || true; } | awk '$1 ~ /^\// && $2 != "=>" {print $1}' | while read -r library; do cp -L --parents "$library" "$root"; done
+  done
+}
+
+# The images and CNI plugins of a cluster that is in use.
+if [ "${1:-}" = addons ]; then
+  out=$cache/addons
+  exec 8>"$cache/.addons.lock" && flock 8
+  [ ! -e "$out/.complete" ] || exit 0
+  rm -rf "$out"
+  from_conda coredns 1.8.4 coredns=1.8.4
+  from_conda kube-proxy 1.34.3 kubernetes-node=1.34.3
+  debian=$out/.debian
+  unpack_debian "$debian" haproxy keepalived nftables containernetworking-plugins
+  LD_LIBRARY_PATH=$(printf '%s:' "$debian"/{usr/,}lib/*-linux-gnu)$debian/usr/lib
+  export LD_LIBRARY_PATH
+  make_root "$out/haproxy" "$debian/usr/sbin/haproxy"
+  make_root "$out/keepalived" "$debian/usr/sbin/keepalived" /bin/sh "$(command -v curl)"
+  make_root "$out/kube-proxy" "$cache/kube-proxy/bin/kube-proxy" "$debian/usr/sbin/nft"
+  cp /etc/protocols "$out/kube-proxy/etc/" # nft looks up the names of protocols.
+  make_root "$out/coredns" "$cache/coredns/bin/coredns"
+  mv "$debian/usr/lib/cni" "$out/cni"
+  rm -r "$debian"
+  touch "$out/.complete"
   exit
 fi
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -26,6 +27,14 @@ type Image struct {
 	Tool string
 	// BindsLowPorts gives the binary the file capability NET_BIND_SERVICE, as the official kube-apiserver has it.
 	BindsLowPorts bool
+
+	// Root, if not empty, is a directory with the whole file system of the image, which has its programs in /bin. It
+	// replaces Program.
+	Root string
+	// Entrypoint is the command of an image with a Root.
+	Entrypoint []string
+	// StopSignal replaces SIGTERM, unless it is empty.
+	StopSignal string
 }
 
 // KubernetesVersion is that of the control plane's programs. Nodes have images of FormerKubernetes besides, to upgrade from. They hold the
@@ -55,6 +64,9 @@ func (n *Node) wantedImages() []Image {
 		{Name: Etcd36, Program: p.etcd("3.6"), As: "etcd", Tool: p.etcdTool("3.6", "etcdutl")},
 		{Name: Etcd37, Program: p.etcd("3.7"), As: "etcd", Tool: p.etcdTool("3.7", "etcdutl")},
 	}, n.options.Images...)
+	if n.hasPodNetwork() {
+		images = append(images, n.addonImages()...)
+	}
 	if n.Standalone {
 		return images
 	}
@@ -128,11 +140,11 @@ type layer struct {
 }
 
 func layerDigest(image Image) (digest string, size int64, err error) {
-	info, err := os.Stat(image.Program)
+	info, err := os.Stat(cmp.Or(image.Root, image.Program))
 	if err != nil {
 		return "", 0, fmt.Errorf("make image %s: %w", image.Name, err)
 	}
-	key := fmt.Sprint(image.Program, image.As, image.Tool, image.BindsLowPorts, info.Size(), info.ModTime().UnixNano())
+	key := fmt.Sprint(image.Root, image.Program, image.As, image.Tool, image.BindsLowPorts, info.Size(), info.ModTime().UnixNano())
 	if known, found := layers.Load(key); found {
 		return known.(layer).digest, known.(layer).size, nil
 	}
@@ -152,6 +164,12 @@ func (c *counter) Write(b []byte) (int, error) { *c += counter(len(b)); return l
 
 func writeLayer(to io.Writer, image Image) error {
 	layer := tar.NewWriter(to)
+	if image.Root != "" {
+		if err := layer.AddFS(os.DirFS(image.Root)); err != nil {
+			return fmt.Errorf("make image %s: %w", image.Name, err)
+		}
+		return layer.Close()
+	}
 	attributes := map[string]string{}
 	if image.BindsLowPorts {
 		// This is a vfs_cap_data of revision 2 in which capability 10 is permitted and effective (linux/capability.h).
@@ -185,11 +203,16 @@ func addProgram(layer *tar.Writer, path, name string, attributes map[string]stri
 }
 
 func imageConfig(image Image, layer string) any {
+	entrypoint := []string{"/usr/local/bin/" + image.As}
+	if image.Root != "" {
+		entrypoint = image.Entrypoint
+	}
 	return map[string]any{
 		"architecture": runtime.GOARCH, "os": "linux",
 		"config": map[string]any{
-			"Entrypoint": []string{"/usr/local/bin/" + image.As},
-			"Env":        append([]string{"PATH=/usr/local/bin"}, image.Env...),
+			"Entrypoint": entrypoint,
+			"Env":        append([]string{"PATH=/usr/local/bin:/bin"}, image.Env...),
+			"StopSignal": image.StopSignal,
 		},
 		"rootfs": map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + layer}},
 	}

@@ -13,6 +13,10 @@ resolvConf: {{.Dir}}/resolv.conf
 # So that a node which is gone is known to be within seconds. A kubelet renews its Lease four times in this time.
 nodeLeaseDurationSeconds: 8
 nodeStatusUpdateFrequency: 5s
+{{- if .Member.PodSubnet}}
+clusterDNS: [10.96.0.10]
+clusterDomain: cluster.local
+{{- end}}
 {{- end}}
 {{- if .Standalone}}
 authentication:

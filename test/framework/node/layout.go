@@ -93,7 +93,9 @@ func (n *Node) writeFiles() error {
 	if n.options.DropIn {
 		files[filepath.Join(n.dropIns(), "50-pods.conf")] = dropIn
 	}
-	if n.Member() != nil || n.options.NetworkReady {
+	if n.hasPodNetwork() {
+		files[filepath.Join(n.Dir, "cni", "pods.conflist")] = podNetworkConfig
+	} else if n.Member() != nil || n.options.NetworkReady {
 		files[filepath.Join(n.Dir, "cni", "none.conflist")] = noPlugins
 	}
 	for path, text := range files {

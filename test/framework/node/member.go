@@ -23,6 +23,8 @@ type Membership struct {
 	EtcdMembers string
 	// Grace is after what silence of its kubelet a node is not ready any more.
 	Grace time.Duration
+	// PodSubnet, if not empty, gives the node a Pod network with these addresses. The node then also has the Addons.
+	PodSubnet string
 }
 
 // noPlugins is a network configuration that names a plugin which there is not, and which no Pod on the host's network needs.

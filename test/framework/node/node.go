@@ -50,7 +50,7 @@ type Options struct {
 // Node is a running node. All its paths lie below Dir.
 type Node struct {
 	Name string
-	IP   string // of the machine, or a member's own; Pods are on the host's network, for there is no other
+	IP   string // of the machine, or a member's own; Pods are on the host's network, unless the member has a PodSubnet
 	Ports
 	Standalone bool
 
@@ -155,6 +155,11 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if n.options.UserNamespaces {
 		if err := n.allowUserNamespaces(ctx); err != nil {
 			return err
+		}
+	}
+	if n.hasPodNetwork() {
+		if err := n.setUpPodNetwork(ctx); err != nil {
+			return fmt.Errorf("set up the Pod network: %w", err)
 		}
 	}
 	if err := n.makeCredentials(ctx); err != nil {

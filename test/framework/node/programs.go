@@ -81,13 +81,13 @@ func buildHelpers(ctx context.Context, module string, cache programs) error {
 		return err
 	}
 	defer os.RemoveAll(fresh)
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", fresh+"/", "./framework/app", "./framework/pause", "./framework/node/keeper")
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", fresh+"/", "./framework/app", "./framework/pause", "./framework/workload", "./framework/node/keeper")
 	build.Dir = module
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build app, pause and keeper: %w\n%s", err, out)
+		return fmt.Errorf("build the helpers: %w\n%s", err, out)
 	}
-	for _, name := range []string{"app", "pause", "keeper"} {
+	for _, name := range []string{"app", "pause", "workload", "keeper"} {
 		if err := os.Rename(filepath.Join(fresh, name), cache.helper(name)); err != nil {
 			return err
 		}

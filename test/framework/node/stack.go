@@ -110,6 +110,8 @@ func (n *Node) olderImages() []Image {
 func buildOptionalComponents(ctx context.Context, o Options) error {
 	var target string
 	switch {
+	case o.Member != nil && o.Member.PodSubnet != "":
+		target = "addons"
 	case o.OldestStack:
 		target = "stack-" + OldestKubelet
 	case slices.Contains([]string{"", NewestKubelet, OldKubelet}, o.Kubelet):
