@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"time"
@@ -31,6 +32,11 @@ type Client struct {
 	Token string
 	// Accept replaces the default media type, which is JSON.
 	Accept string
+	// Timeout replaces the default limit of a request, which is five seconds.
+	Timeout time.Duration
+
+	// address, if not empty, is the host:port to connect to in place of the host in URL.
+	address string
 }
 
 // StatusError is a response with a status other than 2xx.
@@ -94,9 +100,12 @@ func (c Client) do(ctx context.Context, method, path string, body []byte, out an
 	if c.Token != "" {
 		request.Header.Set("Authorization", "Bearer "+c.Token)
 	}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, network, cmp.Or(c.address, address))
+	}
 	client := http.Client{
-		Timeout:       requestTimeout,
-		Transport:     &http.Transport{TLSClientConfig: c.TLS, DisableKeepAlives: true},
+		Timeout:       cmp.Or(c.Timeout, requestTimeout),
+		Transport:     &http.Transport{DialContext: dial, TLSClientConfig: c.TLS, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	response, err := client.Do(request)

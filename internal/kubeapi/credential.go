@@ -36,12 +36,7 @@ func FromKubeconfigIn(readFile func(string) ([]byte, error), file, serverURL str
 }
 
 func parseClient(readFile func(string) ([]byte, error), data []byte, dir, serverURL string) (Client, error) {
-	config, err := kubeconfig.Parse(data)
-	if err != nil {
-		return Client{}, err
-	}
-	config.ResolvePaths(dir)
-	cluster, user, err := config.Current()
+	cluster, user, err := parseCurrent(data, dir)
 	if err != nil {
 		return Client{}, err
 	}
@@ -51,20 +46,33 @@ func parseClient(readFile func(string) ([]byte, error), data []byte, dir, server
 	if serverURL == "" && cluster.ProxyURL != "" {
 		return Client{}, errors.New("its server is behind a proxy")
 	}
-	client := Client{
-		URL: cmp.Or(serverURL, strings.TrimSuffix(cluster.Server, "/")),
-		TLS: &tls.Config{ServerName: ServerName(cluster)},
-	}
-	authority, err := readInlineOrFile(readFile, cluster.CertificateAuthorityData, cluster.CertificateAuthority)
-	if err != nil {
+	client := Client{URL: cmp.Or(serverURL, strings.TrimSuffix(cluster.Server, "/"))}
+	if client.TLS, err = newTLSConfig(readFile, cluster); err != nil {
 		return Client{}, err
-	}
-	if len(authority) > 0 {
-		client.TLS.RootCAs = x509.NewCertPool()
-		client.TLS.RootCAs.AppendCertsFromPEM(authority)
 	}
 	err = client.setCredential(readFile, user)
 	return client, err
+}
+
+// parseCurrent returns the cluster and the user of the current context of a kubeconfig in the given directory.
+func parseCurrent(data []byte, dir string) (kubeconfig.Cluster, kubeconfig.User, error) {
+	config, err := kubeconfig.Parse(data)
+	if err != nil {
+		return kubeconfig.Cluster{}, kubeconfig.User{}, err
+	}
+	config.ResolvePaths(dir)
+	return config.Current()
+}
+
+// newTLSConfig returns the settings that verify the server of a cluster.
+func newTLSConfig(readFile func(string) ([]byte, error), cluster kubeconfig.Cluster) (*tls.Config, error) {
+	config := &tls.Config{ServerName: ServerName(cluster)}
+	authority, err := readInlineOrFile(readFile, cluster.CertificateAuthorityData, cluster.CertificateAuthority)
+	if len(authority) > 0 {
+		config.RootCAs = x509.NewCertPool()
+		config.RootCAs.AppendCertsFromPEM(authority)
+	}
+	return config, err
 }
 
 // ServerName returns the name for which the server of a cluster must have a certificate.
