@@ -86,7 +86,7 @@ func (r apiRequest) target() string {
 }
 
 // do sends a request to the selected API server. If a server that was selected earlier has gone away, a read is
-// repeated on another one. A write is never repeated, because it may have been applied although its response was lost.
+// repeated on another one. A write is repeated only if it is known not to have been applied; see isWebhookFailure.
 func (c *apiClient) do(ctx context.Context, r apiRequest, out any) error {
 	canRepeat := r.method == http.MethodGet && c.selected != nil && len(c.endpoints) > 1
 	if c.selected == nil {
@@ -96,6 +96,9 @@ func (c *apiClient) do(ctx context.Context, r apiRequest, out any) error {
 		}
 	}
 	serverTime, err := c.selected.send(ctx, r, out)
+	if isWebhookFailure(err) {
+		serverTime, err = c.sendToOtherServers(ctx, r, out, err)
+	}
 	if !serverTime.IsZero() {
 		c.serverTime = serverTime
 	}
@@ -104,6 +107,30 @@ func (c *apiClient) do(ctx context.Context, r apiRequest, out any) error {
 		return c.do(ctx, r, out)
 	}
 	return c.explainRejection(err)
+}
+
+// isWebhookFailure reports whether an API server has rejected a write because it could not call a webhook. Admission precedes
+// storage, so that write was not applied, unlike one that may have timed out. The text is from ErrCallingWebhook in
+// k8s.io/apiserver/pkg/util/webhook.
+func isWebhookFailure(err error) bool {
+	failure, ok := errors.AsType[*statusError](err)
+	return ok && failure.code == http.StatusInternalServerError && strings.Contains(failure.reason, "failed calling webhook")
+}
+
+// sendToOtherServers repeats a write on the other API servers in turn, because a commit may have cut only some of them off
+// from a webhook. It selects the first one that does not fail in that way, and returns webhookErr if there is none.
+func (c *apiClient) sendToOtherServers(ctx context.Context, r apiRequest, out any, webhookErr error) (time.Time, error) {
+	for _, other := range c.endpoints {
+		// The probe is a read, so a server that is down or that hangs does not end the search.
+		if other == c.selected || other.probe(ctx, c.Node) != nil {
+			continue
+		}
+		if serverTime, err := other.send(ctx, r, out); !isWebhookFailure(err) {
+			c.selected = other
+			return serverTime, err
+		}
+	}
+	return time.Time{}, webhookErr
 }
 
 // hasResponded reports whether err is nil or comes from a working API server. A 5xx response may come from a load
