@@ -50,6 +50,7 @@ type Agent struct {
 	certificates *certificateWatch
 	kubeadm      *kubeadmWatch
 	files        *fileWatch
+	endpoint     *endpointWatch
 	maintenance  *maintenanceKeeper
 
 	warnings                                  *warningSet
@@ -116,6 +117,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.certificates = &certificateWatch{node: d.Node, rollout: r, stateDir: d.Store.Dir(), log: d.Log, settings: s, warnings: a.warnings.newSource()}
 	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	a.files = &fileWatch{host: d.Host, dir: r.Dir(), stateDir: d.Store.Dir(), log: d.Log, warnings: a.warnings.newSource()}
+	a.endpoint = newEndpointWatch(r, a.warnings)
 	a.maintenance = &maintenanceKeeper{requests: &a.Requests, rollout: r, fleet: a.fleet, store: d.Store, log: d.Log, onChange: a.PublishProgress,
 		newCaller: func(isAlone bool) rollout.Caller { return caller{agent: a, isAlone: func() bool { return isAlone }} }}
 	return a

@@ -26,7 +26,7 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 	}
 	// The block must end before the commit is recorded as desired. Otherwise a crash would publish that commit as blocked.
 	if commit.Err == nil {
-		if commit.Err = a.Rollout.LiftRehearsalBlock(commit.Revision); commit.Err != nil {
+		if commit.Err = a.Rollout.LiftOverriddenBlock(commit.Revision); commit.Err != nil {
 			return commit
 		}
 	}

@@ -47,6 +47,7 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		{run: a.pods.undoCrashingRepairs, trigger: TriggerRequeue},
 		{run: do(a.kubeadm.check)},
 		{run: do(a.files.check)},
+		{run: do(a.endpoint.check), dueAt: a.endpoint.nextCheck},
 		{run: when(func() bool { return isDue(events.requeueAt) || a.hasWaitExpired() }), trigger: TriggerRequeue, dueAt: func() time.Time { return events.requeueAt }},
 		{run: a.isRestartDue, trigger: TriggerRequeue, dueAt: func() time.Time { return a.restart.retryAt }},
 		{run: when(a.refreshDataStatus), trigger: TriggerRequeue},

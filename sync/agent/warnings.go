@@ -97,5 +97,6 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 	a.imageWarnings.replace(a.Rollout.Images().Warnings())
 	a.certificates.warn()
 	a.files.check(ctx)
+	a.endpoint.refresh(ctx)
 	a.warnings.isComplete = true
 }

@@ -26,6 +26,8 @@ func isCondition(guard nodeselect.Guard, of string) bool {
 	switch guard {
 	case nodeselect.KubeletNotReady:
 		return of == kubelet
+	case nodeselect.LastControlPlanePod:
+		return of == endpointSubject
 	case nodeselect.EtcdQuorum:
 		// These texts are released identifiers. Do not change them.
 		return of == "2 members" || of == "alarm NOSPACE" || strings.HasPrefix(of, "a new cluster of ")

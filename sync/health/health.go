@@ -46,13 +46,13 @@ type DesiredState struct {
 	OnAPIServerReady func()
 	// KubeletView, if not nil, is what the kubelet must still get from the API server among Running.
 	KubeletView *kubeapi.KubeletView
-	// CheckLeaders, if not nil, is called after each observation.
-	CheckLeaders LeaderCheck
+	// CheckCluster, if not nil, is called after each observation.
+	CheckCluster ClusterCheck
 }
 
-// LeaderCheck keeps a health check from succeeding until it returns true, and ends it with an error. isHealthy is the result
+// ClusterCheck keeps a health check from succeeding until it returns true, and ends it with an error. isHealthy is the result
 // of the observation, and countRestarts returns the restart count of the Pod that runs under a manifest's name.
-type LeaderCheck func(ctx context.Context, isHealthy bool, countRestarts func(render.Manifest) int32) (bool, error)
+type ClusterCheck func(ctx context.Context, isHealthy bool, countRestarts func(render.Manifest) int32) (bool, error)
 
 // UnhealthyError is returned by Wait if the node was observed and did not reach the desired state. Other errors from
 // Wait imply nothing about the Pods.
@@ -62,6 +62,8 @@ type UnhealthyError struct {
 	Output string
 	// IsExternal is true if the cause is unrelated to the revision, such as a registry outage or a full disk.
 	IsExternal bool
+	// Check names the check of the cluster that has failed. It is empty if the node itself is unhealthy.
+	Check string
 }
 
 func (e *UnhealthyError) Error() string { return e.Reason }
@@ -91,6 +93,11 @@ type Config struct {
 	// FileCheckFrequency is the interval at which the kubelet relists the manifest directory.
 	FileCheckFrequency time.Duration
 
+	// KubeletKubeconfig is the path of the kubelet's kubeconfig while no kubelet runs. It is empty for a standalone kubelet.
+	KubeletKubeconfig string
+	// ListPeers returns the URLs of the API servers on other nodes, assuming the given port where it is unknown. It may be nil.
+	ListPeers func(port string) []string
+
 	// GetPod reads a Pod from the API server with the given kubeconfig. It is used for the readiness of regular Pods if
 	// the kubelet does not expose its Pods, and may be nil.
 	GetPod func(ctx context.Context, kubeconfig string, name types.NamespacedName) (*corev1.Pod, error)
@@ -104,7 +111,7 @@ type Config struct {
 	KubeletStateFile string
 
 	// Heartbeat feeds the watchdog, and may be nil. It is called in every loop iteration and before every step with a
-	// timeout, so calls are at most kubelet.StopSandboxTimeout plus one second apart. Background work (reports,
+	// timeout, so calls are at most 40 seconds apart, which a check of admission may take. Background work (reports,
 	// downtime measurement, the watch and probes) must not call it, because that would mask a hung loop.
 	Heartbeat func()
 }
@@ -118,6 +125,7 @@ type Node struct {
 	TemporaryPods *TemporaryPods
 	NormalPods    *NormalPods
 	Leases        *Leases
+	ClusterProber *ClusterProber
 
 	// evidence holds the kubelet.Source that Evidence describes.
 	evidence atomic.Int32
@@ -228,12 +236,12 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		hasLeaders, err := n.checkLeaders(ctx, desired, o, problem == nil)
+		isClusterWorking, err := n.checkCluster(ctx, desired, o, problem == nil)
 		if err != nil {
 			return err
 		}
-		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done && (err != nil || hasLeaders) {
-			return err
+		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done && (err != nil || isClusterWorking) {
+			return n.addExitLog(ctx, err, problem)
 		}
 		if !o.watch.WaitForChange(ctx) {
 			return context.Cause(ctx)
@@ -241,11 +249,11 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 	}
 }
 
-func (n *Node) checkLeaders(ctx context.Context, desired DesiredState, o *observer, isHealthy bool) (bool, error) {
-	if desired.CheckLeaders == nil {
+func (n *Node) checkCluster(ctx context.Context, desired DesiredState, o *observer, isHealthy bool) (bool, error) {
+	if desired.CheckCluster == nil {
 		return true, nil
 	}
-	return desired.CheckLeaders(ctx, isHealthy, func(manifest render.Manifest) int32 {
+	return desired.CheckCluster(ctx, isHealthy, func(manifest render.Manifest) int32 {
 		sandboxes, err := n.client.ListReadySandboxes(ctx)
 		return n.newPodReport(ctx, o, manifest, sandboxes, err).Restarts
 	})
@@ -301,7 +309,10 @@ func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (
 func newNode(config Config) *Node {
 	c := &connection{config: config}
 	sources := &podSources{connection: c}
-	return &Node{connection: c, limits: defaultLimits, sources: sources, TemporaryPods: &TemporaryPods{c}, NormalPods: &NormalPods{c, sources}, Leases: &Leases{c}}
+	return &Node{
+		connection: c, limits: defaultLimits, sources: sources,
+		TemporaryPods: &TemporaryPods{c}, NormalPods: &NormalPods{c, sources}, Leases: &Leases{c}, ClusterProber: &ClusterProber{c},
+	}
 }
 
 // CheckRunning returns an error unless the kubelet and the container runtime respond. Unlike CheckReachable, it accepts a

@@ -49,12 +49,12 @@ func (n *Node) KubeletKubeconfig() string { return n.kubeconfigPath() }
 
 // newLocalKubeletClient returns a client that sends the kubelet's credential to this node's API server, even if the kubelet
 // itself uses a load balancer.
-func (n *Node) newLocalKubeletClient(manifests render.Manifests) (kubeapi.Client, bool) {
+func (c *connection) newLocalKubeletClient(manifests render.Manifests) (kubeapi.Client, bool) {
 	url, _ := LocateAPIServer(manifests) // The health check reports an unknown address.
 	if url == "" {
 		return kubeapi.Client{}, false
 	}
-	client, err := kubeapi.FromKubeconfig(n.kubeconfigPath(), url)
+	client, err := kubeapi.FromKubeconfig(c.kubeconfigPath(), url)
 	return client, err == nil
 }
 

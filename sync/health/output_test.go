@@ -2,11 +2,14 @@ package health
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/sync/health/probe"
 )
@@ -44,5 +47,32 @@ func TestWithOutput_IsPrivateIfThePodMountsHostPaths(t *testing.T) {
 				t.Errorf("%s, with a host path: %t; the report shows %q", name, mountsHostPath, summary)
 			}
 		}
+	}
+}
+
+func TestNode_KeepsTheLogOfAnExitedContainerPrivate(t *testing.T) {
+	t.Parallel()
+	logPath := filepath.Join(t.TempDir(), "0.log")
+	const log = "2026-01-01T00:00:00Z stderr F starting\n2026-01-01T00:00:01Z stderr F Error: the token hunter2 is invalid\n"
+	if err := os.WriteFile(logPath, []byte(log), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	crashed := podOf("u2", "d2", "2", false)
+	crashed.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		Name: "etcd", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "Error", ExitCode: 1}},
+	}}
+	for name, k := range map[string]*fakeKubelet{"from the kubelet": {pods: []*corev1.Pod{crashed}}, "from the runtime": nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: []*criv1.Container{containerOf("c0", "e", ended)}, logPath: logPath}
+			n := newTestNode(t, k, r, Config{})
+			n.limits.maxCrashes = 1
+			// The Pod mounts nothing, but its log may quote the environment.
+			err := n.Wait(t.Context(), DesiredState{Running: wanted(t, ""), Timeout: time.Minute})
+			unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](err)
+			if !isUnhealthy || unhealthy.Output != "the token hunter2 is invalid" || strings.Contains(unhealthy.Reason, "hunter2") {
+				t.Errorf("Wait() = %#v, want the program's error only in Output", err)
+			}
+		})
 	}
 }

@@ -139,7 +139,11 @@ func (n *Node) checkPodStatus(pod *corev1.Pod, tracker *restartTracker) error {
 		return waitingErr
 	}
 	if pod.Status.Phase != corev1.PodRunning {
-		return fmt.Errorf("pod %s is %s", name, pod.Status.Phase)
+		err := fmt.Errorf("pod %s is %s", name, pod.Status.Phase)
+		if i := slices.IndexFunc(pod.Status.InitContainerStatuses, hasCrashed); i >= 0 {
+			return withTermination(err, pod, pod.Status.InitContainerStatuses[i])
+		}
+		return err
 	}
 	if isReady(pod) {
 		return nil
@@ -187,7 +191,7 @@ func withTermination(err error, pod *corev1.Pod, container corev1.ContainerStatu
 	if terminated.Reason == "StartError" && terminated.Message != "" { // The message is from the runtime, as nothing has run.
 		return fmt.Errorf("%w: %s", err, terminated.Message)
 	}
-	return withOutput(err, pod, terminated.Message)
+	return withOutput(&exitedError{error: err, podUID: pod.UID, container: container.Name}, pod, terminated.Message)
 }
 
 func totalRestarts(pod *corev1.Pod) int32 {

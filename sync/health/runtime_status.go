@@ -56,7 +56,11 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 			continue
 		}
 		count := kubelet.RestartCount(container)
-		err := n.checkContainerRunning(manifest, spec.Name, container, o.tracker.countRestarts(pod.uid, spec.Name, count))
+		restarts := o.tracker.countRestarts(pod.uid, spec.Name, count)
+		err := n.checkContainerRunning(manifest, spec.Name, container, restarts)
+		if container.GetState() == criv1.ContainerState_CONTAINER_EXITED {
+			err = &exitedError{error: err, podUID: pod.uid, container: spec.Name}
+		}
 		if errors.As(err, new(*permanentError)) {
 			return pod, err
 		}
@@ -67,6 +71,9 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 			err = o.prober.CheckReady(n.newProbeTarget(manifest, sandbox.Id, container, &spec))
 			if err != nil {
 				err = withProbeOutput(fmt.Errorf("pod %s, container %s is not ready: %w", manifest, spec.Name, err), manifest.Pod)
+			}
+			if err != nil && restarts > 0 {
+				err = &exitedError{error: err, podUID: pod.uid, container: spec.Name}
 			}
 		}
 		firstErr = cmp.Or(firstErr, err)

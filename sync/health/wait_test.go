@@ -123,6 +123,7 @@ type runtime struct {
 	executed   chan []string
 	stopped    chan string
 	exitReason string                   // of every container
+	logPath    string                   // of every container
 	removed    []string                 // containers
 	images     criv1.ImageServiceServer // nil: it has none
 }
@@ -148,7 +149,7 @@ func (r *runtime) RemoveContainer(_ context.Context, request *criv1.RemoveContai
 }
 
 func (r *runtime) ContainerStatus(context.Context, *criv1.ContainerStatusRequest) (*criv1.ContainerStatusResponse, error) {
-	return &criv1.ContainerStatusResponse{Status: &criv1.ContainerStatus{Mounts: r.mounts, Reason: r.exitReason}}, nil
+	return &criv1.ContainerStatusResponse{Status: &criv1.ContainerStatus{Mounts: r.mounts, Reason: r.exitReason, LogPath: r.logPath}}, nil
 }
 
 func (r *runtime) PodSandboxStatus(ctx context.Context, _ *criv1.PodSandboxStatusRequest) (*criv1.PodSandboxStatusResponse, error) {

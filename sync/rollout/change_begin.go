@@ -55,9 +55,11 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		Overrides: p.next.Overrides,
 		Trigger:   p.findTrigger(r.store),
 
-		WaitingDigest: r.findWaitingDigest(p),
-		KubeletView:   view,
-		LeaderFiles:   p.leaderFiles,
+		WaitingDigest:  r.findWaitingDigest(p),
+		KubeletView:    view,
+		LeaderFiles:    p.leaderFiles,
+		Endpoint:       p.endpoint,
+		NeedsAdmission: p.needsAdmission,
 	}}
 	if p.replaces != nil {
 		r.replaceChange(&stored, *p.replaces, t)
@@ -141,7 +143,7 @@ func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction,
 	hasFailed := replaced.IsRollingBack() && !replaced.Rollback.Blameless
 	isRetry := replaced.To.Digest == t.To.Digest
 	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {
-		stored.Defer(state.Rejection{Origin: replaced.To, Reason: replaced.Rollback.Reason, Output: replaced.Rollback.Output, RejectedAt: ledger.Now()})
+		stored.Defer(newRejection(replaced))
 	}
 	t.ReplacedDigests = r.ledger.FilterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
 	t.PendingBlocks = replaced.PendingBlocks

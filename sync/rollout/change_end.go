@@ -34,6 +34,12 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 	stored.InProgress = nil
 	stored.Evidence = r.node.Evidence()
 	stored.Unblock(t.To.Digest)
+	if t.NeedsAdmission {
+		stored.AdmissionFailure = nil
+	}
+	if err := t.SharedAdmissionFailure; err != nil {
+		stored.AdmissionFailure = &state.AdmissionFailure{Commit: t.To.Commit, Reason: err.Error(), Time: ledger.Now()}
+	}
 	blockRevisions(&stored, t.PendingBlocks)
 	stored.AddRecord(newRecord(t, lifecycle.Confirmed))
 	recordUpdate(t, &stored, previous, failing)
@@ -61,7 +67,8 @@ func (r *Rollout) confirmRollback(t *ledger.Change) (lifecycle.Outcome, error) {
 	case t.PinnedRevision != nil:
 		stored.Confirmed = t.PinnedRevision
 	}
-	rejection := state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: ledger.Now(), Unhealthy: t.Rollback.Blamed}
+	rejection := newRejection(t.Transaction)
+	rejection.Unhealthy = t.Rollback.Blamed
 	switch {
 	case isBlocked:
 		stored.Reject(rejection)
@@ -80,6 +87,11 @@ func (r *Rollout) confirmRollback(t *ledger.Change) (lifecycle.Outcome, error) {
 	ledger.WithOrigin(r.log, t.From).WithField("blocked", isBlocked).Info("rolled back: the node runs its confirmed revision again")
 	rolledBackErr := fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Rollback.Reason)
 	return lifecycle.RolledBack, errors.Join(rolledBackErr, r.store.Prune())
+}
+
+// newRejection returns the entry for the target of a change that is being rolled back.
+func newRejection(t state.Transaction) state.Rejection {
+	return state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: ledger.Now()}
 }
 
 // isToBlame reports whether a rolled-back revision should be blocked once the node is healthy without it.
@@ -130,7 +142,9 @@ func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Out
 	stored := r.store.State()
 	stored.InProgress = new(t.Clone())
 	if isFirstFailure || !stored.Deferred.Has(t.To.Digest) {
-		stored.Defer(state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, RejectedAt: ledger.Now(), Unhealthy: t.Rollback.Blamed})
+		rejection := newRejection(t.Transaction)
+		rejection.Unhealthy = t.Rollback.Blamed
+		stored.Defer(rejection)
 	}
 	saveErr := r.store.Save(stored)
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+

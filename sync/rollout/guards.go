@@ -35,7 +35,8 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 	if isInitializing {
 		// This may never clear by itself, because the change may be the fix that brings the API server back.
 		objection = guard.KubeletNotReadyObjection(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
-			"connection to it; override this only if the API server cannot recover without this change", err))
+			"connection to it; override this only if the API server cannot recover without this change; if the kubelet uses a virtual address that is gone, "+
+			"the override does not help: see %s", err, endpointRunbookEntry))
 	}
 	err = p.checkObjections(objection)
 	refusal, isGuardError := errors.AsType[*guard.Error](err)
@@ -78,7 +79,7 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	}
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
-	objections := slices.Concat(guard.Check(change), pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
+	objections := slices.Concat(guard.Check(change), pf.findDroppedEndpoint(ctx, p, change), pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {
 		return newRefusalError(lifecycle.CheckGuard, err)
 	}

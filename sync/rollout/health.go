@@ -38,6 +38,7 @@ type healthChecker struct {
 	log        logrus.FieldLogger
 	node       Node
 	leases     Leases
+	prober     ClusterProber
 	ledger     *ledger.Ledger
 	waiter     *waiter
 	etcd       *etcddata.Protector
@@ -48,11 +49,14 @@ type healthChecker struct {
 	skippedFiles []string
 	// isLastCheck is true once all manifests are in place.
 	isLastCheck bool
+	// admission outlasts a health check that starts again, so that a verdict is requested only once.
+	admission admissionChecker
 }
 
 func (ins *installer) newHealthChecker(in installation) *healthChecker {
 	return &healthChecker{in: in, timeout: ins.settings.HealthTimeout, dir: ins.dir, log: ins.log, node: ins.node, leases: ins.leases,
-		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer}
+		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer,
+		prober: ins.prober, admission: admissionChecker{prober: ins.prober, isSettled: !in.NeedsAdmission}}
 }
 
 // waveCheck describes a health check between two writes.
@@ -163,7 +167,15 @@ func (c *healthChecker) waitForAll(ctx context.Context) error {
 		}
 	}
 	c.isLastCheck = true
-	return c.checkWithExemptions(ctx, health.DesiredState{Running: c.in.set, IsComplete: true})
+	// The checks of the cluster begin once the Pods are healthy, and an outage must not last until an exempt Pod has timed out.
+	if required := manifestset.WithoutFiles(c.in.set, c.in.exemptFiles); len(required) < len(c.in.set) && c.checksClients() {
+		if err := c.checkHealth(ctx, health.DesiredState{Running: required, SkipsSoak: true}); err != nil {
+			return err
+		}
+	}
+	err = c.checkWithExemptions(ctx, health.DesiredState{Running: c.in.set, IsComplete: true})
+	c.in.SharedAdmissionFailure = c.admission.sharedFailure
+	return err
 }
 
 // checkWithExemptions runs a health check, and repeats it without the exempt Pods if it fails. If only those Pods are
@@ -172,7 +184,8 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	want.Running = manifestset.WithoutFiles(want.Running, c.skippedFiles)
 	err := c.checkHealth(ctx, want)
 	required := manifestset.WithoutFiles(want.Running, c.in.exemptFiles)
-	if !errors.As(err, new(*health.UnhealthyError)) || len(required) == len(want.Running) {
+	unhealthy, isUnhealthy := errors.AsType[*health.UnhealthyError](err)
+	if !isUnhealthy || unhealthy.Check != "" || len(required) == len(want.Running) {
 		return err
 	}
 	reduced := want
@@ -180,7 +193,10 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	reduced.Timeout = recheckTimeout
 	// A check of the whole set includes the configured API server endpoint, so it must be skipped for an exempt API server.
 	reduced.IsComplete = want.IsComplete && manifestset.FindAPIServerFile(want.Running) == manifestset.FindAPIServerFile(required)
-	if c.checkHealth(ctx, reduced) != nil {
+	if reducedErr := c.checkHealth(ctx, reduced); reducedErr != nil {
+		if unhealthy, isUnhealthy := errors.AsType[*health.UnhealthyError](reducedErr); isUnhealthy && unhealthy.Check != "" {
+			return reducedErr
+		}
 		return err
 	}
 	c.skippedFiles = c.in.exemptFiles
@@ -227,7 +243,7 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		want.KubeletView = c.in.KubeletView
 	}
 	if c.isLastCheck && !c.in.IsRollingBack() {
-		want.CheckLeaders = c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout))
+		want.CheckCluster = combineChecks(c.watchClients(want.Running), c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout)))
 		want.MinSoak = longestProbeDelay(c.in.Change, want.Running)
 	}
 	healthErr := c.waiter.waitForHealth(waitCtx, want)

@@ -40,6 +40,7 @@ type installer struct {
 	log      logrus.FieldLogger
 	node     Node
 	leases   Leases
+	prober   ClusterProber
 
 	waiter     *waiter
 	gate       stopgate.Gate

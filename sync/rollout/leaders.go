@@ -123,8 +123,8 @@ type election struct {
 	baseRestarts int32
 }
 
-// watchLeaders returns the value of health.DesiredState.CheckLeaders for the given Pods, or nil if none needs a leader.
-func (c *healthChecker) watchLeaders(running render.Manifests, timeout time.Duration) health.LeaderCheck {
+// watchLeaders returns the check of the leaders among the given Pods, or nil if none needs a leader.
+func (c *healthChecker) watchLeaders(running render.Manifests, timeout time.Duration) health.ClusterCheck {
 	checker := &leaderChecker{leases: c.leases, log: c.log, timeout: timeout}
 	for _, pod := range manifestset.SelectFiles(running, c.in.LeaderFiles) {
 		checker.elections = append(checker.elections, &election{pod: pod, previous: c.in.FromManifests.Of(pod.File)})

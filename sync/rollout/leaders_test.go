@@ -60,13 +60,13 @@ func replaceManager(t *testing.T, script electionScript, want lifecycle.Outcome)
 		return int32(time.Since(writtenAt) / script.crashInterval)
 	}
 	m.judge = func(ctx context.Context, want health.DesiredState) error {
-		if want.CheckLeaders == nil {
+		if want.CheckCluster == nil {
 			return nil
 		}
 		for writtenAt = time.Now(); ; time.Sleep(time.Second) {
 			took = time.Since(writtenAt)
 			isHealthy := took >= script.exitDelay
-			if hasLeaders, err := want.CheckLeaders(ctx, isHealthy, countRestarts); err != nil || (hasLeaders && isHealthy) {
+			if hasLeaders, err := want.CheckCluster(ctx, isHealthy, countRestarts); err != nil || (hasLeaders && isHealthy) {
 				return err
 			}
 		}

@@ -33,6 +33,8 @@ type Dependencies struct {
 	NormalPods standins.Inspector
 	// Leases may be NoLeases.
 	Leases Leases
+	// Prober may be NoProber.
+	Prober ClusterProber
 	// Mirrors may be NoMirrors or UnknownMirrors.
 	Mirrors Mirrors
 	// Rehearser may be NoRehearser.
@@ -55,6 +57,7 @@ func WithoutChecks(dir *manifestdir.Dir, volumeDir *volumes.Dir, store *state.St
 		Node:       UncheckedNode{},
 		NormalPods: standins.Unsupported{},
 		Leases:     NoLeases{},
+		Prober:     NoProber{},
 		Mirrors:    UnknownMirrors{},
 		Rehearser:  NoRehearser{},
 		Etcd:       etcddata.Disconnected{},
@@ -98,7 +101,7 @@ func (NoProgress) ReportStep(string) {}
 // New returns a Rollout. It panics if a dependency is missing, because that would turn a safeguard off.
 func New(d Dependencies, s Settings) *Rollout {
 	required.Fields(d)
-	r := &Rollout{dir: d.Dir, store: d.Store, log: d.Log, node: d.Node, cluster: d.Cluster, ledger: ledger.New(d.Dir, d.Store, d.Log)}
+	r := &Rollout{dir: d.Dir, store: d.Store, log: d.Log, node: d.Node, prober: d.Prober, cluster: d.Cluster, ledger: ledger.New(d.Dir, d.Store, d.Log)}
 	r.buildComponents(d, s)
 	if r.etcd.IsConnected() != (d.Cluster.Etcd != nil) {
 		panic("rollout: the quorum and the data of etcd must be checked together")
@@ -109,12 +112,12 @@ func New(d Dependencies, s Settings) *Rollout {
 		return scan.Pods().ListPods(), err
 	}
 	r.preflight = &preflight{
-		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, member: d.Etcd,
+		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, prober: d.Prober, member: d.Etcd,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
 		rehearsals: r.rehearsals, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
 	}
 	r.installer = &installer{
-		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases,
+		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, prober: d.Prober,
 		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater,
 		encryption: &encryptionKeeper{dir: d.Dir, volumeDir: d.Volumes, ledger: r.ledger, waiter: r.waiter, log: d.Log},
 	}
@@ -148,6 +151,9 @@ func (r *Rollout) Dir() *manifestdir.Dir { return r.dir }
 
 // Cluster returns the access to the rest of the control plane.
 func (r *Rollout) Cluster() stopgate.Cluster { return r.cluster }
+
+// Prober returns the component that asks the control-plane endpoint.
+func (r *Rollout) Prober() ClusterProber { return r.prober }
 
 // Images returns the component that pulls images.
 func (r *Rollout) Images() *pulls.Manager { return r.images }

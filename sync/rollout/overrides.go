@@ -1,8 +1,10 @@
 package rollout
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -21,6 +23,22 @@ func (p *plan) newGuardError(objections []guard.Objection) error {
 		refusal.Cause = guard.CauseRollback
 	}
 	return refusal
+}
+
+func formatOverrideAdvice(purpose string, override nodeselect.Override) string {
+	return fmt.Sprintf("%s, add the following to the fleet file perch.yaml (merge it with any existing overrides):\noverrides:\n- guard: %s\n  of: %q",
+		purpose, override.Guard, override.Of)
+}
+
+// LiftOverriddenBlock unblocks a revision that has failed a check which is now skipped. An override does not change the
+// digest, so the node would otherwise publish the commit that adds it as blocked.
+func (r *Rollout) LiftOverriddenBlock(next state.Revision) error {
+	stored := r.store.State()
+	if !r.rehearsals.isRehearsalBlockLifted(next) && !isEndpointBlockLifted(stored, next) {
+		return nil
+	}
+	stored.Unblock(next.Digest)
+	return r.store.Save(stored)
 }
 
 // guardWarnings reports the guards that cannot protect this node because of a broad override or an image without a

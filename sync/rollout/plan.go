@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -54,6 +55,10 @@ type plan struct {
 	isIrreversible bool
 	// leaderFiles lists the files whose Pods must have a working leader after the change.
 	leaderFiles []string
+	// endpoint is the control-plane endpoint if it must answer after the change, or nil.
+	endpoint *kubeapi.Endpoint
+	// needsAdmission is true if the API server must give a verdict on a Pod after the change.
+	needsAdmission bool
 	// fleetApprovedAt is when the other nodes last had no objection. It is zero if they were not asked.
 	fleetApprovedAt time.Time
 }

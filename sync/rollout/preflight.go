@@ -63,6 +63,7 @@ type preflight struct {
 	log      logrus.FieldLogger
 	node     Node
 	leases   Leases
+	prober   ClusterProber
 	member   etcddata.Member
 
 	planner        *planner
@@ -77,6 +78,8 @@ type preflight struct {
 	standInChecker standInChecker
 
 	fleetRefusal fleetRefusal
+	// digestDroppingEndpoint is the last revision that was found to drop the address of an endpoint that answers.
+	digestDroppingEndpoint string
 }
 
 // preflightCheck can prevent a change from starting.
@@ -102,6 +105,7 @@ func (pf *preflight) preflightChecks() []preflightCheck {
 		[]preflightCheck{
 			{run: pf.checkKubelet, hasSideEffects: true},
 			{run: pf.checkGuards},
+			{run: pf.checkEndpointIsBack, hasSideEffects: true},
 			{run: pf.checkEtcdData},
 			{run: pf.checkSecrets},
 			{run: pf.standInChecker.checkStandIns},
@@ -117,6 +121,7 @@ func (pf *preflight) preflightChecks() []preflightCheck {
 			{run: pf.skew.recheckClusterSkew, hasSideEffects: true},
 			{run: pf.rehearse, hasSideEffects: true},
 			{run: pf.findLeaders, hasSideEffects: true},
+			{run: pf.probeCluster, hasSideEffects: true},
 			{run: pf.awaitTimeSlice, hasSideEffects: true},
 			{run: pf.checkSnapshotSpace, hasSideEffects: true},
 			{run: pf.takeSnapshots, hasSideEffects: true},
@@ -153,13 +158,19 @@ func runChecks(ctx context.Context, p *plan, checks []preflightCheck) error {
 
 // checkNotBlocked refuses a revision that was rolled back on this node, or that failed its rehearsal.
 func (pf *preflight) checkNotBlocked(_ context.Context, p *plan) error {
-	if pf.rehearsals.isRehearsalBlockLifted(p.next) { // Only a preview gets here, because Apply has unblocked the revision.
+	if pf.rehearsals.isRehearsalBlockLifted(p.next) || isEndpointBlockLifted(pf.store.State(), p.next) { // Only a preview gets here, because Apply has unblocked the revision.
 		return nil
 	}
-	if rejection := pf.store.State().Rejection(p.next.Digest); rejection != nil && rejection.Rehearsed {
+	rejection := pf.store.State().Rejection(p.next.Digest)
+	if rejection != nil && rejection.Rehearsed {
 		return newRehearsalError(p.next, *rejection)
 	}
-	return checkDigestNotBlocked(pf.store.State(), p.next.Digest)
+	err := checkDigestNotBlocked(pf.store.State(), p.next.Digest)
+	if rejection != nil && rejection.Check == state.CheckEndpoint && p.next.ContentID != "" {
+		advice := formatOverrideAdvice("if the endpoint is meant to move", guard.EndpointOverride(p.next.ContentID))
+		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", errors.Unwrap(err), advice))
+	}
+	return err
 }
 
 // checkDigestNotBlocked returns an error if a revision is blocked or backing off.

@@ -178,9 +178,8 @@ func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 		purpose = "if this is deliberate"
 	}
 	return newRefusalError(lifecycle.CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n"+
-		"push a fix, or run `perch retry` if the cause was on this node\n"+
-		"%s, add the following to the fleet file perch.yaml (merge it with any existing overrides):\noverrides:\n- guard: %s\n  of: %q",
-		next.Short(), next.ShortCommit(), rejection.Reason, purpose, override.Guard, override.Of))
+		"push a fix, or run `perch retry` if the cause was on this node\n%s",
+		next.Short(), next.ShortCommit(), rejection.Reason, formatOverrideAdvice(purpose, override)))
 }
 
 // recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.
@@ -206,17 +205,6 @@ func (rs *rehearsals) isRehearsalBlockLifted(next state.Revision) bool {
 		return false
 	}
 	return next.Source != state.SourceGit || rs.skipsRehearsal(next) || slices.Contains(listOverriddenChecks(next), rejection.Check)
-}
-
-// LiftRehearsalBlock unblocks a revision whose rehearsal is now skipped. An override does not change the digest, so the
-// node would otherwise publish the commit that adds it as blocked.
-func (r *Rollout) LiftRehearsalBlock(next state.Revision) error {
-	if !r.rehearsals.isRehearsalBlockLifted(next) {
-		return nil
-	}
-	stored := r.store.State()
-	stored.Unblock(next.Digest)
-	return r.store.Save(stored)
 }
 
 // rehearsalWarnings reports the Pods whose last rehearsal was inconclusive.

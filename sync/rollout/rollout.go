@@ -47,6 +47,7 @@ type Rollout struct {
 	store   *state.Store
 	log     logrus.FieldLogger
 	node    Node
+	prober  ClusterProber
 	cluster stopgate.Cluster
 	ledger  *ledger.Ledger
 
@@ -75,7 +76,7 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 		return lifecycle.Failed, fmt.Errorf("apply revision %s: invalid source %q", next.Short(), next.Source)
 	}
 	defer r.waiter.useCaller(o.Caller)()
-	if err := errors.Join(r.ledger.RestageRevision(next), r.LiftRehearsalBlock(next)); err != nil {
+	if err := errors.Join(r.ledger.RestageRevision(next), r.LiftOverriddenBlock(next)); err != nil {
 		return lifecycle.Failed, err
 	}
 	if outcome, err := r.checkReplaceable(next, o); err != nil {
@@ -248,6 +249,9 @@ func (r *Rollout) finishRollback(ctx context.Context, t *ledger.Change, o Option
 	r.activeRollback.Store(&RollbackInfo{Change: t.Clone(), State: r.store.State(), from: t.FromManifests, to: t.ToManifests, readHolds: r.store.Holds})
 	defer r.activeRollback.Store(nil)
 	err := r.installer.restoreOldRevision(ctx, t, o)
+	if err == nil && t.IsRollingBack() {
+		err = r.blameIfEndpointReturns(ctx, t)
+	}
 	switch {
 	case !t.IsRollingBack():
 		return lifecycle.Degraded, ledger.ErrPodPinned
@@ -260,11 +264,12 @@ func (r *Rollout) finishRollback(ctx context.Context, t *ledger.Change, o Option
 	}
 }
 
-// Retry unblocks rolled-back revisions, and clears the image pull backoff and the cached refusal by other nodes. It
+// Retry unblocks rolled-back revisions, and clears the image pull backoff and the cached refusals. It
 // returns the revisions that were blocked or backing off.
 func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.images.EndBackoff()
 	r.preflight.fleetRefusal = fleetRefusal{}
+	r.preflight.digestDroppingEndpoint = ""
 	if err := r.etcd.ForgetCluster(digests); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, r.volumes.Warnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
 	warnings = append(warnings, r.rehearsals.rehearsalWarnings()...)
+	warnings = append(warnings, admissionWarnings(r.store.State())...)
 	warnings = append(warnings, r.skew.skewWarnings()...)
 	warnings = append(warnings, r.repairer.Warnings(next)...)
 	return warnings

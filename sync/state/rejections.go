@@ -23,6 +23,9 @@ type Rejections []Rejection
 // Has reports whether the list contains a digest.
 func (r Rejections) Has(digest string) bool { return findRejection(r, digest) != nil }
 
+// Find returns the entry for a digest, or nil.
+func (r Rejections) Find(digest string) *Rejection { return findRejection(r, digest) }
+
 // Rejection returns the entry that blocks a digest, or nil.
 func (s State) Rejection(digest string) *Rejection { return findRejection(s.Rejected, digest) }
 
@@ -93,11 +96,14 @@ func (s *State) Retry(digest string, now time.Time) []Origin {
 		}
 	}
 	for i, deferral := range s.Deferred {
-		isDelayed := now.Before(deferral.Until) || deferral.Unhealthy
+		isDelayed := now.Before(deferral.Until) || deferral.Unhealthy || deferral.Check == CheckEndpoint
 		if isSelected(deferral) && isDelayed {
 			unblocked = append(unblocked, deferral.Origin)
 			s.Deferred[i].Until = now
 			s.Deferred[i].Unhealthy = false // Otherwise a node that is held at the revision would not retry it.
+			if deferral.Check == CheckEndpoint {
+				s.Deferred[i].Check = "" // Otherwise the revision would still wait for the endpoint.
+			}
 		}
 	}
 	return unblocked

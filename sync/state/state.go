@@ -88,6 +88,9 @@ type State struct {
 	Attempt int `json:"attempt"`
 	// Rehearsal is the last rehearsal that did not fail. It is replaced and never modified.
 	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
+	// AdmissionFailure is set if the last change that checked admission was confirmed without a verdict. It is replaced and
+	// never modified.
+	AdmissionFailure *AdmissionFailure `json:"admissionFailure,omitempty"`
 	// HighestKubernetes is the highest effective minor version of an API server from which a change has started.
 	HighestKubernetes string `json:"highestKubernetes,omitempty"`
 	// HighestMinCompatibility is the highest --min-compatibility-version of such an API server.
@@ -104,6 +107,19 @@ type State struct {
 	Facts Facts `json:"facts,omitzero"`
 }
 
+// AdmissionFailure describes a change after which the API servers of this node and of another one admitted no Pod.
+type AdmissionFailure struct {
+	Commit string    `json:"commit"`
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"`
+}
+
+// These are the checks of the cluster that can fail after a change.
+const (
+	CheckEndpoint  = "endpoint"  // The control-plane endpoint has stopped answering.
+	CheckAdmission = "admission" // The API server gets no verdict on a Pod.
+)
+
 // Rejection describes a revision that was rolled back on this node, or that failed its rehearsal.
 type Rejection struct {
 	Origin
@@ -114,7 +130,7 @@ type Rejection struct {
 	Output string `json:"output,omitempty"`
 	// Rehearsed is true if the revision failed its rehearsal, and was never applied.
 	Rehearsed bool `json:"rehearsed,omitempty"`
-	// Check names the check of the control plane that failed in the rehearsal, if any.
+	// Check names the check that failed in the rehearsal, or the check of the cluster that failed after the change, if any.
 	Check string `json:"check,omitempty"`
 	// Unhealthy is true if a health check failed, and false for other causes such as a full disk.
 	Unhealthy bool `json:"ill,omitempty"`
@@ -175,6 +191,10 @@ type Transaction struct {
 	// LeaderFiles lists the files of the controller managers and schedulers that had a working leader before the change, and
 	// must have one afterward.
 	LeaderFiles []string `json:"leaderFiles,omitempty"`
+	// Endpoint is the control-plane endpoint if it answered before the change, and must do so afterward. It is never modified.
+	Endpoint *kubeapi.Endpoint `json:"endpoint,omitempty"`
+	// NeedsAdmission is true if the API server gave a verdict on a Pod before the change, and must do so afterward.
+	NeedsAdmission bool `json:"needsAdmission,omitempty"`
 }
 
 // UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does
@@ -186,6 +206,8 @@ type Rollback struct {
 	Reason string `json:"reason"`
 	// Output is the failing program's own output; see Rejection.Output.
 	Output string `json:"output,omitempty"`
+	// Check is CheckEndpoint or CheckAdmission if one of those has failed, and empty otherwise.
+	Check string `json:"check,omitempty"`
 	// Blamed is false if something other than the revision caused the failure, such as a full disk.
 	Blamed bool `json:"blame"`
 	// Attempt is the highest perch/attempt from before the rollback.

@@ -3,11 +3,9 @@ package temppod
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -15,7 +13,6 @@ import (
 )
 
 const (
-	maxErrorLines = 10
 	maxErrorBytes = 1000
 	// MaxProgramExitCode is the highest exit code of a program that has run. Shells, wrappers and container runtimes use
 	// higher codes for a command that they could not start or that a signal ended.
@@ -125,44 +122,10 @@ func (pod *Pod) mentionsUncertainPath(text string) bool {
 	return slices.ContainsFunc(pod.uncertainPaths, func(path string) bool { return strings.Contains(text, path) })
 }
 
-// commandFailedPattern matches the line in which a Kubernetes component reports the error that ends it. The prefix
-// depends on whether logging was set up (k8s.io/component-base/cli, Run).
-var commandFailedPattern = regexp.MustCompile(`(?m)^Error: |"command failed",? ?(err=)?`)
-
-// extractError returns the part of a log that explains why a program has failed.
+// extractError returns the part of a log that explains why a step has failed. Nothing is known about the output of a check command.
 func extractError(kind StepKind, log string) string {
-	if kind != StepCommand {
-		if matches := commandFailedPattern.FindAllStringIndex(log, -1); matches != nil {
-			log = log[matches[len(matches)-1][1]:]
-			if quoted, err := strconv.QuotedPrefix(log); err == nil && strings.HasPrefix(log[len(quoted):], "\n") {
-				log, _ = strconv.Unquote(quoted) // QuotedPrefix has checked the syntax.
-			}
-		} else if before, _, hasUsage := strings.Cut(log, "\nUsage:"); hasUsage { // etcd prints its usage after the error.
-			log = before
-		} else if cause := findEtcdError(log); cause != "" {
-			log = cause
-		}
+	if kind == StepCommand {
+		return kubelet.TailLog(log)
 	}
-	lines := strings.Split(strings.TrimSpace(log), "\n")
-	lines = lines[max(0, len(lines)-maxErrorLines):]
-	for i, line := range lines {
-		lines[i] = sanitize.Message(line, maxErrorBytes)
-	}
-	return sanitize.TruncateMiddle(strings.Join(lines, "\n"), maxErrorBytes)
-}
-
-// findEtcdError returns the error that has ended etcd. It logs an invalid setting only as a warning
-// (go.etcd.io/etcd/server/v3/etcdmain, startEtcdOrProxyV2).
-func findEtcdError(log string) (cause string) {
-	for line := range strings.Lines(log) {
-		var entry struct{ Level, Msg, Error string }
-		switch err := json.Unmarshal([]byte(line), &entry); {
-		case err != nil:
-		case entry.Level == "fatal":
-			return cmp.Or(entry.Error, entry.Msg)
-		case entry.Error != "":
-			cause = entry.Error
-		}
-	}
-	return cause
+	return kubelet.ExtractError(log)
 }

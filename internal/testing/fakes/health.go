@@ -145,9 +145,9 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 		} else {
 			healthyFor += checkInterval
 		}
-		hasLeaders, err := k.checkLeaders(ctx, want, problem == nil)
+		isClusterWorking, err := k.checkCluster(ctx, want, problem == nil)
 		hasSoaked := problem == nil && (healthyFor > max(soakDuration, want.MinSoak) || want.SkipsSoak)
-		if err != nil || (hasSoaked && hasLeaders) {
+		if err != nil || (hasSoaked && isClusterWorking) {
 			return err
 		}
 		select {
@@ -179,11 +179,11 @@ func locksOutKubelet(server render.Manifest) bool {
 	return slices.Contains(server.Pod.Spec.Containers[0].Env, corev1.EnvVar{Name: BehaviorVariable, Value: "locks"})
 }
 
-func (k *Kubelet) checkLeaders(ctx context.Context, want health.DesiredState, isHealthy bool) (bool, error) {
-	if want.CheckLeaders == nil {
+func (k *Kubelet) checkCluster(ctx context.Context, want health.DesiredState, isHealthy bool) (bool, error) {
+	if want.CheckCluster == nil {
 		return true, nil
 	}
-	return want.CheckLeaders(ctx, isHealthy, func(manifest render.Manifest) int32 {
+	return want.CheckCluster(ctx, isHealthy, func(manifest render.Manifest) int32 {
 		_, restarts := k.InspectContainer(manifest.File)
 		return restarts
 	})

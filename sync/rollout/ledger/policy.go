@@ -16,6 +16,8 @@ type Policy struct {
 	NeedsBaseline bool
 	// NeedsLeaders makes the change leave a working leader for each controller manager or scheduler that it restarts.
 	NeedsLeaders bool
+	// NeedsWorkingCluster makes a reversible change keep the control-plane endpoint and admission working.
+	NeedsWorkingCluster bool
 	// WaitsBeforeWrite repeats the checks of etcd's quorum and of the peers before each write that stops etcd or the API
 	// server. The preflight checks run them for every kind.
 	WaitsBeforeWrite bool
@@ -41,15 +43,16 @@ const (
 // A fix is not rehearsed, because its node is already unhealthy.
 var policies = map[state.ChangeKind]Policy{
 	state.KindUpdate: {
-		NeedsSlot:        true,
-		NeedsWindow:      true,
-		NeedsRehearsal:   true,
-		Snapshot:         SnapshotRequired,
-		NeedsBaseline:    true,
-		NeedsLeaders:     true,
-		WaitsBeforeWrite: true,
-		CanUpdateInPlace: true,
-		canRollBack:      true,
+		NeedsSlot:           true,
+		NeedsWindow:         true,
+		NeedsRehearsal:      true,
+		Snapshot:            SnapshotRequired,
+		NeedsBaseline:       true,
+		NeedsLeaders:        true,
+		NeedsWorkingCluster: true,
+		WaitsBeforeWrite:    true,
+		CanUpdateInPlace:    true,
+		canRollBack:         true,
 	},
 	// A bootstrap may be starting the API server that grants rollout slots.
 	state.KindBootstrap: {

@@ -25,6 +25,8 @@ type Change struct {
 	IsResumed bool
 	// ReplacesActiveChange is true if the change interrupted another one, whose Pods may still be terminating.
 	ReplacesActiveChange bool
+	// SharedAdmissionFailure is the error with which admission has failed here and on another node, or nil.
+	SharedAdmissionFailure error
 	// StopMeter stops measuring the downtime of the API server. It is nil if nothing is being measured.
 	StopMeter func() health.Downtime
 }

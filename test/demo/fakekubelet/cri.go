@@ -49,14 +49,14 @@ func podLabels(pod *corev1.Pod) labels.Set {
 	}
 }
 
-// exitedContainer is a container that has exited for good.
+// exitedContainer is a container whose program has ended.
 type exitedContainer struct {
 	id     string
 	labels labels.Set
-	exit   *corev1.ContainerStateTerminated
+	exit   *exit
 }
 
-// listExitedContainers returns the exited containers of Pods that are never restarted, such as those of a rehearsal.
+// listExitedContainers returns the containers that have exited, including those that keep restarting.
 func (s *runtimeServer) listExitedContainers() ([]exitedContainer, error) {
 	pods, err := s.node.listPods()
 	if err != nil {
@@ -64,12 +64,12 @@ func (s *runtimeServer) listExitedContainers() ([]exitedContainer, error) {
 	}
 	var containers []exitedContainer
 	for _, pod := range pods {
-		for _, current := range pod.Status.ContainerStatuses {
-			if pod.Spec.RestartPolicy == corev1.RestartPolicyNever && current.State.Terminated != nil {
+		for _, current := range pod.Spec.Containers {
+			if exit := simulateProgram(current, pod.Spec.RestartPolicy); exit != nil {
 				containers = append(containers, exitedContainer{
 					id:     string(pod.UID) + "-" + current.Name,
 					labels: labels.Merge(podLabels(pod), labels.Set{"io.kubernetes.container.name": current.Name}),
-					exit:   current.State.Terminated,
+					exit:   exit,
 				})
 			}
 		}
@@ -77,7 +77,7 @@ func (s *runtimeServer) listExitedContainers() ([]exitedContainer, error) {
 	return containers, nil
 }
 
-// ListContainers returns only containers that have exited for good. The agent gets the others from the Pods API.
+// ListContainers returns only containers that have exited. The agent gets the others from the Pods API.
 func (s *runtimeServer) ListContainers(_ context.Context, request *criv1.ListContainersRequest) (*criv1.ListContainersResponse, error) {
 	containers, err := s.listExitedContainers()
 	if err != nil {
@@ -108,15 +108,15 @@ func (s *runtimeServer) ContainerStatus(_ context.Context, request *criv1.Contai
 			continue
 		}
 		logPath := filepath.Join(s.logDir, container.id+".log")
-		line := fmt.Sprintf("%s stderr F %s\n", time.Now().Format(time.RFC3339Nano), container.exit.Message)
+		line := fmt.Sprintf("%s stderr F %s\n", time.Now().Format(time.RFC3339Nano), container.exit.log)
 		if err := os.WriteFile(logPath, []byte(line), 0o600); err != nil {
 			return nil, err
 		}
 		return &criv1.ContainerStatusResponse{Status: &criv1.ContainerStatus{
 			Id:       container.id,
 			State:    criv1.ContainerState_CONTAINER_EXITED,
-			ExitCode: container.exit.ExitCode,
-			Reason:   container.exit.Reason,
+			ExitCode: container.exit.code,
+			Reason:   container.exit.reason,
 			LogPath:  logPath,
 		}}, nil
 	}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -93,9 +92,9 @@ func simulateStatus(spec corev1.PodSpec, started time.Time) corev1.PodStatus {
 	ready := corev1.ConditionTrue
 	for _, container := range spec.Containers {
 		current := corev1.ContainerStatus{Name: container.Name}
-		if exit := simulateProgram(slices.Concat(container.Command, container.Args), spec.RestartPolicy == corev1.RestartPolicyNever); exit != nil {
+		if exit := simulateProgram(container, spec.RestartPolicy); exit != nil {
 			ready = corev1.ConditionFalse
-			current.State.Terminated = exit
+			current.State.Terminated = &corev1.ContainerStateTerminated{ExitCode: exit.code, Reason: exit.reason}
 			if spec.RestartPolicy != corev1.RestartPolicyNever {
 				current.RestartCount = int32(time.Since(started) / restartInterval) //nolint:gosec // The demo runs for seconds.
 			}

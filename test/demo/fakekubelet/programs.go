@@ -13,16 +13,28 @@ const versionOutput = "Kubernetes v1.37.2"
 // kubeProxyPort is the health port of kube-proxy, which runs on every node but is not a static Pod.
 const kubeProxyPort = "10256"
 
+// portInUseOutput is the log of a scheduler that has kube-proxy's port.
+const portInUseOutput = `E0101 00:00:00.000000       1 run.go:72] "command failed" err="failed to create listener: ` +
+	`failed to listen on 127.0.0.1:10256: listen tcp 127.0.0.1:10256: bind: address already in use"`
+
+// exit is how a program has ended. As with kubeadm's Pods, its output is in the log, and not in the Pod's status.
+type exit struct {
+	code   int32
+	reason string
+	log    string
+}
+
 // simulateProgram returns how a command exits, or nil if it keeps running.
-func simulateProgram(command []string, isTemporary bool) *corev1.ContainerStateTerminated {
+func simulateProgram(container corev1.Container, policy corev1.RestartPolicy) *exit {
+	command := slices.Concat(container.Command, container.Args)
 	switch {
 	case len(command) > 0 && command[0] == "kube-scheduler":
 		return simulateScheduler(command)
 	case slices.Contains(command, "--version"):
-		return &corev1.ContainerStateTerminated{Reason: "Completed", Message: versionOutput}
-	case isTemporary:
+		return &exit{reason: "Completed", log: versionOutput}
+	case policy == corev1.RestartPolicyNever:
 		// A temporary server would never respond. Being killed makes its rehearsal inconclusive at once.
-		return &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}
+		return &exit{code: 137, reason: "OOMKilled"}
 	default:
 		return nil
 	}
@@ -30,7 +42,7 @@ func simulateProgram(command []string, isTemporary bool) *corev1.ContainerStateT
 
 // simulateScheduler behaves like the real kube-scheduler, which parses all flags, then handles --version, and only then
 // opens its port (cmd/kube-scheduler/app/server.go).
-func simulateScheduler(command []string) *corev1.ContainerStateTerminated {
+func simulateScheduler(command []string) *exit {
 	printsVersion := false
 	port := ""
 	for _, argument := range command[1:] {
@@ -41,14 +53,14 @@ func simulateScheduler(command []string) *corev1.ContainerStateTerminated {
 			port = value
 		case "--authentication-kubeconfig", "--authorization-kubeconfig", "--bind-address", "--kubeconfig", "--leader-elect", "--v":
 		default:
-			return &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", Message: "Error: unknown flag: " + name}
+			return &exit{code: 1, reason: "Error", log: "Error: unknown flag: " + name}
 		}
 	}
 	switch {
 	case printsVersion:
-		return &corev1.ContainerStateTerminated{Reason: "Completed", Message: versionOutput}
+		return &exit{reason: "Completed", log: versionOutput}
 	case port == kubeProxyPort:
-		return &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", Message: "listen tcp 127.0.0.1:" + port + ": bind: address already in use"}
+		return &exit{code: 1, reason: "Error", log: portInUseOutput}
 	default:
 		return nil
 	}

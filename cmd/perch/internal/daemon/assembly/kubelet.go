@@ -23,6 +23,7 @@ import (
 type Kubelet interface {
 	rollout.Node
 	rollout.Leases
+	rollout.ClusterProber
 	standins.Inspector
 	temppod.Node
 	agent.Node
@@ -34,6 +35,7 @@ type localKubelet struct {
 	*health.TemporaryPods
 	*health.NormalPods
 	*health.Leases
+	*health.ClusterProber
 	puller     *images.Puller
 	pullImages func(context.Context, render.Manifests) error
 }
@@ -63,7 +65,7 @@ func (n *Node) openKubelet() (Kubelet, error) {
 	n.closers = append(n.closers, node.Close)
 	n.Report = node.Report
 	puller := images.New(node.RuntimeConn(), n.config.Kubelet.RootDir, n.config.Kubelet.Rules.Verification)
-	kubelet := localKubelet{Node: node, TemporaryPods: node.TemporaryPods, NormalPods: node.NormalPods, Leases: node.Leases}
+	kubelet := localKubelet{Node: node, TemporaryPods: node.TemporaryPods, NormalPods: node.NormalPods, Leases: node.Leases, ClusterProber: node.ClusterProber}
 	kubelet.puller, kubelet.pullImages = puller, n.newImagePuller(puller)
 	return kubelet, nil
 }
@@ -138,6 +140,10 @@ func (n *Node) newImagePuller(puller *images.Puller) func(context.Context, rende
 
 // HealthConfig returns the settings of this node's health checks.
 func HealthConfig(c config.AgentConfiguration) health.Config {
+	kubeconfig := c.Kubelet.KubeconfigPath
+	if isStandalone := c.Kubelet.Kubeconfig != nil && *c.Kubelet.Kubeconfig == ""; isStandalone {
+		kubeconfig = ""
+	}
 	return health.Config{
 		NodeName:     c.Node.Name,
 		NodeIP:       c.Kubelet.NodeIP,
@@ -153,5 +159,7 @@ func HealthConfig(c config.AgentConfiguration) health.Config {
 		FileCheckFrequency: c.Kubelet.FileCheckInterval,
 		StopStuck:          c.Runtime.StopStuck,
 		KubeletStateFile:   filepath.Join(c.State.Dir, "kubelet.json"),
+		KubeletKubeconfig:  kubeconfig,
+		ListPeers:          c.ListPeerAPIServers,
 	}
 }

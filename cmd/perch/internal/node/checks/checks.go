@@ -77,6 +77,7 @@ var checklist = []check{
 	{"kubelet", checkKubelet},
 	{"runtime", checkRuntime},
 	{"pods", checkPods},
+	{"endpoint", checkEndpoint},
 	{"etcd", checkEtcd},
 	{"etcd-bootstrap", checkEtcdBootstrap},
 	{"backups", checkBackups},

@@ -77,6 +77,8 @@ type Node struct {
 	hasOpenChange bool
 	// live is nil if health checks are disabled or the kubelet's settings are unknown.
 	live *health.Report
+	// prober is set together with live. It needs no open connection.
+	prober rollout.ClusterProber
 }
 
 // Inspect reads the agent configuration, fetches and renders the newest commit, and observes the node. Failures are
@@ -165,6 +167,7 @@ func (n *Node) simulateSync(ctx context.Context) error {
 	if assembled.Report != nil {
 		if live, err := assembled.Report(ctx, n.installed); err == nil { // It fails only if the context is canceled.
 			n.live = &live
+			n.prober = assembled.Agent.Rollout.Prober()
 		}
 	}
 	return assembled.Close()

@@ -1,0 +1,78 @@
+package guard
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+)
+
+// endpointSubject is the Of text of objections about the control-plane endpoint. It is a released identifier. Do not change it.
+const endpointSubject = "control-plane endpoint"
+
+// EndpointOverride returns the override that lets the commit with the given content take the control-plane endpoint away.
+func EndpointOverride(contentID string) nodeselect.Override {
+	return nodeselect.Override{Guard: nodeselect.LastControlPlanePod, Of: endpointSubject + contentSeparator + contentID}
+}
+
+// AllowsEndpointLoss reports whether resolved overrides let a change take the control-plane endpoint away.
+func AllowsEndpointLoss(overrides []nodeselect.Override) bool {
+	return slices.Contains(overrides, nodeselect.Override{Guard: nodeselect.LastControlPlanePod, Of: endpointSubject})
+}
+
+// CheckEndpointAddress objects if a Pod other than the control plane names the host or an address of the control-plane
+// endpoint before a change, and none does afterward. The manifests must have their volumes.
+//
+// A rollback would come too late. A standby is healthy with a wrong address, and can win the election afterward.
+func CheckEndpointAddress(before, after render.Manifests, host string, addresses []netip.Addr) []Objection {
+	namesEndpoint := func(m render.Manifest) bool {
+		return len(controlplane.Detect(m.Pod)) == 0 && slices.ContainsFunc(listTexts(m), func(text []byte) bool { return hasHost(text, host, addresses) })
+	}
+	i := slices.IndexFunc(before, namesEndpoint)
+	if i < 0 || slices.ContainsFunc(after, namesEndpoint) {
+		return nil
+	}
+	return []Objection{{
+		Guard:        nodeselect.LastControlPlanePod,
+		Of:           endpointSubject,
+		BorrowsGuard: true,
+		Reason:       fmt.Sprintf("clients reach the cluster at %s; Pod %s names that address, and after this change no Pod on the node would", host, before[i]),
+	}}
+}
+
+// listTexts returns a manifest and its mounted files. Encrypted files have no data.
+func listTexts(m render.Manifest) [][]byte {
+	texts := [][]byte{m.Data}
+	for _, volume := range m.Volumes {
+		for _, file := range volume.Files {
+			texts = append(texts, file.Data)
+		}
+	}
+	return texts
+}
+
+// hasHost reports whether a text contains a host or one of its addresses as a whole word, with or without a port.
+func hasHost(text []byte, host string, addresses []netip.Addr) bool {
+	matches := func(word string) bool {
+		word = strings.TrimSuffix(word, ".")
+		if address, err := netip.ParseAddr(word); err == nil {
+			return slices.Contains(addresses, address.Unmap())
+		}
+		return strings.EqualFold(word, strings.TrimSuffix(host, "."))
+	}
+	isSeparator := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(".-:", r)
+	}
+	for field := range bytes.FieldsFuncSeq(text, isSeparator) {
+		if word := string(field); matches(word) || slices.ContainsFunc(strings.Split(word, ":"), matches) {
+			return true
+		}
+	}
+	return false
+}

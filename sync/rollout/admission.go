@@ -1,0 +1,89 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// This file checks that a new API server still gets verdicts from the cluster's webhooks. One that cannot reach them is ready,
+// but creates no Pod.
+
+const (
+	// admissionInterval is the time between a dry run that has failed and the next one. Each is an entry in the audit log.
+	admissionInterval = 5 * time.Second
+	// admissionWarningDuration is how long a change that was confirmed without a verdict is a warning. Only another dry run
+	// could end it sooner.
+	admissionWarningDuration = 30 * time.Minute
+)
+
+// admissionChecker asks a new API server until it has a result.
+type admissionChecker struct {
+	prober ClusterProber
+	// isSettled is true if nothing remains to be asked.
+	isSettled bool
+	// sharedFailure is the error of a dry run that has failed on another node too, or nil.
+	sharedFailure error
+
+	firstTry, lastFailure time.Time
+}
+
+// check reports whether admission has given a verdict, or fails regardless of the change. It returns a *health.UnhealthyError
+// if only this node's API server is known to fail. A request may block for long, so the call that sends one returns false, and
+// the Pods are observed again.
+func (c *admissionChecker) check(ctx context.Context, running render.Manifests, isHealthy bool) (bool, error) {
+	if c.isSettled || !isHealthy || time.Since(c.lastFailure) < admissionInterval {
+		return c.isSettled, nil
+	}
+	if c.firstTry.IsZero() {
+		c.firstTry = time.Now()
+	}
+	err := c.askLocalServer(ctx, running)
+	if err == nil || time.Since(c.firstTry) < kubeapi.AdmissionTimeout {
+		return false, context.Cause(ctx)
+	}
+	comparison := "no other API server could be asked"
+	switch peerErr := c.prober.CheckPeerAdmission(ctx, running); {
+	case peerErr == nil:
+		comparison = "that of another node does"
+		err = c.askLocalServer(ctx, running) // The webhook may have recovered in the meantime.
+	case !errors.Is(peerErr, health.ErrAdmissionUnknown):
+		c.isSettled = true
+		c.sharedFailure = err
+	}
+	if c.isSettled || ctx.Err() != nil {
+		return false, context.Cause(ctx)
+	}
+	// A webhook can also fail by itself, so only a second rollback blames the revision; see startRollback.
+	return false, &health.UnhealthyError{Check: state.CheckAdmission, IsExternal: true,
+		Reason: fmt.Sprintf("the API server no longer admits Pods, and %s: %v", comparison, err)}
+}
+
+func (c *admissionChecker) askLocalServer(ctx context.Context, running render.Manifests) error {
+	err := c.prober.CheckAdmission(ctx, running)
+	if err == nil || errors.Is(err, health.ErrAdmissionUnknown) {
+		c.isSettled = true
+		return nil
+	}
+	c.lastFailure = time.Now()
+	return err
+}
+
+// admissionWarnings reports a recent change that was confirmed although admission failed.
+func admissionWarnings(stored state.State) []state.Warning {
+	failure := stored.AdmissionFailure
+	if failure == nil || time.Since(failure.Time).Abs() > admissionWarningDuration {
+		return nil
+	}
+	return state.NewWarnings(state.WarningAdmission, lifecycle.Advice{
+		Problem: fmt.Sprintf("commit %.12s was confirmed although its API server admitted no Pod, because that of another node failed too: %s", failure.Commit, failure.Reason),
+		Fix:     "repair the webhook, and revert the commit if Pods still cannot be created",
+	})
+}
