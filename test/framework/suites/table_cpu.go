@@ -125,6 +125,10 @@ func simulatorShards() []Shard {
 		smoke: variant{args: "-simulate.incidents=10"},
 		quick: &variant{args: fixed + "-simulate.incidents=40"},
 	}, Shard{
+		Name: "simulate-clients", tests: []string{"TestFleet_KeepsTheClusterUsable"},
+		full:  variant{args: today(0) + "-simulate.clients=4000"},
+		smoke: variant{args: "-simulate.clients=10"},
+	}, Shard{
 		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
 		full:  variant{args: today(0) + "-simulate.late=2000"},
 		smoke: variant{args: "-simulate.late=10"},

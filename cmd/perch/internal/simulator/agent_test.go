@@ -150,7 +150,7 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 		Log:     n.newLogger(),
 		Dependencies: assembly.Dependencies{
 			Source:      source,
-			Kubelet:     kubelet{Kubelet: n.kubelet, process: p},
+			Kubelet:     kubelet{Kubelet: n.kubelet, ClusterProber: n.newProber(), process: p},
 			Host:        n.kubelet,
 			Mirrors:     fakes.Mirrors{Kubelet: n.kubelet},
 			DialEtcd:    fakes.RefuseConnection,
@@ -262,6 +262,7 @@ func (t clusterTransport) roundTripAsReleased(r *http.Request) (*http.Response, 
 // rollout.UncheckedNode, which would silently replace a method of the fake whose name no longer matches.
 type kubelet struct {
 	*fakes.Kubelet
+	rollout.ClusterProber
 	process *process
 }
 

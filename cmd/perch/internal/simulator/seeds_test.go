@@ -26,6 +26,7 @@ var (
 	failedWorkflowSeeds    = []uint64{60, 132, 664, 848, 1017, 1022, 1125, 2340, 100076, 100245, 100513, 101042, 101118, 300778, 300924, 312974, 313455, 400067, 410040}
 	failedLateUpgradeSeeds []uint64
 	failedMaintenanceSeeds []uint64
+	failedClientSeeds      []uint64
 	failedRebootSeeds      []uint64
 	failedIncidentSeeds    = []uint64{19, 60000018, 60000032, 60000090, 60000099, 60000131, 60000136, 60000137, 60000160, 60000282, 60000299, 86100091}
 )

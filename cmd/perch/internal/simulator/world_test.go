@@ -109,6 +109,8 @@ type start struct {
 
 	maintenance *maintenance // This is nil unless the agents take backups and defragment etcd.
 
+	clientPaths *clientPaths // This is nil unless the cluster has an endpoint and a webhook.
+
 	usesSlotsAlone bool // This is true if even a single node uses rollout slots.
 
 	isTraced          bool
