@@ -9,9 +9,18 @@ func fleetShards() []Shard {
 		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
 		statuses = "TestCommitStatus_OnGitea"
 		upgrade  = "TestUpgrade_IsReversibleUntilFinalized"
+
+		endpoint  = "TestInUse_KeepsItsEndpoint"
+		admission = "TestInUse_KeepsAdmittingPods"
+		outage    = "TestInUse_TakesCommitsWithoutItsWebhook"
 	)
 	shard := func(name, smoke string, tests ...string) Shard {
 		return Shard{Name: name, tests: tests, full: variant{nodes: maxNodes}, smoke: variant{nodes: maxNodes, tests: []string{smoke}}}
+	}
+	inUseShard := func(name, smoke, test string) Shard {
+		inUse := shard(name, smoke, test)
+		inUse.setup = []string{buildComponents + " addons"}
+		return inUse
 	}
 	return withDefaults(Shard{module: "test", packages: []string{"e2e/multinode"}, tag: "e2efleet", setup: []string{buildComponents}},
 		Shard{
@@ -30,6 +39,10 @@ func fleetShards() []Shard {
 		shard("fleet-quorum", disaster+"/a_node_is_removed_for_good", disaster+"/quorum_is_lost", disaster+"/a_node_is_removed_for_good"),
 		shard("fleet-backup", recovery+"/a_backup_is_restored", recovery),
 		shard("fleet-adoption", "TestREADME_AdoptsThreeNodes/adopts_without_a_restart", "TestREADME_AdoptsThreeNodes"),
+		inUseShard("fleet-endpoint", endpoint+"/a_wrong_address_is_refused", endpoint),
+		inUseShard("fleet-endpoint-runbook", "TestInUse_GetsItsEndpointBack/a_forced_commit_takes_the_address_away", "TestInUse_GetsItsEndpointBack"),
+		inUseShard("fleet-admission", admission+"/a_proxy_is_rolled_back", admission),
+		inUseShard("fleet-webhook-outage", outage+"/the_backend_is_down", outage),
 		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges/dangerous_changes_are_refused", "TestEtcdData_SurvivesOneLineChanges"),
 		shard("fleet-keys", "TestKeyRotation_OnThreeNodes/encryption_is_not_enabled_in_one_commit", "TestKeyRotation_OnThreeNodes"),
 		shard("fleet-encryption", "TestEncryption_OnThreeNodes/encryption_is_enabled", "TestEncryption_OnThreeNodes"),
