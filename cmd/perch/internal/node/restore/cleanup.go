@@ -7,11 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/health"
 )
 
 // fleetTimeout covers a load balancer that has yet to notice the API server.
@@ -24,9 +27,10 @@ func (r *Runner) cleanUpCluster(ctx context.Context) (remaining []string, err er
 		return nil, err
 	}
 	var hasServer bool
+	controlPlane := selectControlPlane(all, member)
 	err = r.Operator.Await(ctx, r.machine.Config.Health.Deadline.Duration, func() error {
-		report, err := r.machine.Node.Report(ctx, selectControlPlane(all, member))
-		if hasServer = report.APIServer != nil; err == nil && hasServer && !report.APIServer.Healthy {
+		report, err := r.machine.Node.Report(ctx, controlPlane)
+		if hasServer = report.APIServer != nil; err == nil && hasServer && !isAPIServerReady(report, controlPlane) {
 			err = errors.New("the API server is not ready")
 		}
 		return err
@@ -52,6 +56,15 @@ func (r *Runner) cleanUpCluster(ctx context.Context) (remaining []string, err er
 		}
 	}
 	return remaining, nil
+}
+
+// isAPIServerReady also requires the API server's Pod to be ready. /readyz alone counts a denial as success, for servers without
+// anonymous access, but every server denies the request for a moment while it starts.
+func isAPIServerReady(report health.Report, manifests render.Manifests) bool {
+	return report.APIServer.Healthy && !slices.ContainsFunc(report.Pods, func(pod health.PodReport) bool {
+		manifest := manifests.Of(pod.File)
+		return !pod.Ready && manifest != nil && controlplane.HasComponent(manifest.Pod, controlplane.APIServer)
+	})
 }
 
 // resetFleet pauses the fleet if it has agents that the restore does not hold, and then releases the stale rollout slots. It
