@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // Decrypt returns the same output as `sops decrypt`. As in sops, the extension of name selects the format. Errors
@@ -89,6 +90,19 @@ func ListRecipients(name string, text []byte) (recipients []string, err error) {
 		recipients = append(recipients, r.name)
 	}
 	return recipients, nil
+}
+
+// ReadModificationTime returns when sops last changed the content of a file. `sops updatekeys` does not count.
+func ReadModificationTime(name string, text []byte) (time.Time, error) {
+	f, err := readFile(name, text)
+	if err != nil {
+		return time.Time{}, wrapFileError(name, err)
+	}
+	modified, err := time.Parse(time.RFC3339, f.lastModified)
+	if err != nil {
+		return time.Time{}, wrapFileError(name, fmt.Errorf("has an invalid lastmodified: %w", err))
+	}
+	return modified, nil
 }
 
 func wrapFileError(name string, err error) error { return fmt.Errorf("file %q %w", name, err) }

@@ -3,6 +3,8 @@ package repocmd
 import (
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
@@ -31,6 +33,7 @@ type EncryptionResult struct {
 	request encryption.Request
 	plan    encryption.Plan
 	push    string
+	wait    string
 }
 
 func (r *EncryptionResult) setPlan(plan encryption.Plan, dir string, newFiles []string) {
@@ -39,6 +42,7 @@ func (r *EncryptionResult) setPlan(plan encryption.Plan, dir string, newFiles []
 	r.Keys = plan.Keys
 	r.Recipients = plan.Recipients
 	r.push = formatGitCommand(dir, []string{"push"})
+	r.wait = formatWaitCommand(dir)
 	if len(plan.Steps) < 2 {
 		r.Rewrite = formatRewriteCommand(dir, plan.Resources)
 	}
@@ -55,24 +59,37 @@ func (r *EncryptionResult) setPlan(plan encryption.Plan, dir string, newFiles []
 // it was read with an old key, and retries an empty patch after a conflict (GuaranteedUpdate in
 // k8s.io/apiserver/pkg/storage/etcd3). The loop covers the objects that are deleted meanwhile.
 func formatRewriteCommand(dir string, resources []string) string {
-	var lists []string
+	return fmt.Sprintf("%s && (set -o pipefail; for try in 1 2 3; do kubectl get %s -A -o json | kubectl patch --type=merge -p '{}' -f - && break; done)",
+		formatWaitCommand(dir), formatResourceList(resources))
+}
+
+// formatResourceList returns the shell word that names those of some resources and wildcards that the cluster has. A configuration
+// may list others too, for which kubectl would get nothing at all.
+func formatResourceList(resources []string) string {
+	if !slices.ContainsFunc(resources, func(resource string) bool { return resource != "secrets" && resource != "configmaps" }) {
+		return strings.Join(resources, ",")
+	}
+	var patterns []string
 	for _, resource := range resources {
-		group, isWildcard := strings.CutPrefix(resource, "*.")
-		switch {
+		switch group, isWildcard := strings.CutPrefix(resource, "*."); {
 		case !isWildcard:
-			lists = append(lists, quoteShellWord(resource))
+			patterns = append(patterns, regexp.QuoteMeta(resource))
 		case group == "*":
-			lists = append(lists, `"$(kubectl api-resources --verbs=list,patch -o name | paste -sd, -)"`)
+			patterns = append(patterns, ".*")
+		case group == "":
+			patterns = append(patterns, "[^.]*")
 		default:
-			lists = append(lists, `"$(kubectl api-resources --verbs=list,patch -o name --api-group=`+quoteShellWord(group)+` | paste -sd, -)"`)
+			patterns = append(patterns, "[^.]*"+regexp.QuoteMeta("."+group))
 		}
 	}
-	wait := "perch fleet wait"
-	if dir != "." {
-		wait = "(cd -- " + quoteShellWord(dir) + " && " + wait + ")"
+	return `"$(kubectl api-resources --verbs=list,patch -o name | grep -xE ` + quoteShellWord(strings.Join(patterns, "|")) + ` | paste -sd, -)"`
+}
+
+func formatWaitCommand(dir string) string {
+	if dir == "." {
+		return "perch fleet wait"
 	}
-	return fmt.Sprintf("%s && (set -o pipefail; for try in 1 2 3; do kubectl get %s -A -o json | kubectl patch --type=merge -p '{}' -f - && break; done)",
-		wait, strings.Join(lists, ","))
+	return "(cd -- " + quoteShellWord(dir) + " && perch fleet wait)"
 }
 
 func (r EncryptionResult) printText(out io.Writer) error {
@@ -100,7 +117,10 @@ func (r EncryptionResult) printText(out io.Writer) error {
 func (r EncryptionResult) printRetirementWarning(w *terminal.Writer) {
 	name := sanitizeLine(r.request.Retire)
 	w.Printf("All objects must have been rewritten since the key %s came into use. If you are not sure, run this first:\n\n  %s\n\n", sanitizeLine(r.Keys[0]), r.Rewrite)
-	w.Printf("Backups from before that rewrite still need %s. To restore one, revert this commit.\n\n", name)
+	w.Printf("Backups from before that rewrite still need %s. Before you push, take a new one on each control-plane node:\n\n  perch etcd backup\n\n", name)
+	w.Printf("To restore an older one later, push a revert of this commit, and run these on each control-plane node:\n\n" +
+		"  perch etcd restore BACKUP --ignore-drill    # ends with an API server that is not ready\n" +
+		"  perch release\n  perch retry\n  perch sync --alone --wait\n\n")
 }
 
 func (r EncryptionResult) printSteps(w *terminal.Writer) {
@@ -131,9 +151,12 @@ func (r EncryptionResult) printCommands(w *terminal.Writer) {
 	switch {
 	case r.request.Retire != "":
 	case len(r.Steps) > 1:
-		w.Printf("\nRun this command again for the next step.\n")
+		w.Printf("\nWait until all nodes run it, because a fix for this step could not pass the barrier of the next one:\n\n  %s\n", r.wait)
+		w.Printf("\nThen run this command again for the next step.\n")
 	default:
 		w.Printf("\nStored objects change only when they are written. Wait for the nodes, and rewrite them all:\n\n  %s\n", r.Rewrite)
+		w.Printf("\nThe old values stay in etcd's files, and in each new snapshot. Wait ten minutes for the API server to compact them, and\n" +
+			"run these on a control-plane node:\n\n  perch etcd defrag\n  perch etcd backup\n")
 		if len(r.Keys) > 1 {
 			w.Printf("\nThat is the last step. Older objects and backups stay readable through %s, until you pass such a name to --retire.\n",
 				sanitizeLine(strings.Join(r.Keys[1:], ", ")))

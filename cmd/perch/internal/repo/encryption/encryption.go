@@ -2,7 +2,7 @@
 // first of them.
 //
 // Every API server must have a key before any of them encrypts with it, so a key is added in one commit and used in the next.
-// The plan follows from the order and the names of the keys alone, so it needs no stored state.
+// The plan follows from the order and the names of the keys, and the time of the last edit, so it needs no stored state.
 //
 // The user's own sops reads and writes the configuration. Plaintext keys reach it only through pipes.
 package encryption
@@ -117,7 +117,11 @@ func editConfiguration(ctx context.Context, cluster Cluster, request Request, so
 	if err != nil {
 		return Plan{}, err
 	}
-	keys, steps, err := config.keys.plan(request)
+	editedAt, err := sops.ReadModificationTime(source.name, source.text)
+	if err != nil {
+		return Plan{}, err
+	}
+	keys, steps, err := config.keys.plan(request, editedAt)
 	if err != nil {
 		return Plan{}, fmt.Errorf("%s: %w", source.name, err)
 	}

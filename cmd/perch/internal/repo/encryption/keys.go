@@ -14,6 +14,8 @@ const (
 	// keyBytes suits all providers (k8s.io/apiserver/pkg/apis/apiserver/validation/validation_encryption.go).
 	keyBytes        = 32
 	defaultProvider = "secretbox"
+	// maxEditDuration is how long sops may take to write a new key, which may include a prompt for a passphrase.
+	maxEditDuration = time.Minute
 )
 
 // key is a key of a provider. Its secret must never be displayed.
@@ -28,11 +30,17 @@ func (k key) createdAt() time.Time {
 	return created
 }
 
+// wasAddedAt reports whether a key was added by the edit at a given time. A key that is older than the last edit may have been
+// put out of use by hand, and must not encrypt again.
+func (k key) wasAddedAt(editedAt time.Time) bool {
+	return editedAt.Before(k.createdAt().Add(maxEditDuration))
+}
+
 // keyList holds the keys of a rule in order. The first one encrypts, and all of them decrypt.
 type keyList []key
 
-// plan returns the remaining steps of a request, and the keys after the first of them.
-func (keys keyList) plan(request Request) (keyList, []Step, error) {
+// plan returns the remaining steps of a request, and the keys after the first of them. editedAt is the last change of their file.
+func (keys keyList) plan(request Request, editedAt time.Time) (keyList, []Step, error) {
 	isEncrypting := keys[0] != identityKey
 	newest := keys.findNewest()
 	switch {
@@ -42,7 +50,7 @@ func (keys keyList) plan(request Request) (keyList, []Step, error) {
 		return nil, nil, refuse("identity comes first, so nothing is encrypted yet; run `perch encryption enable` first")
 	case !request.Rotate && isEncrypting:
 		return keys, nil, nil
-	case newest > 0:
+	case newest > 0 && (!isEncrypting || keys[newest].wasAddedAt(editedAt)):
 		reordered := slices.Concat(keys[newest:newest+1], keys[:newest], keys[newest+1:])
 		return reordered, []Step{newUseStep(keys[newest])}, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -34,7 +35,7 @@ func (s sopsCommand) encrypt(ctx context.Context, name string, keys keyList) ([]
 		return nil, fmt.Errorf("encrypt %s: %w\nthe file .sops.yaml needs a rule for it, with the age keys of the nodes and your own", name, err)
 	}
 	if keys.isReadableIn(text) {
-		return nil, refuse("the rule for %s in .sops.yaml would leave the key in plaintext; set its encrypted_regex to ^secret$", name)
+		return nil, refuse("the rule for %s in .sops.yaml would leave the key in plaintext; %s", name, adviseOnRule(name))
 	}
 	_, err = s.decrypt(ctx, name, text) // The next step would fail otherwise.
 	return text, err
@@ -53,7 +54,7 @@ func (s sopsCommand) decrypt(ctx context.Context, name string, text []byte) (con
 // .sops.yaml says. It edits in place, so it gets an encrypted copy.
 func (s sopsCommand) replaceKeys(ctx context.Context, name string, text []byte, config configuration, keys keyList) ([]byte, error) {
 	if config.keys.isReadableIn(text) {
-		return nil, refuse("%s has a key in plaintext, and a new one would be too; encrypt the file again with the encrypted_regex ^secret$", name)
+		return nil, refuse("%s has a key in plaintext, and a new one would be too; %s; then decrypt and encrypt the file with sops", name, adviseOnRule(name))
 	}
 	dir, err := os.MkdirTemp("", "perch-encryption-")
 	if err != nil {
@@ -86,6 +87,12 @@ func (s sopsCommand) replaceKeys(ctx context.Context, name string, text []byte, 
 		return nil, refuse("sops cannot replace the rules in %s without losing something; with `sops edit`, move any comments to the top of the file", name)
 	}
 	return text, nil
+}
+
+// adviseOnRule asks for a rule of the file's own. Other files may use the present one, and would stay in plaintext if it changed.
+func adviseOnRule(name string) string {
+	return fmt.Sprintf("leave the rules in .sops.yaml as they are, and add one before them with the same recipients, the path_regex %s$ and the encrypted_regex ^secret$",
+		regexp.QuoteMeta(path.Base(name)))
 }
 
 func (s sopsCommand) run(ctx context.Context, input []byte, args ...string) ([]byte, error) {
