@@ -145,6 +145,7 @@ Exit codes:
 		repocmd.NewPrepareJoin(o),
 		setupcmd.NewRenewCommand(o),
 		repocmd.NewRender(o),
+		nodecmd.NewResetStateCommand(o),
 		nodecmd.NewRunCommand(o),
 		nodecmd.NewOnceCommand(o),
 	)

@@ -114,6 +114,7 @@ var taken = map[string]any{
 	"certificates.json":    certificates.Usage{},
 	"commit status":        unexported("cmd/perch/internal/daemon/commitstatus.trackedState"),
 	"defragmentation.json": state.Defragmentation{},
+	"edits.json":           state.Edits{},
 	"etcd-status.json":     state.EtcdObservation{},
 	"facts.json":           unexported("sync/state.factsBackup"),
 	"holds.json":           state.Holds{},

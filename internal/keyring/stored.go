@@ -2,10 +2,13 @@ package keyring
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -14,6 +17,16 @@ import (
 // commonResources lists the resources that clusters usually encrypt. Their objects are always judged, and have the same
 // path in the API as in etcd.
 var commonResources = []string{"secrets", "configmaps"}
+
+// specialDirectories holds the resources whose directory in etcd has another name (SpecialDefaultResourcePrefixes in
+// pkg/kubeapiserver/default_storage_factory_builder.go).
+var specialDirectories = map[string]string{
+	"replicationcontrollers": "controllers", "endpoints": "services/endpoints", "nodes": "minions", "services": "services/specs", "ingresses": "ingress",
+}
+
+// untransformedResources lists the API server's own records, which it stores in plaintext even under a wildcard. Their storage comes
+// from the StorageFactory itself, and only the RESTOptionsGetter has the keys (k8s.io/apiserver/pkg/server/options/etcd.go).
+var untransformedResources = []string{"masterleases", "peerserverleases", "ranges"}
 
 // Survey finds the stored objects that a change of the encryption configuration puts at risk. It keeps one sample for each
 // resource and key.
@@ -37,18 +50,22 @@ type Sample struct {
 
 // NewSurvey returns nil unless next lacks a key of current, or reaches a KMS plugin at another socket.
 func NewSurvey(current, next Keyring) *Survey {
-	if !current.HasEncryptionKeys() || !next.HasEncryptionKeys() {
+	if !current.LosesKeyTo(next) {
 		return nil
 	}
-	s := &Survey{current: current, next: next, resources: listResources(current.encryption, next.encryption)}
-	for _, resource := range s.resources {
-		for _, key := range selectKeys(current.encryption, resource) {
-			if !slices.Contains(selectKeys(next.encryption, resource), key) {
-				return s
-			}
-		}
+	return &Survey{current: current, next: next, resources: listResources(current.encryption, next.encryption)}
+}
+
+// LosesKeyTo reports whether next is known to lack one of the encryption keys of k, which include identity.
+func (k Keyring) LosesKeyTo(next Keyring) bool {
+	if !k.HasEncryptionKeys() || !next.HasEncryptionKeys() {
+		return false
 	}
-	return nil
+	return slices.ContainsFunc(listResources(k.encryption, next.encryption), func(resource string) bool {
+		return slices.ContainsFunc(selectKeys(k.encryption, resource), func(key controlplane.EncryptionKey) bool {
+			return !slices.Contains(selectKeys(next.encryption, resource), key)
+		})
+	})
 }
 
 // HasEncryptionKeys reports whether the encryption configuration, or its absence, is known.
@@ -62,7 +79,7 @@ func (s *Survey) Directories() (dirs []string) {
 			return []string{""}
 		}
 		// Only custom resources and a few built-in ones have their group in the path.
-		dirs = append(dirs, resource.Resource+"/")
+		dirs = append(dirs, cmp.Or(specialDirectories[resource.Resource], resource.Resource)+"/")
 		if resource.Group != "" {
 			dirs = append(dirs, resource.Group+"/"+resource.Resource+"/")
 		}
@@ -72,24 +89,55 @@ func (s *Survey) Directories() (dirs []string) {
 
 // Add records an object, unless it is of no interest or there is a sample like it.
 func (s *Survey) Add(path string, value []byte) {
-	sample := Sample{Path: path, resource: findResource(path, s.resources)}
 	isEncrypted := bytes.HasPrefix(value, []byte(controlplane.EncryptedPrefix))
-	keys := selectKeys(s.current.encryption, sample.resource)
-	i := slices.IndexFunc(keys, func(key controlplane.EncryptionKey) bool {
-		return (key.Prefix != "") == isEncrypted && bytes.HasPrefix(value, []byte(key.Prefix))
-	})
-	// A wildcard also seems to cover plaintext that no API server reads, such as the objects of removed APIs.
-	isNamed := slices.Contains(s.resources, sample.resource) || slices.Contains(commonResources, sample.resource)
-	if i < 0 || (!isEncrypted && !isNamed) {
+	for _, resource := range s.listCandidates(findResource(path, s.resources), value, isEncrypted) {
+		keys := selectKeys(s.current.encryption, resource)
+		i := slices.IndexFunc(keys, func(key controlplane.EncryptionKey) bool {
+			return (key.Prefix != "") == isEncrypted && bytes.HasPrefix(value, []byte(key.Prefix))
+		})
+		if i < 0 {
+			continue
+		}
+		sample := Sample{Path: path, resource: resource, prefix: keys[i].Prefix}
+		if isEncrypted {
+			sample.Value = value
+		}
+		if !slices.ContainsFunc(s.samples, func(other Sample) bool { return other.resource == sample.resource && other.prefix == sample.prefix }) {
+			s.samples = append(s.samples, sample)
+		}
 		return
 	}
-	sample.prefix = keys[i].Prefix
-	if isEncrypted {
-		sample.Value = value
+}
+
+// listCandidates returns the resources whose rules may apply to an object. The path of a built-in resource does not show its
+// group. Plaintext does, and an encrypted object may belong to any group with a wildcard.
+func (s *Survey) listCandidates(resource string, value []byte, isEncrypted bool) []string {
+	switch {
+	case slices.Contains(untransformedResources, resource):
+		return nil
+	case strings.Contains(resource, "."), slices.Contains(s.resources, resource), slices.Contains(commonResources, resource):
+		return []string{resource}
+	case !isEncrypted:
+		return []string{schema.GroupResource{Resource: resource, Group: parseGroup(value)}.String()}
 	}
-	if !slices.ContainsFunc(s.samples, func(other Sample) bool { return other.resource == sample.resource && other.prefix == sample.prefix }) {
-		s.samples = append(s.samples, sample)
+	candidates := []string{resource}
+	for _, name := range s.resources {
+		if group, isWildcard := strings.CutPrefix(name, "*."); isWildcard && group != "" && group != "*" {
+			candidates = append(candidates, resource+"."+group)
+		}
 	}
+	return candidates
+}
+
+// parseGroup returns the API group of an object in protobuf or JSON (k8s.io/apimachinery/pkg/runtime/serializer/protobuf).
+func parseGroup(value []byte) string {
+	var object runtime.Unknown
+	if envelope, isProtobuf := bytes.CutPrefix(value, []byte("k8s\x00")); isProtobuf {
+		object.Unmarshal(envelope) //nolint:errcheck // A damaged object counts as one of the core group.
+	} else {
+		json.Unmarshal(value, &object.TypeMeta) //nolint:errcheck // A damaged object counts as one of the core group.
+	}
+	return object.GroupVersionKind().Group
 }
 
 // findResource returns the resource of a path such as "deployments/default/a" or "example.com/widgets/a". The path of a
@@ -99,6 +147,11 @@ func findResource(path string, configured []string) string {
 	if strings.Contains(first, ".") {
 		plural, _, _ := strings.Cut(rest, "/")
 		return plural + "." + first
+	}
+	for resource, dir := range specialDirectories {
+		if strings.HasPrefix(path, dir+"/") {
+			first = resource
+		}
 	}
 	for _, name := range configured {
 		resource := schema.ParseGroupResource(name)

@@ -110,7 +110,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.fleet = &fleetLink{Fleet: d.Fleet, status: a.Status, poller: d.Poller, dir: r.Dir(), skew: r.Skew(), log: d.Log}
 	a.barriers = &barrierGate{neighbors: d.Fleet, isEnabled: a.fleet.isEnabled(), store: d.Store}
 	a.outage = &outageWatch{fleet: a.fleet, peers: r.Cluster().Peers, dir: r.Dir(), store: d.Store, log: d.Log}
-	a.drift = &driftKeeper{rollout: r, log: d.Log, isOnlyReported: s.ReportDrift}
+	a.drift = &driftKeeper{rollout: r, log: d.Log, isOnlyReported: s.ReportDrift, mayMissCommit: true}
 	a.freshness = &freshness{alarms: s.Alarms, store: d.Store, log: d.Log}
 	a.pods = &podWatch{node: d.Node, nodeName: d.Poller.Node.Name, rollout: r, drift: a.drift, fleet: a.fleet, store: d.Store, log: d.Log, warnings: podWarnings}
 	a.standIns = &standInWatch{manager: r.StandIns(), store: d.Store, log: d.Log, onChange: a.PublishProgress}

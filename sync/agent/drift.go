@@ -35,6 +35,11 @@ type driftKeeper struct {
 	volumePods []string          // volumePods lists the Pods that mount those volumes.
 	unmanaged  map[string]string // unmanaged describes the files that perch does not own. It is nil before the first scan.
 
+	// hasEditedPod is true if the drift includes an edit that is not kept.
+	hasEditedPod bool
+	// mayMissCommit is true if the agent has just started, or if the last reconciliation has ended with a hold.
+	mayMissCommit bool
+
 	nextRepair time.Time
 	checkedAt  time.Time // checkedAt is the start of the last reconciliation.
 	backoff    *backoff.ExponentialBackOff
@@ -67,6 +72,10 @@ func (a *Agent) reconcileDrift(ctx context.Context) Result {
 		result.Outcome = lifecycle.Interrupted
 	}
 	a.recordDriftRepair(ctx, result)
+	if result.Outcome == lifecycle.Degraded { // The edit may have to be put back.
+		a.pods.checkedAt = time.Time{}
+		a.pods.check(ctx)
+	}
 	return result
 }
 
@@ -86,6 +95,9 @@ func (a *Agent) repairManifests(ctx context.Context, req *request) Result {
 	if len(a.drift.manifests) == 0 || a.drift.shouldLeave(req) {
 		return unchanged
 	}
+	if req.trigger == TriggerDrift {
+		a.pollBeforeRepair(ctx)
+	}
 	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.RepairDrift(ctx, a.rolloutOptions(req, nil)) })
 	a.logged.repair.logResult(ctx, a.Log, result)
 	a.drift.recordRepairAttempt(ctx, result)
@@ -104,6 +116,7 @@ func (d *driftKeeper) detect(ctx context.Context) {
 		case slices.Contains(d.manifests, change):
 		case slices.Contains(found.Versions, change):
 			d.log.WithField("drift", change).Warn("a control-plane version was changed outside of perch, and the node keeps it; " + upgraderepair.Advice)
+		case slices.Contains(found.Kept, change): // The warning is logged.
 		default:
 			d.log.WithField("drift", change).Warn("detected drift in a manifest")
 		}
@@ -112,6 +125,7 @@ func (d *driftKeeper) detect(ctx context.Context) {
 		d.log.Info("the manifests match the confirmed revision again")
 	}
 	d.manifests = found.Changes
+	d.hasEditedPod = found.HasEditedPod
 }
 
 // shouldLeave reports whether drift stays in place, because of the backoff or because it is only reported.
@@ -126,7 +140,7 @@ func (d *driftKeeper) recordRepairAttempt(ctx context.Context, result Result) {
 	}
 	d.manifests = nil
 	if remaining, err := d.rollout.DetectDrift(ctx); err == nil {
-		d.manifests = remaining.Versions
+		d.manifests = slices.Concat(remaining.Versions, remaining.Kept)
 	}
 	if d.backoff == nil || time.Since(d.nextRepair) > repairBackoffResetDelay {
 		d.backoff = &backoff.ExponentialBackOff{InitialInterval: initialRepairBackoff, MaxInterval: maxRepairBackoff, Multiplier: 2}

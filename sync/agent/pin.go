@@ -25,9 +25,27 @@ func (a *Agent) applyPinnedRevision(ctx context.Context, req *request) (result R
 		return Result{Outcome: lifecycle.Failed, Err: fmt.Errorf("%w; roll back to another revision, or run `perch release`", err)}
 	}
 	revision.Overrides = holds.Node.Overrides
+	if revision, err = a.keepKeys(revision); err != nil {
+		return Result{Outcome: lifecycle.Failed, Err: err}
+	}
 	a.record.last.Commit = revision.Commit
 	options := a.rolloutOptions(req, a.verifyPinIsCurrent)
 	return a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.Apply(ctx, revision, options) })
+}
+
+// keepKeys moves the pin to a revision with the node's present encryption keys, if the pinned one lacks one of them.
+func (a *Agent) keepKeys(pinned state.Revision) (state.Revision, error) {
+	kept, err := a.Rollout.KeepKeys(pinned)
+	if err != nil || kept.Digest == pinned.Digest {
+		return kept, err
+	}
+	a.Log.WithField("digest", kept.Short()).Warn("the rollback keeps the present encryption configuration, because revision " + pinned.Short() + " lacks one of its keys")
+	return kept, state.UpdateHolds(a.Store.Dir(), func(holds *state.Holds) {
+		if pinnedDigest(*holds) == pinned.Digest {
+			holds.Node.Revision = kept.Digest
+			holds.Node.RequestedRevision = pinned.Digest
+		}
+	})
 }
 
 func loadPinnedRevision(store *state.Store, digest string) (state.Revision, error) {

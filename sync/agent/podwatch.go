@@ -8,6 +8,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/route"
@@ -76,6 +77,9 @@ func (p *podWatch) check(ctx context.Context) bool {
 	p.checkedAt = time.Now()
 	if stored.InProgress != nil { // The change has health checks of its own.
 		p.tracker = podTracker{}
+		if stored.InProgress.Problem() != "" {
+			p.checkDegradedPods(ctx)
+		}
 		return false
 	}
 	installed, editedFiles, err := p.rollout.InstalledPods()
@@ -114,6 +118,7 @@ func (p *podWatch) check(ctx context.Context) bool {
 			next.Failing[i].LastSeen = stored.Facts.Clock
 		}
 	}
+	p.judgeConfirmedManifests(ctx, p.tracker, installed, func(m render.Manifest) bool { return p.hasFailed(next.Failing, m) })
 	if stored.FindRegression(previous.Failing) != nil && stored.FindRegression(next.Failing) == nil {
 		next.RecoveredAt = now()
 	}

@@ -66,8 +66,9 @@ type PollResult struct {
 
 	fetch fetchResult
 	// newest identifies the newest commit, which differs from Revision while a barrier is ahead.
-	newest state.Origin
-	step   step
+	newest          state.Origin
+	newestManifests render.Manifests
+	step            step
 	// selectedAt is the running commit for which the step was selected.
 	selectedAt string
 }
@@ -190,6 +191,7 @@ func (p *Poller) fetchAndRender(ctx context.Context, at position) PollResult {
 	}
 	result = p.renderStep(ctx, commit, result, at)
 	result.newest = revision.Origin
+	result.newestManifests = revision.Manifests
 	result.selectedAt = at.running
 	if p.cache.revision.Commit == commit.Hash { // A canceled render is not cached.
 		p.selected = result

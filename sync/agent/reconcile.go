@@ -44,6 +44,8 @@ func (a *Agent) Reconcile(ctx context.Context, trigger Trigger) Result {
 		}
 		result = a.finishRecord(ctx, trigger, result)
 	}
+	holds := a.Store.Holds()
+	a.drift.mayMissCommit = holds.Node != nil || len(holds.Pods) > 0
 	result.RequeueAfter = a.requeueAfter()
 	return result
 }
@@ -88,11 +90,15 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 	// The pinned revision does not wait for Git, because an unreachable server can delay a poll by minutes.
 	pin := pinnedDigest(a.Store.Holds())
 	pinned := a.applyPinnedRevision(ctx, req)
+	if hold := a.Store.Holds().Node; hold != nil && pin != "" && hold.RequestedRevision == pin {
+		pin = hold.Revision
+	}
 	if result, ok := resultWithoutPoll(req, pin != "", resumed, pinned); ok {
 		return result
 	}
 	a.drift.detect(ctx)
 	commit := a.pollCommit(ctx, req)
+	a.setCommitsAhead(commit)
 
 	var result Result
 	switch holds := a.Store.Holds(); desiredTarget(a.Store.State(), holds, &commit) {
@@ -105,6 +111,9 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 		stepRequest := *req
 		stepRequest.skipSlot = req.skipSlot || a.outage.canFix(ctx, commit)
 		result = a.applyStep(ctx, &stepRequest, commit)
+		if result.hasChangedNode() {
+			a.setCommitsAhead(commit) // The change may have blocked the commit.
+		}
 	case targetConfirmed:
 		result = Result{Outcome: OutcomeOf(commit.Err), Err: commit.Err}
 	}

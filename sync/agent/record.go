@@ -127,7 +127,8 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	}
 	last := &a.record.last
 	warningsChanged := a.warnings.record(last)
-	if result.Outcome == lifecycle.Unchanged && slices.Equal(last.Drift, a.drift.all()) && !warningsChanged {
+	isSameDrift := slices.Equal(last.Drift, a.drift.all()) && slices.Equal(last.SavedEdits, a.Rollout.Edits().ListRecentCopies())
+	if result.Outcome == lifecycle.Unchanged && isSameDrift && !warningsChanged {
 		return
 	}
 	last.Drift = a.drift.all()
@@ -157,6 +158,7 @@ func (a *Agent) saveRecord() {
 	// Stand-ins and the health of the Pods are recorded independently of syncs.
 	a.record.last.StandIns = a.Store.LastSync().StandIns
 	a.record.last.Pods = a.Store.LastSync().Pods
+	a.record.last.SavedEdits = a.Rollout.Edits().ListRecentCopies()
 	err := errors.Join(a.Store.SaveLastSync(a.record.last), a.Store.SaveProgress(state.Progress{}))
 	if err != nil && !a.logged.hasSaveFailed {
 		a.Log.WithError(err).Warn("failed to record the sync; `perch status` will show outdated results")

@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // memberState is the state of the local member.
@@ -27,6 +32,17 @@ const (
 	// stateDown means that nothing is listening on the member's addresses.
 	stateDown
 )
+
+// IsDown reports whether nothing listens on the addresses of a member for Config.Timeout.
+func (e *Client) IsDown(ctx context.Context, member render.Manifest) bool {
+	local, err := e.locateMember(member.Pod)
+	if err != nil {
+		// A member without its certificates cannot be queried, and cannot start either.
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	state, err := e.waitForStableState(ctx, local)
+	return err == nil && state == stateDown
+}
 
 // waitForStableState returns the state of the local member. Any state other than stateHasLeader must last for
 // Config.Timeout.
@@ -70,7 +86,7 @@ func (e *Client) probeState(ctx context.Context, a localMember) (memberState, er
 		return stateNoLeader, nil
 	case ctx.Err() != nil:
 		return stateUnknown, fmt.Errorf("query etcd at %s: %w", a.endpoint, ctx.Err())
-	case errors.Is(err, errNotListening):
+	case errors.Is(err, errNotListening), errors.Is(err, errUnreachable) && e.config.Endpoint == "" && isForeignURL(a.endpoint):
 		if peer := a.findOpenPeerAddress(ctx); peer != "" {
 			return stateUnknown, fmt.Errorf("query etcd: %w, but the peer address %s is in use; check etcd.endpoint", err, peer)
 		}
@@ -87,9 +103,12 @@ func (e *Client) probeState(ctx context.Context, a localMember) (memberState, er
 }
 
 // findOpenPeerAddress returns one of the member's peer addresses that does not refuse connections, or "". A member
-// without one cannot be part of a quorum.
+// without one cannot be part of a quorum. It cannot listen on an address that the node has lost, whoever answers there.
 func (a localMember) findOpenPeerAddress(ctx context.Context) string {
 	for _, address := range a.peerAddresses {
+		if isForeignURL("//" + address) {
+			continue
+		}
 		timeoutCtx, cancel := context.WithTimeout(ctx, time.Second)
 		conn, err := a.dialer.dial(timeoutCtx, "tcp", address)
 		cancel()
@@ -101,6 +120,16 @@ func (a localMember) findOpenPeerAddress(ctx context.Context) string {
 		}
 	}
 	return ""
+}
+
+// isForeignURL reports whether the host of a URL is an IP address that this node does not have.
+func isForeignURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil {
+		return false
+	}
+	ip := net.ParseIP(u.Hostname())
+	return ip != nil && !kubelet.IsLocalIP(ip)
 }
 
 // reportsNoLeader reports whether the health endpoint on the metrics listener shows that there is no leader. A member

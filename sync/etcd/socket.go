@@ -38,9 +38,9 @@ func (s Socket) Ping(ctx context.Context) error {
 	})
 }
 
-// VisitValues is like Client.VisitValues.
+// VisitValues is like Client.VisitStorage, from the first key.
 func (s Socket) VisitValues(ctx context.Context, dir string, visit func(key string, value []byte)) error {
-	return dialer{dial: s.dial}.visitValues(ctx, socketEndpoint, socketTimeout, dir, visit)
+	return dialer{dial: s.dial}.visitValues(ctx, socketEndpoint, socketTimeout, dir, "", visit)
 }
 
 func (s Socket) call(ctx context.Context, request func(context.Context, etcdserverpb.KVClient) error) error {

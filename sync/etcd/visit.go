@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	corev1 "k8s.io/api/core/v1"
 )
 
 const (
@@ -24,19 +23,12 @@ const (
 	maxValueBytes = 64 << 20
 )
 
-// VisitValues calls visit for each key in the member of a Pod that starts with dir, which must end in a slash. It reads in
-// pages, and the pages need not have the same revision.
-func (e *Client) VisitValues(ctx context.Context, pod *corev1.Pod, dir string, visit func(key string, value []byte)) error {
-	local, err := e.locateMember(pod)
-	if err != nil {
-		return err
-	}
-	return local.dialer.visitValues(ctx, local.endpoint, e.config.Timeout, dir, visit)
-}
-
-// visitValues implements VisitValues. The timeout applies to each page.
-func (k dialer) visitValues(ctx context.Context, endpoint string, timeout time.Duration, dir string, visit func(key string, value []byte)) error {
+// visitValues implements VisitStorage for one member. The timeout applies to each page.
+func (k dialer) visitValues(ctx context.Context, endpoint string, timeout time.Duration, dir, after string, visit func(key string, value []byte)) error {
 	request := &etcdserverpb.RangeRequest{Key: []byte(dir), RangeEnd: []byte(dir[:len(dir)-1] + string('/'+1)), Limit: firstPageSize}
+	if after != "" {
+		request.Key = append([]byte(after), 0)
+	}
 	err := k.call(ctx, endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		for {
 			limit := maxPageBytes

@@ -15,3 +15,7 @@ func RehearsalCheckOverride(check, contentID string) nodeselect.Override {
 	// Users copy the Of text into their fleet files. Do not change it.
 	return nodeselect.Override{Guard: nodeselect.VersionSkew, Of: "rehearsal check " + check + contentSeparator + contentID}
 }
+
+// DropKeysOverride lets an operator's rollback return to an encryption configuration that lacks a present key. Users copy the Of
+// text into their commands. Do not change it.
+var DropKeysOverride = nodeselect.Override{Guard: nodeselect.VersionSkew, Of: "encryption keys"}

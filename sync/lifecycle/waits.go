@@ -9,6 +9,7 @@ const (
 	CheckEtcd        = "etcd"        // etcd cannot spare this node's member.
 	CheckPeers       = "peers"       // The API server of another node is not ready.
 	CheckSkew        = "skew"        // The versions or keys on other nodes do not allow the change yet.
+	CheckKeys        = "keys"        // The change drops an encryption key, and the search of etcd has not finished.
 	CheckBarrier     = "barrier"     // Other nodes have not reached a barrier, or the node cannot tell.
 	CheckSlot        = "turn"        // The node has no rollout slot.
 	CheckStandIn     = "standIn"     // A regular Pod has yet to start or terminate.

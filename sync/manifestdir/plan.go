@@ -94,7 +94,7 @@ func (s Scan) findChanges(desired, owned render.Manifests) []Change {
 		found, isPod := s.manifests[manifest.File]
 		_, isInvalid := s.invalid[manifest.File]
 		switch {
-		case isPod && isUpToDate(found, manifest) && !slices.Contains(s.outdated, manifest.File):
+		case isPod && s.isUpToDate(found, manifest) && !slices.Contains(s.outdated, manifest.File):
 		case isPod:
 			changes = append(changes, Change{Action: Replace, File: manifest.File, Old: &found, New: &manifest})
 		case isInvalid:
@@ -132,9 +132,9 @@ func assignWaves(changes []Change) []Change {
 }
 
 // isUpToDate reports whether an installed manifest already matches the desired one and need not be rewritten.
-func isUpToDate(installed, desired render.Manifest) bool {
+func (s Scan) isUpToDate(installed, desired render.Manifest) bool {
 	hasSameContent := installed.String() == desired.String() && installed.Digest == desired.Digest
-	return hasSameContent && hasValidStamp(installed) && !isEarly(installed)
+	return hasSameContent && (hasValidStamp(installed) || slices.Contains(s.edited, installed.File)) && !isEarly(installed)
 }
 
 // hasValidStamp reports whether a manifest's stamp, if it has one, matches its content.

@@ -85,3 +85,13 @@ func readFile(path string) ([]byte, error) {
 	defer file.Close() //nolint:errcheck // The file is only read.
 	return io.ReadAll(io.LimitReader(file, maxFileBytes+1))
 }
+
+// ReadInvalidFile returns the content of a regular file that defines no Pod, or nil if it cannot be read.
+func (d *Dir) ReadInvalidFile(name string) []byte {
+	path := filepath.Join(d.path, name)
+	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	data, _ := readFile(path) // The caller only wants to keep a copy.
+	return data
+}

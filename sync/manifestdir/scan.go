@@ -26,6 +26,18 @@ type Scan struct {
 	hasRehearsal bool
 	// outdated lists the files that Plan rewrites even if their content is up to date.
 	outdated []string
+	// edited lists the files that Plan does not rewrite for an outdated stamp alone.
+	edited []string
+}
+
+// WithEdits returns a copy of the scan in which the given manifests count as installed although they were edited by hand, and so
+// have the stamp of their earlier content.
+func (s Scan) WithEdits(edits render.Manifests) Scan {
+	s.edited = nil
+	for _, edit := range edits {
+		s.edited = append(s.edited, edit.File)
+	}
+	return s
 }
 
 // WithOutdated returns a copy of the scan in which the given files are replaced regardless of their content. That restarts

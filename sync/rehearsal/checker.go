@@ -7,11 +7,10 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
@@ -23,8 +22,8 @@ type Cluster struct {
 	KubeletKubeconfig func() string
 	// HasStarted reports whether a container of a temporary Pod is running or has exited.
 	HasStarted func(context.Context, render.Manifest) bool
-	// VisitEtcd calls visit for each key below dir in the etcd member of a Pod. It is nil if perch does not connect to etcd.
-	VisitEtcd func(ctx context.Context, pod *corev1.Pod, dir string, visit func(key string, value []byte)) error
+	// Storage reads the real etcd. It may be keysurvey.Disconnected.
+	Storage keysurvey.Reader
 }
 
 // outcomes maps the name of a check to nil, to a VerdictError, to an exitError, or to the last error before its timeout.
@@ -43,7 +42,7 @@ type checker struct {
 	currentServer, nextServer temppod.Component
 	currentKeys, nextKeys     keyring.Keyring
 	// survey is nil unless the change removes an encryption key, and surveyErr explains why it is incomplete.
-	survey    *keyring.Survey
+	survey    *keysurvey.Search
 	surveyErr error
 	// node and nodeErr hold the result of reading this node's real Node, once that has been tried.
 	node    *realNode

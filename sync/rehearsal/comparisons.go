@@ -1,30 +1,28 @@
 package rehearsal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/keyring"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // This file holds the checks that compare the new API server with the current one, and need no temporary Pod.
 
-// surveyTimeout limits the search for encrypted objects in the real etcd.
-const surveyTimeout = 2 * time.Minute
-
 // compare decides the checks that are overridden, that fail their comparison, or that have nothing to probe.
 func (c *checker) compare(ctx context.Context) {
 	if _, isIncoming := temppod.FindComponent(c.change.Incoming, controlplane.APIServer); isIncoming {
-		c.currentKeys = c.readKeyring(c.currentServer)
-		c.nextKeys = c.readKeyring(c.nextServer)
-		c.survey = keyring.NewSurvey(c.currentKeys, c.nextKeys)
+		volumes := c.rehearser.RealVolumes
+		c.currentKeys = volumes.ReadKeyring(c.currentServer.Manifest)
+		c.nextKeys = volumes.ReadKeyring(c.nextServer.Manifest)
+		c.survey = cmp.Or(c.change.KeySearch, keysurvey.New(volumes, c.change.Installed, c.currentServer.Manifest, c.nextServer.Manifest))
 	}
 	if c.survey != nil && !c.change.isOverridden(CheckStoredObjects) {
 		c.surveyErr = c.surveyEtcd(ctx)
@@ -52,36 +50,16 @@ func (c *checker) checkRestrictsNodes() error {
 	return nil
 }
 
-func (c *checker) readKeyring(server temppod.Component) keyring.Keyring {
-	return keyring.Read(server.Settings, func(file string) ([]byte, error) {
-		return c.rehearser.RealVolumes.ReadMountedFile(server.Manifest, server.Container, file)
-	})
-}
-
 // surveyEtcd searches the real etcd for the encryption keys in use.
 func (c *checker) surveyEtcd(ctx context.Context) error {
-	member, _, isLocal := controlplane.FindLocalEtcd(c.change.Installed.ListPods(), c.currentServer.Component)
-	visitEtcd := c.rehearser.Cluster.VisitEtcd
-	switch {
-	case !isLocal:
-		return temppod.NewVerdictError(temppod.Skipped, externalEtcdReason)
-	case visitEtcd == nil:
-		return temppod.NewVerdictError(temppod.Skipped, "etcd.mode is none in the agent configuration")
+	switch err := c.survey.Continue(ctx, c.rehearser.Cluster.Storage, c.rehearser.Heartbeat); {
+	case errors.Is(err, keysurvey.ErrDisconnected):
+		return temppod.NewVerdictError(temppod.Skipped, "%v", err)
+	case err != nil:
+		return temppod.NewVerdictError(temppod.Inconclusive, "the keys in use are unknown: %v", err)
+	default:
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
-	defer cancel()
-	prefix := temppod.EtcdPrefix(c.currentServer.Component)
-	for _, dir := range c.survey.Directories() {
-		c.rehearser.Heartbeat()
-		err := visitEtcd(ctx, member, prefix+dir, func(key string, value []byte) {
-			c.rehearser.Heartbeat()
-			c.survey.Add(strings.TrimPrefix(key, prefix), value)
-		})
-		if err != nil {
-			return temppod.NewVerdictError(temppod.Inconclusive, "the keys in use are unknown: %v", err)
-		}
-	}
-	return nil
 }
 
 func (c *checker) compareEncryptionKeys() error {
@@ -92,7 +70,7 @@ func (c *checker) compareEncryptionKeys() error {
 		return errNothingToProbe
 	}
 	if err := c.survey.Check(); err != nil { // An incomplete survey suffices to find a fault.
-		return temppod.NewVerdictError(temppod.Failed, "%v", err)
+		return temppod.NewVerdictError(temppod.Failed, "%v; %s", err, keysurvey.Advice)
 	}
 	if c.surveyErr == nil && len(c.listSamples()) == 0 {
 		return errNothingToProbe

@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -72,6 +73,8 @@ type Change struct {
 	Resulting render.Manifests
 	// OverriddenChecks lists the checks of the control plane that must not run.
 	OverriddenChecks []string
+	// KeySearch, if not nil, has already searched etcd for the objects whose keys the change drops.
+	KeySearch *keysurvey.Search
 }
 
 func (c Change) isOverridden(check string) bool { return slices.Contains(c.OverriddenChecks, check) }

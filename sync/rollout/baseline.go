@@ -60,7 +60,8 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 // unhealthy and the change does not modify them. If etcd or the API server is exempt, so are the Pods that depend on it,
 // even if they were still healthy when the change began.
 func findExemptFiles(t *ledger.Change) []string {
-	if !t.HasRollbackTarget() && t.Kind != state.KindRestart {
+	confirmsEdits := t.Kind == state.KindUpdate && t.OriginalFrom != "" && t.PinnedRevision == nil
+	if !t.HasRollbackTarget() && t.Kind != state.KindRestart && !confirmsEdits {
 		return nil
 	}
 	isUntouched := func(m render.Manifest) bool {

@@ -21,7 +21,11 @@ import (
 // beginChange records a change before any manifest is written, so that the next process can finish it after a crash. It
 // replaces an unfinished change, which starts from the same revision.
 func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, error) {
-	for _, revision := range []state.Revision{p.from, p.next} {
+	revisions := []state.Revision{p.from, p.next}
+	if len(p.replacedEdits) > 0 { // If both have the same content, the stored revision must name the new commit.
+		slices.Reverse(revisions)
+	}
+	for _, revision := range revisions {
 		if err := r.store.Stage(revision); err != nil {
 			return nil, err
 		}
@@ -40,6 +44,15 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 	// These checks run again because a pull may have taken an hour, and a hold takes effect immediately.
 	if err := runChecks(ctx, p, r.preflight.operatorChecks()); err != nil {
 		return nil, err
+	}
+	r.edits.rememberPushed()
+	if p.ForceRepair {
+		r.edits.forgetAll()
+	}
+	if r.edits.dropFailingEdits(p, baseline) {
+		if err := r.store.Stage(p.from); err != nil {
+			return nil, err
+		}
 	}
 	stored := r.store.State()
 	t := &ledger.Change{Transaction: state.Transaction{
@@ -61,8 +74,16 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		Endpoint:       p.endpoint,
 		NeedsAdmission: p.needsAdmission,
 	}}
+	if len(p.replacedEdits) > 0 && p.from.Digest == p.next.Digest {
+		t.OriginalFrom = stored.Confirmed.Digest
+	}
 	if p.replaces != nil {
 		r.replaceChange(&stored, *p.replaces, t)
+	}
+	for _, edit := range p.listRecordedEdits() {
+		if manifestset.Contains(p.from.Manifests, edit) { // It is new to Git, so its Pod must not count as untouched and exempt.
+			delete(t.Baseline, edit.File)
+		}
 	}
 	if p.restart != nil {
 		t.RestartFiles = p.restart.files

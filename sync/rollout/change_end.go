@@ -41,7 +41,12 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 		stored.AdmissionFailure = &state.AdmissionFailure{Commit: t.To.Commit, Reason: err.Error(), Time: ledger.Now()}
 	}
 	blockRevisions(&stored, t.PendingBlocks)
-	stored.AddRecord(newRecord(t, lifecycle.Confirmed))
+	record := newRecord(t, lifecycle.Confirmed)
+	if t.Kind == state.KindDriftRepair && t.StuckReason != "" && len(r.edits.warnings()) > 0 {
+		record.Outcome = lifecycle.Replaced
+		record.Reason = "the node works only with a manual edit: " + t.StuckReason
+	}
+	stored.AddRecord(record)
 	recordUpdate(t, &stored, previous, failing)
 	if err := r.ledger.CloseChange(stored, ownership); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)

@@ -83,14 +83,6 @@ func newUsedRevision(t *testing.T, commit string, arguments map[string]string) s
 	return r
 }
 
-// mustApply checks the outcome of a revision, and that its error contains the given texts.
-func (c *usedCluster) mustApply(next state.Revision, want lifecycle.Outcome, texts ...string) {
-	c.t.Helper()
-	if err := c.apply(next, want); len(texts) > 0 {
-		has(c.t, err, texts...)
-	}
-}
-
 func (c *usedCluster) hasArgument(argument string) bool {
 	return slices.ContainsFunc([]string{"kube-apiserver.yaml", "vip.yaml"}, func(file string) bool {
 		return slices.Contains(c.read(file).Pod.Spec.Containers[0].Args, argument)

@@ -16,6 +16,10 @@ type Drift struct {
 	Changes []string
 	// Versions lists the entries of Changes that are manual upgrades of the control plane, which are not repaired.
 	Versions []string
+	// Kept lists the entries of Changes that are kept edits.
+	Kept []string
+	// HasEditedPod is true if one of the other entries is a manifest that still defines a Pod.
+	HasEditedPod bool
 	// Unmanaged maps the name of each unmanaged file to a description of its content.
 	Unmanaged map[string]string
 }
@@ -41,12 +45,19 @@ func (r *Rollout) DetectDrift(ctx context.Context) (Drift, error) {
 		drift.Versions = append(drift.Versions, upgrade.String())
 	}
 	drift.Changes = slices.Clone(drift.Versions)
+	kept := r.edits.find(scan)
 	seen := map[string]bool{} // A file that is removed temporarily for another Pod has two changes.
 	for _, change := range scan.Plan(manifestset.Active(scan, upgraderepair.Without(owned, upgrades), false), manifestset.StandIns(owned)) {
-		if !seen[change.File] {
-			drift.Changes = append(drift.Changes, describeEdit(change))
+		if seen[change.File] {
+			continue
 		}
 		seen[change.File] = true
+		drift.Changes = append(drift.Changes, describeEdit(change))
+		if kept.Of(change.File) != nil {
+			drift.Kept = append(drift.Kept, describeEdit(change))
+		} else if change.Old != nil {
+			drift.HasEditedPod = true
+		}
 	}
 	return drift, nil
 }

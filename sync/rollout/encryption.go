@@ -79,16 +79,10 @@ func (k *encryptionKeeper) pinServedEncryption(ctx context.Context, t *ledger.Ch
 		}
 		return false
 	}
-	sockets := k.findKMSSockets(*old, *server)
-	merged, err := mergeEncryption(*old, *server, sockets)
-	if err != nil {
-		ledger.WithOrigin(k.log, t.To).WithError(err).Warn("keeping the whole new manifest of the API server, because its encryption configuration cannot be separated from it")
-		merged = *server
-		merged.File = old.File
-	}
+	merged, plugins := k.separateEncryption(*old, *server, served)
 	kept := render.Manifests{merged}
 	explanation := "the API server keeps its new encryption configuration"
-	for _, plugin := range findKMSPlugins(served, *server, sockets) {
+	for _, plugin := range plugins {
 		isUntouched := len(t.ReplacedDigests) == 0 && !manifestset.Contains(scan.Pods(), plugin)
 		if !isUntouched && !manifestset.Contains(t.FromManifests, plugin) {
 			kept = append(kept, plugin)
@@ -98,6 +92,19 @@ func (k *encryptionKeeper) pinServedEncryption(ctx context.Context, t *ledger.Ch
 	t.ServedDigest = ""
 	k.ledger.KeepInRollback(t, kept, explanation+", because it has been ready and may have written objects with it")
 	return true
+}
+
+// separateEncryption returns an old API server with the encryption configuration of a newer one, and the KMS plugins that this
+// configuration names among the newer manifests.
+func (k *encryptionKeeper) separateEncryption(old, server render.Manifest, set render.Manifests) (merged render.Manifest, plugins render.Manifests) {
+	sockets := k.findKMSSockets(old, server)
+	merged, err := mergeEncryption(old, server, sockets)
+	if err != nil {
+		k.log.WithError(err).Warn("keeping the whole new manifest of the API server, because its encryption configuration cannot be separated from it")
+		merged = server
+		merged.File = old.File
+	}
+	return merged, findKMSPlugins(set, server, sockets)
 }
 
 // isAPIServerReady reports whether an installed API server is ready now. It does not wait for the soak.

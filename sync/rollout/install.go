@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,7 @@ type installer struct {
 	mirrors    *MirrorRenewer
 	repairer   upgraderepair.Repairer
 	updater    inPlaceUpdater
+	edits      keptEdits
 }
 
 // installation describes a set of manifests to install, which is the target of a change or of its rollback.
@@ -82,7 +84,9 @@ func (ins *installer) install(ctx context.Context, in installation) error {
 	if err != nil {
 		return err
 	}
-	in.set = manifestset.Active(scan, in.set, in.IsRollingBack())
+	preserved := ins.edits.findPreserved(scan, in.set, in.IsRollingBack())
+	scan = scan.WithEdits(preserved)
+	in.set = manifestset.Active(scan, manifestset.Union(preserved, in.set), in.IsRollingBack())
 	in.exemptFiles = slices.Concat(in.exemptFiles, startedStandIns(in.Change, scan.Installed(in.set)))
 	if edited := ins.findEditedHeldPods(scan, in); len(edited) > 0 {
 		if !in.IsRollingBack() && in.HasRollbackTarget() {
@@ -197,16 +201,19 @@ var actionMessages = map[manifestdir.Action]string{
 // terminates, which makes the kubelet start the new Pod immediately. A valid manifest is in place throughout, and a crash
 // between the two writes only brings back the delay.
 //
-// Nothing is written if the node was upgraded manually or the file now defines another Pod. That is checked just before
+// Nothing is written if the node was upgraded or repaired manually, or the file now defines another Pod. That is checked just before
 // the rename, because earlier steps may have taken minutes.
 func (ins *installer) applyChange(ctx context.Context, t *ledger.Change, change manifestdir.Change, attempt int) error {
 	precondition := func() error {
 		if upgrades := ins.repairer.FindConcurrentUpgrades(t); len(upgrades) > 0 {
 			return upgraderepair.NewConcurrentError(upgrades)
 		}
-		return ins.checkFileAvailable(t, change)
+		return cmp.Or(ins.edits.checkNoNewEdit(change), ins.checkFileAvailable(t, change))
 	}
 	write := func() error {
+		if ins.edits.checkNoNewEdit(change) == nil {
+			ins.edits.saveBeforeWrite(change)
+		}
 		if err := ins.dir.ApplyIf(change, attempt, precondition); err != nil {
 			return err
 		}

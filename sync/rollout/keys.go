@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/keyring"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -33,8 +32,8 @@ func (s *SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Durati
 	if running == nil || incoming == nil || p.next.Source != state.SourceGit || p.Caller.IsAlone() {
 		return nil
 	}
-	current := s.readKeyring(*running)
-	next := s.readKeyring(*incoming)
+	current := s.volumes.ReadKeyring(*running)
+	next := s.volumes.ReadKeyring(*incoming)
 	if current.Equal(next) {
 		return nil
 	}
@@ -88,10 +87,5 @@ func (s *SkewChecker) summarizeKeys(inPlace render.Manifests) *keyring.Summary {
 	if server == nil {
 		return nil
 	}
-	return s.readKeyring(*server).Summarize()
-}
-
-func (s *SkewChecker) readKeyring(m render.Manifest) keyring.Keyring {
-	server, _ := controlplane.Find(m.Pod, controlplane.APIServer)
-	return keyring.Read(server.Settings, func(file string) ([]byte, error) { return s.volumes.ReadMountedFile(m, server.Container, file) })
+	return s.volumes.ReadKeyring(*server).Summarize()
 }

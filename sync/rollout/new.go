@@ -8,7 +8,9 @@ import (
 
 	"github.com/perch-gitops/perch/internal/required"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/edits"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
@@ -43,6 +45,8 @@ type Dependencies struct {
 	Cluster stopgate.Cluster
 	// Etcd must be etcddata.Disconnected if and only if Cluster.Etcd is nil.
 	Etcd etcddata.Member
+	// Storage may be keysurvey.Disconnected, with which only an override drops an encryption key.
+	Storage keysurvey.Reader
 	// Progress may be NoProgress.
 	Progress Progress
 }
@@ -61,6 +65,7 @@ func WithoutChecks(dir *manifestdir.Dir, volumeDir *volumes.Dir, store *state.St
 		Mirrors:    UnknownMirrors{},
 		Rehearser:  NoRehearser{},
 		Etcd:       etcddata.Disconnected{},
+		Storage:    keysurvey.Disconnected{},
 		Progress:   NoProgress{},
 	}
 }
@@ -113,12 +118,13 @@ func New(d Dependencies, s Settings) *Rollout {
 	}
 	r.preflight = &preflight{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, prober: d.Prober, member: d.Etcd,
+		storage: d.Storage, volumeDir: d.Volumes,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
 		rehearsals: r.rehearsals, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
 	}
 	r.installer = &installer{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, prober: d.Prober,
-		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater,
+		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater, edits: r.edits,
 		encryption: &encryptionKeeper{dir: d.Dir, volumeDir: d.Volumes, ledger: r.ledger, waiter: r.waiter, log: d.Log},
 	}
 	return r
@@ -126,10 +132,11 @@ func New(d Dependencies, s Settings) *Rollout {
 
 // buildComponents builds the components that the preflight checks and the installation share. Each depends only on earlier ones.
 func (r *Rollout) buildComponents(d Dependencies, s Settings) {
-	r.planner = &planner{dir: d.Dir, store: d.Store, ledger: r.ledger}
-	r.repairer = upgraderepair.New(d.Dir, d.Store, r.ledger, d.Log, s.ReportDrift)
+	r.edits = keptEdits{Keeper: edits.NewKeeper(d.Store, d.Volumes, d.Log), dir: d.Dir, ledger: r.ledger}
+	r.planner = &planner{dir: d.Dir, store: d.Store, ledger: r.ledger, edits: r.edits}
+	r.repairer = upgraderepair.New(d.Dir, d.Store, r.ledger, r.edits.Keeper, d.Log, s.ReportDrift)
 	r.volumes = mounts.NewManager(mounts.Config{
-		Dir: d.Volumes, ManifestDir: d.Dir, Store: d.Store, Ledger: r.ledger, Runtime: d.Node, Log: d.Log,
+		Dir: d.Volumes, ManifestDir: d.Dir, Store: d.Store, Ledger: r.ledger, Edits: r.edits.Keeper, Runtime: d.Node, Log: d.Log,
 		ReportDrift: s.ReportDrift, CheckInterval: s.VolumeCheckInterval,
 	})
 	r.standIns = standins.NewManager(d.Dir, d.Store, r.ledger, r.volumes, d.NormalPods, d.Log)
@@ -166,6 +173,9 @@ func (r *Rollout) StandIns() *standins.Manager { return r.standIns }
 
 // Repairer returns the component that repairs upgrades by other tools.
 func (r *Rollout) Repairer() upgraderepair.Repairer { return r.repairer }
+
+// Edits returns the component that decides which manual edits are kept.
+func (r *Rollout) Edits() *edits.Keeper { return r.edits.Keeper }
 
 // Mirrors returns the component that renews mirror Pods.
 func (r *Rollout) Mirrors() *MirrorRenewer { return r.mirrors }

@@ -7,6 +7,7 @@ import (
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -39,6 +40,8 @@ type plan struct {
 	restart *restartPlan
 
 	manualUpgrades []upgraderepair.Upgrade
+	// preservedEdits holds the kept edits that stay in place, and replacedEdits those whose Pods the revision changes.
+	preservedEdits, replacedEdits render.Manifests
 	// encryptingAPIServer is the API server that has the cluster's keys. That is the installed one, unless another tool has
 	// dropped its encryption. It is nil if there is none.
 	encryptingAPIServer *render.Manifest
@@ -53,6 +56,8 @@ type plan struct {
 	preexisting []guard.Objection
 	// isIrreversible is true if a revert would not undo the change.
 	isIrreversible bool
+	// keySearch is the finished search for the objects whose encryption keys the change drops, or nil.
+	keySearch *keysurvey.Search
 	// leaderFiles lists the files whose Pods must have a working leader after the change.
 	leaderFiles []string
 	// endpoint is the control-plane endpoint if it must answer after the change, or nil.
@@ -88,6 +93,7 @@ type planner struct {
 	dir    *manifestdir.Dir
 	store  *state.Store
 	ledger *ledger.Ledger
+	edits  keptEdits
 }
 
 // planChange inspects the node and returns the plan for a revision. It modifies nothing.
@@ -141,7 +147,8 @@ func (pl *planner) computeChanges(p *plan) error {
 	p.highestAttempt = scan.HighestAttempt()
 	p.inPlace = scan.Pods()
 	p.set = manifestset.Union(p.next.Manifests, manifestset.SelectFiles(p.from.Manifests, p.adopted))
-	p.changes = scan.PlanClientsFirst(manifestset.Active(scan, p.set, false), manifestset.WithoutFiles(manifestset.Union(managed), p.adopted))
+	pl.planKeptEdits(p, scan)
+	p.changes = scan.WithEdits(p.preservedEdits).PlanClientsFirst(manifestset.Active(scan, p.set, false), manifestset.WithoutFiles(manifestset.Union(managed), p.adopted))
 	found := scan.Installed(manifestset.WithoutFilesOf(p.next.Manifests, managed))
 	if p.from.Digest != "" && len(found) == 0 {
 		return nil
@@ -223,7 +230,7 @@ func (p *plan) policy() ledger.Policy { return ledger.PolicyFor(p.kind) }
 
 // classifyChange returns the kind of change that a plan describes.
 func (pl *planner) classifyChange(p *plan) state.ChangeKind {
-	hasSameEnds := p.from.Digest == p.next.Digest
+	hasSameEnds := p.hasSameEnds()
 	isFirstRevision := pl.store.State().Confirmed == nil && len(p.from.Manifests) == 0
 	switch {
 	case p.replaces != nil && hasSameEnds:

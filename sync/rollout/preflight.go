@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
@@ -18,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/stopgate"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // PreflightError reports that a preflight check has delayed or refused a revision.
@@ -56,15 +58,17 @@ var (
 
 // preflight decides whether a planned change may start.
 type preflight struct {
-	settings Settings
-	dir      *manifestdir.Dir
-	store    *state.Store
-	ledger   *ledger.Ledger
-	log      logrus.FieldLogger
-	node     Node
-	leases   Leases
-	prober   ClusterProber
-	member   etcddata.Member
+	settings  Settings
+	dir       *manifestdir.Dir
+	store     *state.Store
+	ledger    *ledger.Ledger
+	log       logrus.FieldLogger
+	node      Node
+	leases    Leases
+	prober    ClusterProber
+	member    etcddata.Member
+	storage   keysurvey.Reader
+	volumeDir *volumes.Dir
 
 	planner        *planner
 	waiter         *waiter
@@ -78,6 +82,7 @@ type preflight struct {
 	standInChecker standInChecker
 
 	fleetRefusal fleetRefusal
+	survey       keySurvey
 	// digestDroppingEndpoint is the last revision that was found to drop the address of an endpoint that answers.
 	digestDroppingEndpoint string
 }
@@ -115,6 +120,7 @@ func (pf *preflight) preflightChecks() []preflightCheck {
 			{run: pf.checkNotBlockedByFleet, hasSideEffects: true},
 			{run: pf.skew.checkClusterSkew, hasSideEffects: true},
 			{run: pf.checkNoRegression, hasSideEffects: true},
+			{run: pf.surveyKeys, hasSideEffects: true},
 			{run: pf.checkQuorum, hasSideEffects: true},
 			{run: pf.checkPeers, hasSideEffects: true},
 			{run: pf.acquireSlot, hasSideEffects: true},
@@ -198,7 +204,7 @@ func (pf *preflight) checkPlan(_ context.Context, p *plan) error {
 // revision even if the manifests are the same, because two revisions may differ only in adopted files.
 func (pf *preflight) checkChangeNeeded(ctx context.Context, p *plan) error {
 	mustEndOpenChange := p.replaces != nil && len(p.manualUpgrades) > 0
-	isUpToDate := len(p.changes) == 0 && p.from.Digest == p.next.Digest && !mustEndOpenChange
+	isUpToDate := len(p.changes) == 0 && p.hasSameEnds() && !mustEndOpenChange
 	keepsDrift := p.LeaveDrift && p.kind == state.KindDriftRepair
 	keepsUpgrade := p.isTargetConfirmed && len(p.revertedUpgrades()) > 0 // handlePreflightFailure repairs other drift.
 	if !isUpToDate && !keepsDrift && !keepsUpgrade {

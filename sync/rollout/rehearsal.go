@@ -126,7 +126,10 @@ func (rs *rehearsals) skipsRehearsal(next state.Revision) bool {
 func (p *plan) rehearsalChange() rehearsal.Change {
 	written := manifestset.SelectFiles(p.next.Manifests, manifestset.Files(p.writtenManifests()))
 	incoming := slices.DeleteFunc(written, func(m render.Manifest) bool { return manifestset.Contains(p.from.Manifests, m) })
-	return rehearsal.Change{Incoming: incoming, Installed: p.inPlace, Resulting: manifestset.Union(incoming, p.resultingManifests()), OverriddenChecks: listOverriddenChecks(p.next)}
+	return rehearsal.Change{
+		Incoming: incoming, Installed: p.inPlace, Resulting: manifestset.Union(incoming, p.resultingManifests()),
+		OverriddenChecks: listOverriddenChecks(p.next), KeySearch: p.keySearch,
+	}
 }
 
 // listOverriddenChecks returns the checks of the control plane that the fleet file turns off for a revision.
@@ -177,9 +180,12 @@ func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 		override = guard.RehearsalCheckOverride(rejection.Check, next.ContentID)
 		purpose = "if this is deliberate"
 	}
-	return newRefusalError(lifecycle.CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n"+
-		"push a fix, or run `perch retry` if the cause was on this node\n%s",
-		next.Short(), next.ShortCommit(), rejection.Reason, formatOverrideAdvice(purpose, override)))
+	remedy := "push a fix, or run `perch retry` if the cause was on this node"
+	if rejection.Check == rehearsal.CheckStoredObjects {
+		remedy = "push a fix, or run `perch retry` on this node after the rewrite"
+	}
+	return newRefusalError(lifecycle.CheckRehearsal, fmt.Errorf("revision %s of commit %s was refused, and nothing was changed: %s\n%s\n%s",
+		next.Short(), next.ShortCommit(), rejection.Reason, remedy, formatOverrideAdvice(purpose, override)))
 }
 
 // recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.
@@ -203,6 +209,9 @@ func (rs *rehearsals) isRehearsalBlockLifted(next state.Revision) bool {
 	rejection := rs.store.State().Rejection(next.Digest)
 	if rejection == nil || !rejection.Rehearsed {
 		return false
+	}
+	if rejection.Check == rehearsal.CheckStoredObjects { // The survey of etcd also runs on a node without rehearsals.
+		return next.Source != state.SourceGit || isSurveyOverridden(next)
 	}
 	return next.Source != state.SourceGit || rs.skipsRehearsal(next) || slices.Contains(listOverriddenChecks(next), rejection.Check)
 }

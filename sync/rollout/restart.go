@@ -82,7 +82,7 @@ func (pl *planner) planRestart(restart Restart, o Options) (*plan, error) {
 			}
 		}
 	}
-	p.changes = scan.WithOutdated(p.restart.files).Plan(active, nil)
+	p.changes = scan.WithEdits(p.preservedEdits).WithOutdated(p.restart.files).Plan(manifestset.Union(p.preservedEdits, active), nil)
 	return p, nil
 }
 

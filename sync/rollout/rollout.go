@@ -57,6 +57,7 @@ type Rollout struct {
 	waiter     *waiter
 	rehearsals *rehearsals
 	updater    inPlaceUpdater
+	edits      keptEdits
 
 	etcd     *etcddata.Protector
 	images   *pulls.Manager
@@ -118,6 +119,9 @@ func (r *Rollout) handlePreflightFailure(ctx context.Context, p *plan, cause err
 	case !errors.As(cause, &preflightErr):
 		return lifecycle.Failed, cause
 	}
+	if preflightErr.Refusal != nil && p.next.Source == state.SourceGit {
+		r.edits.SetAhead(r.store.State()) // A refused commit is no reason to keep an edit.
+	}
 	if !r.canRepairDriftInstead(p) {
 		return preflightErr.outcome(), cause
 	}
@@ -144,6 +148,7 @@ func (r *Rollout) canRepairDriftInstead(p *plan) bool {
 // RepairDrift undoes manual edits to the confirmed revision, in a transaction like any other change. It returns
 // Unchanged if there is no drift or the options keep it.
 func (r *Rollout) RepairDrift(ctx context.Context, o Options) (lifecycle.Outcome, error) {
+	r.edits.rememberPushed()
 	if r.ledger.OpenChange() != nil || o.LeaveDrift {
 		return lifecycle.Unchanged, nil
 	}
@@ -182,6 +187,9 @@ func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, err
 		return lifecycle.Failed, err
 	}
 	defer r.waiter.useCaller(o.Caller)()
+	if o.ForceRepair {
+		r.edits.forgetAll()
+	}
 	t := &ledger.Change{Transaction: *change, IsResumed: true}
 	if !r.ledger.IsOwnChange() { // An earlier process started the change.
 		ledger.WithOrigin(r.log, t.To).Info("resuming an interrupted change")
@@ -212,6 +220,8 @@ func (r *Rollout) finishChange(ctx context.Context, t *ledger.Change, o Options)
 			return r.suspendChange(t)
 		case len(upgrades) > 0 && !t.HasRollbackTarget():
 			return r.abandonChange(t, upgraderepair.NewConcurrentError(upgrades))
+		case errors.As(installErr, new(*editedMeanwhileError)) && t.Policy().CanBeAbandoned && t.StuckReason == "":
+			return r.postponeChange(t, installErr)
 		case waitErr != nil && t.Policy().CanBeAbandoned && t.StuckReason == "":
 			return r.postponeChange(t, waitErr)
 		case !r.ledger.CanRollBack(t):

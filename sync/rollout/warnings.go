@@ -17,6 +17,7 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, admissionWarnings(r.store.State())...)
 	warnings = append(warnings, r.skew.skewWarnings()...)
 	warnings = append(warnings, r.repairer.Warnings(next)...)
+	warnings = append(warnings, r.edits.warnings()...)
 	return warnings
 }
 

@@ -65,6 +65,8 @@ type Hold struct {
 	// Revision is the digest of the revision that the node should run while it is held. If it is empty, the node keeps its
 	// current revision. It is only set for a node hold.
 	Revision string `json:"revision,omitempty"`
+	// RequestedRevision is the revision that the operator has named, if Revision adds the present encryption keys to it.
+	RequestedRevision string `json:"requestedRevision,omitempty"`
 	// Overrides lists the guard overrides for that revision.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	// KeepsStandIns is true for the hold of a restore or a maintenance, which stops only changes. Any other hold also stops stand-ins.

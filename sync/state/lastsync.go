@@ -31,6 +31,8 @@ type LastSync struct {
 	Restart *PendingRestart `json:"restart,omitempty"`
 	// Drift describes the manual edits that were left in place.
 	Drift []string `json:"drift,omitempty"`
+	// SavedEdits lists the copies of the manual edits that perch has recently replaced.
+	SavedEdits []SavedEdit `json:"savedEdits,omitempty"`
 	// PollResult is "unchanged", "new", "refused" or "failed". It is empty if Git was not polled.
 	PollResult string `json:"polled,omitempty"`
 	// Refusal explains why the commit was refused.

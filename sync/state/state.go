@@ -75,6 +75,8 @@ func shortenHash(hash string) string { return hash[:min(len(hash), shortHashLeng
 type State struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
+	// Node is the name of the node to which the state belongs. Releases up to 0.6.0 store none.
+	Node string `json:"node,omitempty"`
 	// Confirmed is nil until a revision has run successfully on this node.
 	Confirmed *Origin `json:"confirmed,omitempty"`
 	// Rejected lists the blocked revisions, which are not retried automatically.
@@ -144,7 +146,7 @@ type Rejection struct {
 type Transaction struct {
 	Kind   ChangeKind `json:"kind,omitempty"`
 	Source Source     `json:"source,omitempty"`
-	// OriginalFrom is the digest that From had before an etcd upgrade made it equal to To. It is empty otherwise.
+	// OriginalFrom is the digest that From had before an etcd upgrade or a kept edit made it equal to To. It is empty otherwise.
 	OriginalFrom string `json:"originalFrom,omitempty"`
 
 	From    Origin    `json:"from"`

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,6 +37,8 @@ type Store struct {
 	dir   string
 	lock  *flock.Flock
 	state State
+	// node is the name that Claim has set, or empty.
+	node string
 	// ownership is keyed by digest, and always has an entry for the confirmed revision.
 	ownership map[string]Ownership
 	// lastSync is the record that this store saved last, or nil.
@@ -137,6 +140,7 @@ func (s *Store) Save(state State) error {
 func (s *Store) write(state State) error {
 	state.APIVersion = apiVersion
 	state.Kind = stateKind
+	state.Node = cmp.Or(s.node, state.Node)
 	s.Limits.trim(&state)
 	if err := durable.WriteJSON(filepath.Join(s.dir, stateFile), state); err != nil {
 		return fmt.Errorf("save state: %w", err)

@@ -57,6 +57,7 @@ var (
 	WarningBackup       = newWarningKind("backup")       // A backup, its copy or its drill has failed, or is overdue.
 	WarningEtcd         = newWarningKind("etcd")         // etcd's database is nearly full, or has an alarm.
 	WarningPod          = newWarningKind("pod")          // A Pod is failing.
+	WarningEdit         = newWarningKind("edit")         // A manual edit is kept.
 	WarningEndpoint     = newWarningKind("endpoint")     // The control-plane endpoint does not answer.
 	WarningAdmission    = newWarningKind("admission")    // A recent change was confirmed although no Pod could be created.
 	WarningUpgrade      = newWarningKind("upgrade")      // Another tool has upgraded the node, or kubeadm's part of an upgrade is overdue.

@@ -21,6 +21,8 @@ import (
 type Node struct {
 	Name  string          `json:"node"`
 	State lifecycle.Phase `json:"state"`
+	// StoredName is set if the state belongs to a node with another name, in which case the agent does not start.
+	StoredName string `json:"storedNode,omitempty"`
 	// AgentRunning is true if an agent is running and has responded.
 	AgentRunning bool `json:"agent"`
 	// Newest is the newest commit in Git, even if this node cannot use it.
@@ -156,11 +158,22 @@ func Read(dir, holdFile string) (Node, error) {
 	}
 	last, err := state.ReadLastSync(dir)
 	n := New(stored, state.ReadHolds(dir, holdFile), last)
+	if stored.CheckNode("") != nil {
+		n.StoredName = stored.Node
+	}
 	n.Progress = state.ReadProgress(dir)
 	n.Etcd = state.ReadEtcdObservation(dir)
 	n.IsRestoring = state.CheckNoRestore(dir) != nil
 	n.Backups = state.ReadBackups(dir)
 	return n, err
+}
+
+// SetName sets the name of the node. StoredName stays only if it differs.
+func (n *Node) SetName(name string) {
+	n.Name = name
+	if n.StoredName == name {
+		n.StoredName = ""
+	}
 }
 
 func convertRejections(stored []state.Rejection) []Rejection {

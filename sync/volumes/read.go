@@ -20,6 +20,11 @@ const maxMountedFileBytes = 1 << 20
 // ReadMountedFile returns the content of a file as a container would see it. The file may be on the host, in a volume that
 // exists, or in one of the manifest's Volumes that has not been written yet. Nothing is written.
 func (d *Dir) ReadMountedFile(m render.Manifest, container corev1.Container, file string) ([]byte, error) {
+	return d.readFile(m, container, file, true)
+}
+
+// readFile implements ReadMountedFile. Without includesEdits, a volume's file always comes from the manifest.
+func (d *Dir) readFile(m render.Manifest, container corev1.Container, file string, includesEdits bool) ([]byte, error) {
 	hostFile, err := controlplane.HostFile(m.Pod, container, file)
 	if err != nil {
 		return nil, err
@@ -29,7 +34,7 @@ func (d *Dir) ReadMountedFile(m render.Manifest, container corev1.Container, fil
 		return readRegularFile(hostFile)
 	}
 	digest, name, _ := strings.Cut(relative, "/")
-	if d.Has(digest) {
+	if includesEdits && d.Has(digest) {
 		return readRegularFile(d.Path(relative))
 	}
 	for _, volume := range m.Volumes {

@@ -19,6 +19,9 @@ type Disconnected struct{}
 // RunningVersion implements Member.
 func (Disconnected) RunningVersion(context.Context, render.Manifest) (string, error) { return "", nil }
 
+// IsDown implements Member.
+func (Disconnected) IsDown(context.Context, render.Manifest) bool { return true }
+
 // DatabaseSize implements Member.
 func (Disconnected) DatabaseSize(context.Context, render.Manifest) int64 { return 0 }
 

@@ -21,6 +21,8 @@ import (
 type Member interface {
 	// RunningVersion returns the version that the member reports.
 	RunningVersion(ctx context.Context, member render.Manifest) (string, error)
+	// IsDown reports whether nothing has been listening on the member's addresses for a while.
+	IsDown(ctx context.Context, member render.Manifest) bool
 	// DatabaseSize returns the size that the member reports, or zero.
 	DatabaseSize(ctx context.Context, member render.Manifest) int64
 
@@ -68,6 +70,11 @@ func NewProtector(member Member, dir *manifestdir.Dir, store *state.Store, l *le
 func (e *Protector) IsConnected() bool {
 	_, isDisconnected := e.member.(Disconnected)
 	return !isDisconnected
+}
+
+// IsDown reports whether a member is known not to run. Without a connection to etcd, the caller's view of its Pod decides.
+func (e *Protector) IsDown(ctx context.Context, member render.Manifest) bool {
+	return e.member.IsDown(ctx, member)
 }
 
 // StopsMember reports whether a change replaces or removes an etcd member.

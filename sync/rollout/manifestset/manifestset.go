@@ -47,3 +47,8 @@ func Contains(set render.Manifests, manifest render.Manifest) bool {
 	candidate := set.Of(manifest.File)
 	return candidate != nil && candidate.Digest == manifest.Digest
 }
+
+// IsInAny reports whether one of the sets contains a manifest.
+func IsInAny(sets []render.Manifests, manifest render.Manifest) bool {
+	return slices.ContainsFunc(sets, func(set render.Manifests) bool { return Contains(set, manifest) })
+}

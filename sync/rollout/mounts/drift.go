@@ -2,8 +2,14 @@ package mounts
 
 import (
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/edits"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -37,6 +43,8 @@ func listDifferences(differences []string) string {
 type driftPolicy struct {
 	holds      state.Holds
 	reportOnly bool
+	// isForced is true if an operator has requested that even the edits that repair a Pod be undone.
+	isForced bool
 }
 
 // reasonToKeep returns the reason why drift in a volume is kept, or an empty string. A hold on any Pod that mounts the
@@ -55,10 +63,50 @@ func (p driftPolicy) reasonToKeep(m mount) string {
 	return ""
 }
 
-// Repair repairs drift in mounted files without restarting any Pod, and returns the drift that is kept because
-// of a hold or ReportDrift. The putBack argument overrides ReportDrift, but not a hold. Failures become warnings.
+// findReasonToKeep is like reasonToKeep, but also keeps the edits of a volume whose Pod has stopped working without them.
+func (v *Manager) findReasonToKeep(policy driftPolicy, m mount) string {
+	if reason := policy.reasonToKeep(m); reason != "" || policy.isForced || !v.config.Edits.IsMountedByBrokenPod(m.digest) {
+		return reason
+	}
+	scan, err := v.config.ManifestDir.Scan()
+	isUnsafe := func(pod render.Manifest) bool {
+		return slices.Contains(m.pods, pod.String()) && !v.config.Edits.AreMountedFilesSafe(pod)
+	}
+	if err != nil || slices.ContainsFunc(scan.Pods(), isUnsafe) {
+		return ""
+	}
+	return string(edits.ReasonBroken)
+}
+
+// HasEditedFiles reports whether a volume of a Pod has drifted, or may have.
+func (v *Manager) HasEditedFiles(m render.Manifest) bool {
+	return slices.ContainsFunc(WithVolumes(v.config.Store, m).Volumes, func(volume configmap.Directory) bool {
+		differences, _, err := v.config.Dir.Differences(volume)
+		return err != nil || len(differences) > 0
+	})
+}
+
+// saveEdits keeps a copy of the edited files of a volume's ConfigMaps. Secrets must not leave the volumes directory.
+func (v *Manager) saveEdits(volume configmap.Directory) {
+	edited, _ := v.config.Dir.Edits(volume) // The repair reports the error.
+	for _, edit := range edited {
+		v.config.Edits.Save(path.Join(v.config.Dir.Path(volume.Digest()), edit.Path), edit.Actual, "")
+	}
+}
+
+func (v *Manager) editWarnings() (warnings []state.Warning) {
+	for _, drift := range v.keptEdits {
+		problem := fmt.Sprintf("a manual edit of the files that %s is kept, because %s", describePods(drift.Pods), drift.KeepReason)
+		warnings = append(warnings, state.NewWarnings(state.WarningEdit, lifecycle.Advice{Problem: problem, Fix: edits.Advice})...)
+	}
+	return warnings
+}
+
+// Repair repairs drift in mounted files without restarting any Pod, and returns the drift that is kept. With putBack, only a
+// hold keeps it. Failures become warnings.
 func (v *Manager) Repair(putBack bool) []Drift {
 	v.failures = nil
+	v.keptEdits = nil
 	if !v.config.Store.HasVolumes() {
 		return nil
 	}
@@ -66,10 +114,10 @@ func (v *Manager) Repair(putBack bool) []Drift {
 		v.failures = append(v.failures, fmt.Errorf("failed to restrict access to the files of ConfigMaps and Secrets: %w", err))
 	}
 	active, _ := v.activeMounts() // The sync reports an unreadable manifest directory.
-	policy := driftPolicy{holds: v.config.Store.Holds(), reportOnly: v.config.ReportDrift && !putBack}
+	policy := driftPolicy{holds: v.config.Store.Holds(), reportOnly: v.config.ReportDrift && !putBack, isForced: putBack}
 	var kept []Drift
 	for _, m := range active {
-		reason := policy.reasonToKeep(m)
+		reason := v.findReasonToKeep(policy, m)
 		differences, err := v.writeMount(m, reason != "")
 		switch {
 		case err != nil && !v.config.Dir.Has(m.digest):
@@ -81,6 +129,9 @@ func (v *Manager) Repair(putBack bool) []Drift {
 			drift := v.newVolumeDrift(m, differences)
 			drift.KeepReason = reason
 			kept = append(kept, drift)
+			if reason == string(edits.ReasonBroken) {
+				v.keptEdits = append(v.keptEdits, drift)
+			}
 		}
 	}
 	return kept
@@ -114,7 +165,7 @@ func (v *Manager) PreviewDrift(isReportOnly bool) []Drift {
 		}
 		drift := v.newVolumeDrift(m, differences)
 		if !isMissing {
-			drift.KeepReason = policy.reasonToKeep(m)
+			drift.KeepReason = v.findReasonToKeep(policy, m)
 			drift.Edits, _ = v.config.Dir.Edits(volume) // Differences has returned the same error.
 		}
 		all = append(all, drift)

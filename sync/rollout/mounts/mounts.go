@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/edits"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -41,6 +42,7 @@ type Config struct {
 	ManifestDir *manifestdir.Dir
 	Store       *state.Store
 	Ledger      *ledger.Ledger
+	Edits       *edits.Keeper
 	Runtime     Runtime
 	Log         logrus.FieldLogger
 	// ReportDrift keeps edited files until a new revision is applied.
@@ -56,6 +58,7 @@ type Manager struct {
 	prunedAt  time.Time
 	checkedAt time.Time // checkedAt is when a blocked change last checked for missing volumes.
 	failures  []error   // failures holds the errors of the last call to Repair.
+	keptEdits []Drift   // keptEdits holds the drift that the last call to Repair has left because it repairs a Pod.
 }
 
 // NewManager returns a Manager.
@@ -115,7 +118,7 @@ func (v *Manager) activeMounts(additional ...render.Manifests) ([]mount, error) 
 }
 
 // Write creates the missing volumes of the given Pods. The kubelet starts no Pod without them, and a restarting
-// container would get an empty directory. It also repairs drift in them, unless a hold or ReportDrift keeps it.
+// container would get an empty directory. It also repairs drift in them, unless it is kept.
 func (v *Manager) Write(sets ...render.Manifests) error {
 	return v.writeMounts(collectMounts(sets...), driftPolicy{holds: v.config.Store.Holds(), reportOnly: v.config.ReportDrift})
 }
@@ -161,7 +164,7 @@ func (v *Manager) writeMounts(mounts []mount, policy driftPolicy) error {
 	for _, m := range mounts {
 		keep := false
 		if i := indexOfMount(active, m.digest); i >= 0 {
-			keep = policy.reasonToKeep(active[i]) != ""
+			keep = v.findReasonToKeep(policy, active[i]) != ""
 		}
 		if _, err := v.writeMount(m, keep); err != nil {
 			errs = append(errs, fmt.Errorf("write the files that %s: %w", describePods(m.pods), err))
@@ -190,6 +193,7 @@ func (v *Manager) writeMount(m mount, keepDrift bool) (kept []string, err error)
 	if err != nil || !needsRepair {
 		return differences, err
 	}
+	v.saveEdits(volume)
 	if err := v.config.Dir.Write(volume); err != nil {
 		return nil, fmt.Errorf("%s: %w", listDifferences(differences), err)
 	}
@@ -326,7 +330,7 @@ func (v *Manager) removeVolumes(ctx context.Context, unreferenced []string) erro
 // Warnings reports the volumes that cannot be restored, and the Secrets that cannot be decrypted. next is the newest revision,
 // and may be empty.
 func (v *Manager) Warnings(next state.Revision) []state.Warning {
-	return slices.Concat(v.volumeWarnings(), v.labelWarnings(), v.secretWarnings(next))
+	return slices.Concat(v.volumeWarnings(), v.editWarnings(), v.labelWarnings(), v.secretWarnings(next))
 }
 
 func (v *Manager) labelWarnings() []state.Warning {

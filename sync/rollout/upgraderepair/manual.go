@@ -53,7 +53,7 @@ func describeRelease(release string) string {
 func Find(scan manifestdir.Scan, known ...render.Manifests) []Upgrade {
 	var upgrades []Upgrade
 	for _, found := range scan.Installed(manifestset.Union(known...)) {
-		if slices.ContainsFunc(known, func(set render.Manifests) bool { return manifestset.Contains(set, found) }) {
+		if manifestset.IsInAny(known, found) {
 			continue
 		}
 		for _, component := range controlplane.Detect(found.Pod) {

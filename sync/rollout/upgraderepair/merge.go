@@ -83,13 +83,17 @@ func hasMountedFile(c controlplane.Component, flag string) bool {
 	return c.Get(flag) != "" && controlplane.IsMounted(c.Container, c.Get(flag))
 }
 
-// FindEncryptingAPIServer returns the installed API server or, if that has lost its encryption, the confirmed one with the
-// installed version. The stored objects need the confirmed keys, so a commit that restores those introduces no key. It must
-// not wait for other API servers, which may all have lost them.
+// FindEncryptingAPIServer returns the installed API server or, if another tool has dropped or replaced its encryption, the confirmed
+// one with the installed version. The stored objects need the confirmed keys, so a commit that restores those introduces no key.
+// It must not wait for other API servers, which may all have lost them.
 func FindEncryptingAPIServer(installed, confirmed render.Manifests) *render.Manifest {
 	server := manifestset.FindAPIServer(installed)
 	base := manifestset.FindAPIServer(confirmed)
-	if server == nil || base == nil || !slices.Contains(listLostProtections(*base, *server), encryptionProtection) {
+	if server == nil || base == nil {
+		return server
+	}
+	isReplaced := !IsWrittenByPerch(*server) && manifestset.LocateEncryptionConfig(base) != "" && manifestset.ChangesEncryption(base, server)
+	if !isReplaced && !slices.Contains(listLostProtections(*base, *server), encryptionProtection) {
 		return server
 	}
 	restored, err := withVersionsOf(*base, *server)

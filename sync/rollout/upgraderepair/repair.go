@@ -19,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/edits"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
@@ -67,15 +68,16 @@ type Repairer struct {
 	dir    *manifestdir.Dir
 	store  *state.Store
 	ledger *ledger.Ledger
+	edits  *edits.Keeper
 	log    logrus.FieldLogger
 	// isReportOnly leaves all manifests as they are.
 	isReportOnly bool
 }
 
 // New returns a Repairer. If isReportOnly is true, it only warns.
-func New(dir *manifestdir.Dir, store *state.Store, l *ledger.Ledger, log logrus.FieldLogger, isReportOnly bool) Repairer {
+func New(dir *manifestdir.Dir, store *state.Store, l *ledger.Ledger, keeper *edits.Keeper, log logrus.FieldLogger, isReportOnly bool) Repairer {
 	shared := &sharedState{seen: map[string]render.Manifest{}, merged: map[string]mergedManifest{}, cancelCheck: func(error) {}}
-	return Repairer{sharedState: shared, dir: dir, store: store, ledger: l, log: log, isReportOnly: isReportOnly}
+	return Repairer{sharedState: shared, dir: dir, store: store, ledger: l, edits: keeper, log: log, isReportOnly: isReportOnly}
 }
 
 // replacement is a control-plane manifest that another tool may have written.
@@ -177,7 +179,7 @@ func IsWrittenByPerch(m render.Manifest) bool { return m.Stamp.Digest == m.Diges
 func (u Repairer) repairAll(scan manifestdir.Scan, replacements []replacement) {
 	known := u.ledger.KnownManifestSets()
 	for _, r := range replacements {
-		if slices.ContainsFunc(known, func(set render.Manifests) bool { return manifestset.Contains(set, r.found) }) {
+		if manifestset.IsInAny(known, r.found) {
 			continue
 		}
 		repair, err := u.planRepair(r)
@@ -190,7 +192,7 @@ func (u Repairer) repairAll(scan manifestdir.Scan, replacements []replacement) {
 	}
 }
 
-// planRepair returns the repair of a manifest. It returns nil if the manifest lacks nothing, or is ordinary drift.
+// planRepair returns the repair of a manifest. It returns nil if the manifest lacks nothing, or is ordinary drift or a kept edit.
 func (u Repairer) planRepair(r replacement) (*plannedRepair, error) {
 	owned, err := u.ledger.OwnedRevision()
 	if err != nil {
@@ -198,6 +200,9 @@ func (u Repairer) planRepair(r replacement) (*plannedRepair, error) {
 	}
 	base := u.findBase(r, owned.Manifests)
 	if base == nil || base.String() != r.found.String() {
+		return nil, nil
+	}
+	if manifestset.Contains(owned.Manifests, *base) && u.edits.FindReason(*base, r.found) != "" {
 		return nil, nil
 	}
 	// last is the manifest whose Pod is running.
@@ -235,7 +240,7 @@ func (u Repairer) planRepair(r replacement) (*plannedRepair, error) {
 		repair.obstacle = "it may have stored objects with an encryption configuration that is not the one in Git"
 	case len(objections) > 0 && !mustNotRun:
 		repair.obstacle = objections[0].Reason
-	case u.isHeld(r.found):
+	case u.edits.IsHeld(r.found):
 		repair.obstacle = "it is held"
 	case !r.isFresh:
 		repair.obstacle = "they were not restored during the upgrade, and only a commit can now restart the Pod safely"
@@ -258,11 +263,6 @@ func (u Repairer) mergeVersions(base, found render.Manifest) (render.Manifest, e
 		u.merged[found.File] = mergedManifest{base: base.Digest, found: found.Digest, result: result}
 	}
 	return result, err
-}
-
-func (u Repairer) isHeld(m render.Manifest) bool {
-	holds := u.store.Holds()
-	return holds.Node != nil || len(holds.FilterHeld([]string{m.String()})) > 0
 }
 
 func (u Repairer) locateEtcdData(m render.Manifest) etcd.Data {
@@ -305,6 +305,9 @@ func (u Repairer) writeRepair(scan manifestdir.Scan, found, repaired render.Mani
 	record.IsWritten = true
 	u.saveRepair(found.File, record)
 	u.cancelCheck(ErrManifestRewritten)
+	if manifestset.IsInAny(u.ledger.KnownManifestSets(), repaired) { // The record of an upgrade already has the tool's manifest.
+		u.edits.Save(found.File, found.Data, repaired.Digest)
+	}
 	u.log.WithField("pod", found.String()).Warn("another tool has replaced the manifest; restored everything but the version")
 	return nil
 }
@@ -410,7 +413,7 @@ func (u Repairer) UndoRepair(crashing render.Manifest) bool {
 		return false
 	}
 	mayHaveWorked := record.HasWorked || !isRecent(record) // The agent may have been stopped since.
-	if mayHaveWorked || u.isHeld(crashing) {
+	if mayHaveWorked || u.edits.IsHeld(crashing) {
 		return false
 	}
 	scan, err := u.dir.Scan()

@@ -23,6 +23,8 @@ const keepOrRepairAdvice = "to keep the edits, run `perch init --into CLONE` (co
 // the newest commit, because readers take "Confirmed" for the verdict on that commit.
 func (v statusView) namePhase() string {
 	switch {
+	case v.StoredName != "":
+		return "Suspended"
 	case v.State != lifecycle.PhaseConfirmed:
 		return cli.DisplayName(v.State)
 	case v.Regression != nil:
@@ -53,6 +55,9 @@ func (v statusView) nameLag() string {
 
 // describePhase explains the phase of the node.
 func (v statusView) describePhase() string {
+	if v.StoredName != "" {
+		return "the revisions below are those of node " + v.StoredName
+	}
 	switch v.State {
 	case lifecycle.PhaseWaiting:
 		return "no revision from Git has been applied yet"
@@ -139,6 +144,9 @@ func (v statusView) healthColor() terminal.ColorFunc {
 
 // suggestNextStep returns advice for the operator, or an empty string if no action is needed.
 func (v statusView) suggestNextStep() string {
+	if v.StoredName != "" {
+		return (&state.OtherNodeError{Stored: v.StoredName, Current: v.Name}).Error()
+	}
 	if v.IsRestoring {
 		return state.ErrRestoring.Error()
 	}
@@ -190,6 +198,8 @@ func (v statusView) suggestNextStep() string {
 		return "the change starts when the other nodes have caught up; `perch fleet status` shows their progress"
 	case v.isWaitingFor(lifecycle.CheckPeers):
 		return "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`"
+	case v.isWaitingFor(lifecycle.CheckKeys):
+		return "the change starts once perch has read all objects in etcd, and has found none that needs the key"
 	case v.isWaitingFor(lifecycle.CheckEtcd):
 		return "fix the etcd problem shown above; the change then continues automatically"
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0 && v.findUpgradeFix() != "":

@@ -40,6 +40,10 @@ such as a full disk, it is retried with backoff.
 Other nodes continue to roll out the commit that this node leaves. To stop them,
 run "perch fleet pause" or "perch hold", or push a revert.
 
+If the revision lacks an encryption key of the API server, the node keeps its
+present encryption configuration. To drop the key although objects may need it,
+name the revision and add --override "VersionSkew: encryption keys".
+
 Guards apply as they do to a push. If a guard refuses the rollback, the error
 shows the --override flag that forces it. The node stays held after a refusal;
 "perch release" cancels the rollback.
@@ -87,6 +91,7 @@ Exit codes:
 					return cli.WrapFailure(fmt.Errorf("%w; the request was saved (%s) and the agent will apply it on its next sync; to cancel it, run `perch release`", err, result.Message))
 				}
 			}
+			followKeptKeys(c.State.Dir, &result)
 			return printRollback(o, cmd, result)
 		},
 	})
@@ -130,6 +135,18 @@ func rollBackLocally(o *cli.Options, cmd *cobra.Command) (*api.Result, error) {
 		now.LastSync.Error = result.Err.Error()
 	}
 	return new(assembly.NewSyncResult(now)), cli.WrapFailure(n.Close())
+}
+
+// followKeptKeys makes a result name the revision to which the agent has moved the rollback in order to keep encryption keys.
+func followKeptKeys(stateDir string, result *OperationResult) {
+	hold := state.ReadHolds(stateDir, "").Node
+	if hold == nil || result.Target == nil || hold.RequestedRevision != result.Target.Digest {
+		return
+	}
+	if kept, err := state.FindRevision(stateDir, hold.Revision); err == nil {
+		result.Message += fmt.Sprintf("; it keeps its present encryption keys, which that revision lacks, and so runs it as revision %s", kept.Short())
+		result.Target = &kept
+	}
 }
 
 // printRollback prints the result of a rollback. It returns nil if the node is running the requested revision,

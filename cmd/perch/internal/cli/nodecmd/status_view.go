@@ -265,6 +265,9 @@ func (v statusView) printLastSync() {
 	for _, drift := range last.Drift {
 		v.PrintColoredField("Drift", drift, v.colors.Yellow)
 	}
+	for _, saved := range last.SavedEdits {
+		v.PrintField("Saved edit", saved.Copy+" (replaced "+v.formatAge(saved.Time)+" ago)")
+	}
 	for _, warning := range last.Warnings {
 		v.PrintColoredField("Warning", warning.Message, v.colors.Yellow)
 	}

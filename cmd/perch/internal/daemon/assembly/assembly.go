@@ -145,6 +145,7 @@ func (n *Node) wire(r *rollout.Dependencies, a *agent.Dependencies) error {
 		r.Progress = stepReporter{n}
 		a.Fleet = n.openCluster(r.Cluster.Peers)
 	}
+	r.Storage = n.newStorageReader()
 	if n.config.Health.Mode == config.HealthNone {
 		return nil
 	}
@@ -251,6 +252,13 @@ func (n *Node) openStore() (*state.Store, error) {
 		if err := checkNoRestore(n.config.State.Dir, n.options.Log); err != nil {
 			return nil, err
 		}
+	}
+	claim := store.Claim
+	if n.options.ReadOnly { // It runs the stand-ins during a restore.
+		claim = store.State().CheckNode
+	}
+	if err := claim(n.config.Node.Name); err != nil {
+		return nil, err
 	}
 	store.HoldFile = n.config.HoldFile
 	store.Limits = n.options.Limits.State

@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/stopgate"
@@ -23,6 +24,14 @@ import (
 func (n *Node) newEtcdClient(log logrus.FieldLogger) *etcd.Client {
 	dependencies := n.options.Dependencies
 	return n.config.NewEtcd(etcd.Config{Log: log, Dial: dependencies.DialEtcd, Connect: dependencies.ConnectEtcd})
+}
+
+// newStorageReader returns the access to the objects in etcd.
+func (n *Node) newStorageReader() keysurvey.Reader {
+	if members := n.newEtcdClient(nil); members != nil {
+		return members
+	}
+	return keysurvey.Disconnected{}
 }
 
 // wireEtcd makes a rollout check the etcd cluster before it changes a member, and wait for that member afterward.
@@ -64,6 +73,11 @@ type etcdMember struct {
 func (m etcdMember) RunningVersion(ctx context.Context, member render.Manifest) (string, error) {
 	m.node.heartbeat()
 	return m.Client.RunningVersion(ctx, member.Pod)
+}
+
+func (m etcdMember) IsDown(ctx context.Context, member render.Manifest) bool {
+	m.node.heartbeat()
+	return m.Client.IsDown(ctx, member)
 }
 
 func (m etcdMember) Baseline(ctx context.Context, old render.Manifest) state.EtcdBaseline {

@@ -94,9 +94,7 @@ func (n *Node) newRehearser(dir *manifestdir.Dir, kubelet Kubelet) *rehearsal.Re
 	// The checks of a control plane send requests to real programs, and read from the real cluster.
 	if local, isReal := kubelet.(localKubelet); isReal {
 		rehearser.Cluster = &rehearsal.Cluster{NodeName: n.config.Node.Name, KubeletKubeconfig: local.KubeletKubeconfig, HasStarted: local.HasStarted}
-		if members := n.newEtcdClient(nil); members != nil {
-			rehearser.Cluster.VisitEtcd = members.VisitValues
-		}
+		rehearser.Cluster.Storage = n.newStorageReader()
 	}
 	return rehearser
 }

@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -62,7 +63,7 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 // runAgents starts a new agent for each configuration. If a configuration is valid but its agent fails to start, the
-// previous configuration is restored.
+// previous configuration is restored, unless the node has another name now.
 func (s *Service) runAgents(ctx context.Context, c config.AgentConfiguration) error {
 	log := s.Options.Log
 	var previous *config.AgentConfiguration
@@ -72,7 +73,7 @@ func (s *Service) runAgents(ctx context.Context, c config.AgentConfiguration) er
 			return nil
 		}
 		next, started, err := s.runAgent(ctx, c)
-		canRestorePrevious := !started && previous != nil
+		canRestorePrevious := !started && previous != nil && !errors.As(err, new(*state.OtherNodeError))
 		switch {
 		case err != nil && state.CheckNoRestore(c.State.Dir) != nil: // A restore has just started.
 			continue

@@ -14,7 +14,7 @@ import (
 // ReadStatus combines the stored state with the current health and certificates of the node's Pods.
 func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.Reporter) (status.Node, error) {
 	now, err := status.Read(c.State.Dir, c.HoldFile)
-	now.Name = c.Node.Name
+	now.SetName(c.Node.Name)
 	if err == nil {
 		pods := now.ObservePods(ctx, c.Kubelet.StaticPodPath, report)
 		now.Certificates = listCertificates(c, pods)

@@ -23,7 +23,7 @@ var (
 	WaitReasons = []string{
 		lifecycle.CheckWindow, lifecycle.CheckHold, lifecycle.CheckPodHold, lifecycle.CheckSlot, lifecycle.CheckEtcd, lifecycle.CheckPeers,
 		lifecycle.CheckVersion, lifecycle.CheckStandIn, lifecycle.CheckBarrier, lifecycle.CheckSkew, lifecycle.CheckEdits,
-		lifecycle.CheckImages, lifecycle.CheckRegression, lifecycle.CheckMaintenance, "deferral",
+		lifecycle.CheckImages, lifecycle.CheckRegression, lifecycle.CheckMaintenance, lifecycle.CheckKeys, "deferral",
 	}
 )
 

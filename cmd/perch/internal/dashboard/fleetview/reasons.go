@@ -88,6 +88,7 @@ var defaultWaitReasons = map[string]string{
 	lifecycle.CheckEtcd:        "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
 	lifecycle.CheckPeers:       "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
 	lifecycle.CheckSkew:        "waiting until the versions and keys on the other nodes allow this change; run `perch status` on the node for details",
+	lifecycle.CheckKeys:        "the change drops an encryption key, so it waits until etcd has been searched for objects that need it",
 	lifecycle.CheckRegression:  "the change cannot be undone, so it waits while a Pod has been failing since an earlier one; run `perch status` on the node for details",
 	lifecycle.CheckWindow:      "waiting for its maintenance window",
 	lifecycle.CheckHold:        "held by an operator; run `perch release` on the node to continue",

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func checkConfiguration(_ context.Context, n *Node) Result {
@@ -30,6 +31,10 @@ func checkConfiguration(_ context.Context, n *Node) Result {
 	for _, problem := range n.accessProblems {
 		message, fix, _ := strings.Cut(problem.StringWithFile(path), "; ")
 		failures = append(failures, fail(message, fix))
+	}
+	stored, _ := state.Read(n.Config.State.Dir) // The check of the next sync reports an unreadable state.
+	if other, isOther := errors.AsType[*state.OtherNodeError](stored.CheckNode(n.Config.Node.Name)); isOther {
+		failures = append(failures, fail(other.Problem(), other.Fix()))
 	}
 	return combine(failures, pass("%s is valid for node %s", path, n.Config.Node.Name))
 }

@@ -1,0 +1,85 @@
+// Package keysurvey searches etcd for the objects that need an encryption key which a new API server lacks.
+package keysurvey
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/keyring"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/temppod"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+// Advice tells users what to do about an object that needs a dropped key.
+const Advice = "keep the key, or rewrite the objects with the command that `perch encryption enable` prints"
+
+// ErrDisconnected is the error of a survey on a node where perch must not connect to etcd.
+var ErrDisconnected = errors.New("etcd.mode is none in the agent configuration")
+
+// Reader reads the keys and values of an etcd cluster; see etcd.Client.
+type Reader interface {
+	VisitStorage(ctx context.Context, s etcd.Storage, dir, after string, visit func(key string, value []byte)) error
+}
+
+// Disconnected is the Reader of a node on which perch does not connect to etcd.
+type Disconnected struct{}
+
+// VisitStorage implements Reader.
+func (Disconnected) VisitStorage(context.Context, etcd.Storage, string, string, func(string, []byte)) error {
+	return ErrDisconnected
+}
+
+// Search is a survey that can be interrupted and continued.
+type Search struct {
+	*keyring.Survey
+	prefix string
+	// remaining lists the directories that have not been read to their end, and lastKey is the position in the first one.
+	remaining []directory
+	lastKey   string
+}
+
+type directory struct {
+	storage etcd.Storage
+	path    string
+}
+
+// New returns the search that must precede the replacement of an API server, or nil if the next one lacks none of its keys.
+// installed holds all manifests of the node.
+func New(volumeDir *volumes.Dir, installed render.Manifests, current, next render.Manifest) *Search {
+	survey := keyring.NewSurvey(volumeDir.ReadKeyring(current), volumeDir.ReadKeyring(next))
+	if survey == nil {
+		return nil
+	}
+	server, _ := controlplane.Find(current.Pod, controlplane.APIServer)
+	s := &Search{Survey: survey, prefix: temppod.EtcdPrefix(server)}
+	readFile := func(file string) ([]byte, error) { return volumeDir.ReadMountedFile(current, server.Container, file) }
+	for _, storage := range etcd.ListStorage(installed.ListPods(), server, readFile) {
+		for _, dir := range survey.Directories() {
+			s.remaining = append(s.remaining, directory{storage: storage, path: s.prefix + dir})
+		}
+	}
+	return s
+}
+
+// Continue reads etcd from where the last call has ended, and returns nil once it has read everything. It calls onProgress for
+// each object. Only a single request can time out, so a large database merely takes longer.
+func (s *Search) Continue(ctx context.Context, reader Reader, onProgress func()) error {
+	for len(s.remaining) > 0 {
+		next := s.remaining[0]
+		err := reader.VisitStorage(ctx, next.storage, next.path, s.lastKey, func(key string, value []byte) {
+			s.lastKey = key
+			s.Add(strings.TrimPrefix(key, s.prefix), value)
+			onProgress()
+		})
+		if err != nil {
+			return err
+		}
+		s.remaining = s.remaining[1:]
+		s.lastKey = ""
+	}
+	return nil
+}
