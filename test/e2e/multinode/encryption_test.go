@@ -39,15 +39,22 @@ type keyCluster struct {
 
 func newKeyCluster(ctx context.Context, t *testing.T) *keyCluster {
 	t.Helper()
+	haproxy, err := os.ReadFile("../../../examples/configmaps/load-balancer/haproxy.cfg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := newAdoptionWith(ctx, t, cluster.Options{HAProxy: string(haproxy)})
+	return adoptWithKey(ctx, t, a, a.Nodes[:])
+}
+
+// adoptWithKey adopts some nodes of a cluster, with short soaks and frequent polls.
+func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*cluster.Member) *keyCluster {
+	t.Helper()
 	sopsProgram, err := built.Sops()
 	if err != nil {
 		t.Fatal(err)
 	}
 	kubectl, err := built.Kubectl()
-	if err != nil {
-		t.Fatal(err)
-	}
-	haproxy, err := os.ReadFile("../../../examples/configmaps/load-balancer/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,15 +64,15 @@ func newKeyCluster(ctx context.Context, t *testing.T) *keyCluster {
 		t.Fatal(err)
 	}
 	blocks := readAdoptionCommands(t)
-	c := &keyCluster{adoption: newAdoptionWith(ctx, t, cluster.Options{HAProxy: string(haproxy)})}
+	c := &keyCluster{adoption: a}
 	c.environment = fmt.Sprintf("export PATH=$PATH:%s:%s SOPS_AGE_KEY_FILE=%s\n", filepath.Dir(sopsProgram), filepath.Dir(kubectl), key)
-	c.runOnLaptop(ctx, ".", blocks[0])
-	for _, m := range c.Nodes {
+	c.runOnLaptop(ctx, ".", strings.Replace(blocks[0], strings.Join(cluster.Names[:], " "), strings.Join(cluster.Names[:len(nodes)], " "), 1))
+	for _, m := range nodes {
 		c.runOnNode(ctx, m, "install -m 600 "+key+" /etc/perch/age.txt\n"+
 			"printf '%s\\n' 'apiVersion: perch/v1alpha1' 'kind: AgentConfiguration' 'health: {soak: 3s}' 'source: {schedule: \"@every 5s\"}' > /etc/perch/perch.yaml")
 		c.runOnNode(ctx, m, blocks[1], "No Pod was restarted.")
 	}
-	c.awaitCommit(ctx, c.readHead(), time.Minute)
+	c.runOnLaptop(ctx, "fleet", "perch fleet wait --timeout 1m")
 	rules := strings.ReplaceAll(readManualBlocks(t, "secrets.md", "Set up", "yaml")[0], "age1…, age1…", identities[0].Recipient)
 	c.runInClone(ctx, "cat > .sops.yaml <<'END'\n"+rules+"END\ngit add -A; git commit -qm 'Add the recipients'\n"+
 		"git remote add origin "+exampleURL+"; git push -qu origin main")
@@ -97,6 +104,7 @@ func readManualBlocks(t *testing.T, page, heading, language string) (blocks []st
 
 var (
 	printedCommandPattern = regexp.MustCompile(`(?m)^  ((?:git|perch) .*)$`)
+	wayBackPattern        = regexp.MustCompile(`(?s)To restore an older one.*?\n\n(.*?\n)\n`)
 	firstKeyPattern       = regexp.MustCompile(`used for writing: ([\w-]+)`)
 )
 
@@ -107,11 +115,15 @@ func (c *keyCluster) followOutput(ctx context.Context, command string) (key stri
 	for {
 		output := c.runInClone(ctx, command)
 		c.commands++
-		for _, match := range printedCommandPattern.FindAllStringSubmatch(output, -1) {
-			c.runInClone(ctx, match[1])
+		for _, match := range printedCommandPattern.FindAllStringSubmatch(wayBackPattern.ReplaceAllString(output, ""), -1) {
+			if strings.HasPrefix(match[1], "perch etcd ") {
+				c.runOnNode(ctx, c.Nodes[0], strings.Replace(match[1], "defrag", "defrag --yes", 1))
+			} else {
+				c.runInClone(ctx, match[1])
+			}
 			c.commands++
 		}
-		if !strings.Contains(output, "Run this command again") {
+		if !strings.Contains(output, "run this command again") {
 			return firstKeyPattern.FindStringSubmatch(output)[1]
 		}
 	}

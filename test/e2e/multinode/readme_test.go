@@ -147,6 +147,23 @@ func newAdoption(ctx context.Context, t *testing.T) *adoption {
 // newAdoptionWith is like newAdoption, for a cluster with further options.
 func newAdoptionWith(ctx context.Context, t *testing.T, options cluster.Options) *adoption {
 	t.Helper()
+	a := newUnpreparedAdoption(t, options)
+	for _, m := range a.Nodes {
+		a.prepareNode(ctx, m)
+	}
+	if err := a.AwaitWell(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.MarkControlPlanes(ctx); err != nil {
+		t.Fatal(err)
+	}
+	a.await(time.Minute, "admin.conf is authorized", func() bool { return a.Apply(ctx, []byte(adminBinding)) == nil })
+	return a
+}
+
+// newUnpreparedAdoption starts the Git server, and nodes that have neither a control plane nor perch.
+func newUnpreparedAdoption(t *testing.T, options cluster.Options) *adoption {
+	t.Helper()
 	options.Kubeadm = true
 	a := &adoption{
 		world:      &world{t: t, Cluster: cluster.Start(t, options)},
@@ -157,9 +174,6 @@ func newAdoptionWith(ctx context.Context, t *testing.T, options cluster.Options)
 	a.repository.Git("config", "http.receivepack", "true")
 	a.repository.Git("config", "receive.denyCurrentBranch", "ignore")
 	a.url, _ = a.repository.Serve(a.Switch.IP)
-	for _, m := range a.Nodes {
-		a.prepareNode(ctx, m)
-	}
 	t.Cleanup(func() {
 		for _, m := range a.Nodes {
 			if t.Failed() {
@@ -167,13 +181,6 @@ func newAdoptionWith(ctx context.Context, t *testing.T, options cluster.Options)
 			}
 		}
 	})
-	if err := a.AwaitWell(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.MarkControlPlanes(ctx); err != nil {
-		t.Fatal(err)
-	}
-	a.await(time.Minute, "admin.conf is authorized", func() bool { return a.Apply(ctx, []byte(adminBinding)) == nil })
 	return a
 }
 

@@ -129,6 +129,10 @@ func simulatorShards() []Shard {
 		full:  variant{args: today(0) + "-simulate.clients=4000"},
 		smoke: variant{args: "-simulate.clients=10"},
 	}, Shard{
+		Name: "simulate-repairs", tests: []string{"TestFleet_KeepsRepairsByHand"},
+		full:  variant{args: today(0) + "-simulate.repairs=4000"},
+		smoke: variant{args: "-simulate.repairs=10"},
+	}, Shard{
 		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
 		full:  variant{args: today(0) + "-simulate.late=2000"},
 		smoke: variant{args: "-simulate.late=10"},

@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -34,6 +36,7 @@ type simNode struct {
 	waitingDigest string // waitingDigest is the desired revision that the node's last restart, repair or rollback left waiting.
 
 	isRepairingUpgrade atomic.Bool // isRepairingUpgrade is true between the two steps of such a write.
+	isRestoringEdit    atomic.Bool // isRestoringEdit is like isRepairingUpgrade for an edit that is put back.
 	toolWrites         sync.Map    // toolWrites holds when another tool last replaced each manifest.
 
 	wasWorking bool // wasWorking is true if the Pod of the last write was healthy before it.
@@ -93,6 +96,9 @@ func newSimNode(w *world, index int, name string) *simNode {
 	n.kubelet = fakes.NewKubelet(n.folder())
 	n.kubelet.HasUniqueInodes = w.inodes
 	n.kubelet.CheckDependencies, n.kubelet.ExtraDelay = w.needs, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
+	if checkHost := w.begin.checkHost; checkHost != nil {
+		n.kubelet.CheckDependencies = func(m render.Manifest) error { return cmp.Or(checkHost(n, m), w.needs(m)) }
+	}
 	w.etcd.Add(n.kubelet, "etcd.yaml")
 	if w.begin.election != nil {
 		w.begin.election.Join(n.kubelet)

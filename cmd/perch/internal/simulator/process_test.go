@@ -52,7 +52,7 @@ func (p *process) writes(path string) error {
 	if isMaintenanceWrite(path) {
 		return p.injectFault(path, false)
 	}
-	if n.isUpgradeRepair(path) {
+	if n.isUpgradeRepair(path) || p.isPuttingEditBack(path) {
 		n.kubelet.NotifyChange()
 		return p.injectFault(path, false)
 	}

@@ -110,6 +110,8 @@ type start struct {
 	maintenance *maintenance // This is nil unless the agents take backups and defragment etcd.
 
 	clientPaths *clientPaths // This is nil unless the cluster has an endpoint and a webhook.
+	// checkHost, if not nil, returns an error if a Pod cannot work on a node.
+	checkHost func(*simNode, render.Manifest) error
 
 	usesSlotsAlone bool // This is true if even a single node uses rollout slots.
 

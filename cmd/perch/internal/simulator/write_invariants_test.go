@@ -123,7 +123,8 @@ func (n *simNode) leaves(inProgress state.Transaction, pod string) {
 	runs, err := n.kubelet.RunningManifest(pod + ".yaml")
 	// An early addition is always written again, because the kubelet may have rejected it; see manifestdir.Change.
 	isEarlyAddition := runs.Stamp.Digest != "" && runs.Stamp.Attempt == 0
-	if next := n.world.names(inProgress.To.Commit).on(n.name)[pod]; err == nil && next != "" && versionOf(runs) == next && !isEarlyAddition {
+	hasOutdatedStamp := runs.Stamp.Digest != "" && runs.Stamp.Digest != runs.Digest // No health check could verify such an edit.
+	if next := n.world.names(inProgress.To.Commit).on(n.name)[pod]; err == nil && next != "" && versionOf(runs) == next && !isEarlyAddition && !hasOutdatedStamp {
 		n.world.fault("restarts: node %s restarts %s, which runs and does not change", n.name, pod)
 	}
 }
