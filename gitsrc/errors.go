@@ -3,12 +3,15 @@ package gitsrc
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"syscall"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
+	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/gitsrc/pack"
+	"github.com/perch-gitops/perch/gitsrc/remote"
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
@@ -22,6 +25,15 @@ var ErrCorrupt = pack.ErrCorrupt
 
 // ErrNoRef indicates that the branch or tag does not exist in the repository.
 var ErrNoRef = errors.New("ref not found in repository")
+
+// IsCredentialRejected reports whether a fetch has failed because the server does not accept the credential, or needs one.
+func IsCredentialRejected(err error) bool {
+	if status, ok := errors.AsType[*remote.StatusError](err); ok {
+		// A server that asks for a later retry is limiting the rate.
+		return status.Code == http.StatusUnauthorized || (status.Code == http.StatusForbidden && status.RetryAfter == 0)
+	}
+	return errors.Is(err, remote.ErrAuthFailed) || errors.As(err, new(*access.AppRejectedError))
+}
 
 // refNotFoundError matches ErrNoRef. Its message lists the refs that do exist.
 type refNotFoundError struct{ text string }

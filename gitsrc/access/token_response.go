@@ -62,5 +62,13 @@ func newTokenStatusError(resp *http.Response, message string) error {
 	if message = sanitize.Text(message, 200); message != "" {
 		text += "; server message: " + message
 	}
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusNotFound {
+		return &AppRejectedError{text: text}
+	}
 	return errors.New(text)
 }
+
+// AppRejectedError reports that GitHub does not accept an App's key or installation.
+type AppRejectedError struct{ text string }
+
+func (e *AppRejectedError) Error() string { return e.text }

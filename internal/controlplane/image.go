@@ -44,6 +44,12 @@ func componentForImage(image string) string {
 // archSuffixPattern matches an architecture suffix in a name.
 var archSuffixPattern = regexp.MustCompile(`-(amd64|arm64|arm|ppc64le|s390x)$`)
 
+// ImageTag returns the tag of an image reference, or "" if it has none.
+func ImageTag(image string) string {
+	_, tag := splitImage(image)
+	return tag
+}
+
 // splitImage returns the last path element and the tag of an image reference. For example, it returns "etcd" and
 // "3.6.16-0" for "registry.example:5000/k8s/etcd:3.6.16-0@sha256:…".
 func splitImage(image string) (name, tag string) {

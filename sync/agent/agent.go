@@ -6,11 +6,13 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/required"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
@@ -53,8 +55,8 @@ type Agent struct {
 	endpoint     *endpointWatch
 	maintenance  *maintenanceKeeper
 
-	warnings                                  *warningSet
-	syncWarnings, imageWarnings, dataWarnings *warningSource
+	warnings                                                 *warningSet
+	syncWarnings, imageWarnings, dataWarnings, faultWarnings *warningSource
 
 	statusSubscribers []func(current status.Node, synced bool)
 	startSubscribers  []func()
@@ -103,14 +105,16 @@ var Unobserved Node = struct{ Node }{}
 func New(d Dependencies, s Settings) *Agent {
 	required.Fields(d)
 	r := d.Rollout
+	s.Faults = cmp.Or(s.Faults, &faults.Set{})
+	d.Poller.faults = s.Faults
 	a := &Agent{Poller: d.Poller, Rollout: r, Store: d.Store, Log: d.Log, settings: s, node: d.Node, dataSource: d.Data, dirWatcher: d.DirWatcher, heartbeat: d.Heartbeat}
 	a.warnings = &warningSet{log: d.Log, recorded: d.Store.LastSync().Warnings}
 	podWarnings := a.warnings.newSource()
 	a.syncWarnings, a.imageWarnings, a.dataWarnings = a.warnings.newSource(), a.warnings.newSource(), a.warnings.newSource()
-	a.fleet = &fleetLink{Fleet: d.Fleet, status: a.Status, poller: d.Poller, dir: r.Dir(), skew: r.Skew(), log: d.Log}
+	a.fleet = &fleetLink{Fleet: d.Fleet, status: a.Status, describeControlPlane: a.describeControlPlane, poller: d.Poller, dir: r.Dir(), skew: r.Skew(), log: d.Log}
 	a.barriers = &barrierGate{neighbors: d.Fleet, isEnabled: a.fleet.isEnabled(), store: d.Store}
 	a.outage = &outageWatch{fleet: a.fleet, peers: r.Cluster().Peers, dir: r.Dir(), store: d.Store, log: d.Log}
-	a.drift = &driftKeeper{rollout: r, log: d.Log, isOnlyReported: s.ReportDrift, mayMissCommit: true}
+	a.drift = &driftKeeper{rollout: r, log: d.Log, faults: s.Faults, isOnlyReported: s.ReportDrift, mayMissCommit: true}
 	a.freshness = &freshness{alarms: s.Alarms, store: d.Store, log: d.Log}
 	a.pods = &podWatch{node: d.Node, nodeName: d.Poller.Node.Name, rollout: r, drift: a.drift, fleet: a.fleet, store: d.Store, log: d.Log, warnings: podWarnings}
 	a.standIns = &standInWatch{manager: r.StandIns(), store: d.Store, log: d.Log, onChange: a.PublishProgress}
@@ -118,6 +122,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	a.files = &fileWatch{host: d.Host, dir: r.Dir(), stateDir: d.Store.Dir(), log: d.Log, warnings: a.warnings.newSource()}
 	a.endpoint = newEndpointWatch(r, a.warnings)
+	a.faultWarnings = a.warnings.newSource()
 	a.maintenance = &maintenanceKeeper{requests: &a.Requests, rollout: r, fleet: a.fleet, store: d.Store, log: d.Log, onChange: a.PublishProgress,
 		newCaller: func(isAlone bool) rollout.Caller { return caller{agent: a, isAlone: func() bool { return isAlone }} }}
 	return a
@@ -137,6 +142,8 @@ type Settings struct {
 	OtherCertificates []certificates.ExtraFile
 	// Alarms are the limits beyond which the newest commit counts as stale.
 	Alarms Alarms
+	// Faults, if not nil, is shared with the services around the agent, whose faults then become warnings too.
+	Faults *faults.Set
 }
 
 // now returns the current time with the precision of stored timestamps.

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 // certificateCheckInterval is the minimum time between two comparisons of the Pods with their certificates.
@@ -32,8 +33,9 @@ type certificateWatch struct {
 	usage     certificates.Usage
 	outdated  []certificates.OutdatedPod
 	checkedAt time.Time
-	// expiring is the certificate that is most overdue for renewal, or nil.
-	expiring *certificates.Certificate
+	// invalid describes the certificate that is most overdue for renewal, and the first one that is not valid yet.
+	invalid    []lifecycle.Advice
+	nextExpiry *status.CertificateExpiry
 }
 
 // check updates the outdated Pods. Unless force is true, it does nothing if it has done so recently. It
@@ -67,16 +69,36 @@ func (c *certificateWatch) check(ctx context.Context, force bool) bool {
 		starts[file] = certificates.Start(start)
 	}
 	c.usage, c.outdated = c.usage.Observe(pods, starts, time.Now())
-	c.expiring = nil
-	if all := c.usage.ReportLoaded(certificates.Find(pods, c.settings.OtherCertificates...)); len(all) > 0 && isDue(all[0].RenewBy) {
-		c.expiring = &all[0]
-	}
+	c.observeValidity(c.usage.ReportLoaded(certificates.Find(pods, c.settings.OtherCertificates...)))
 	if err := c.usage.Save(c.stateDir); err != nil {
 		c.log.WithError(err).Debug("failed to record which certificates the Pods have started with")
 	}
 	return !slices.EqualFunc(previous, c.outdated, func(a, b certificates.OutdatedPod) bool {
 		return a.Pod == b.Pod && a.Obstacle == b.Obstacle && slices.Equal(a.Files, b.Files)
 	})
+}
+
+// observeValidity takes all certificates, sorted by urgency. The dates follow a colon, because they differ between nodes that
+// have the same problem.
+func (c *certificateWatch) observeValidity(all []certificates.Certificate) {
+	c.invalid = nil
+	c.nextExpiry = nil
+	all = slices.DeleteFunc(all, func(certificate certificates.Certificate) bool { return certificate.Problem != "" })
+	if len(all) == 0 {
+		return
+	}
+	next := slices.MinFunc(all, func(a, b certificates.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	c.nextExpiry = &status.CertificateExpiry{File: next.File, NotAfter: next.NotAfter.UTC()}
+	add := func(certificate certificates.Certificate, problem string, date time.Time) {
+		problem = fmt.Sprintf("the certificate %s of %s %s %s", certificate.File, certificate.UsedBy, problem, date.UTC().Format("2006-01-02 15:04 MST"))
+		c.invalid = append(c.invalid, lifecycle.Advice{Problem: problem, Fix: certificate.Advise(time.Now())})
+	}
+	if isDue(all[0].RenewBy) {
+		add(all[0], "must be renewed: it is valid only until", all[0].NotAfter)
+	}
+	if i := slices.IndexFunc(all, func(certificate certificates.Certificate) bool { return certificate.IsPremature(time.Now()) }); i >= 0 {
+		add(all[i], "is not valid yet by the node's clock: it is valid from", all[i].NotBefore)
+	}
 }
 
 // findRenewedPods returns the Pods that are to be restarted automatically. If one of them cannot be restarted yet, all
@@ -105,12 +127,7 @@ func (c *certificateWatch) warn() {
 	if c.settings.RenewalDir != "" {
 		warnings = state.NewWarnings(state.WarningCertificates, certificates.ReadRenewalProblems(c.settings.RenewalDir, time.Now()).Advice()...)
 	}
-	if first := c.expiring; first != nil {
-		warnings = append(warnings, state.NewWarnings(state.WarningCertificates, lifecycle.Advice{
-			Problem: fmt.Sprintf("the certificate %s of %s is valid only until %s", first.File, first.UsedBy, first.NotAfter.UTC().Format("2006-01-02 15:04 MST")),
-			Fix:     "renew it, as docs/operations.md describes",
-		})...)
-	}
+	warnings = append(warnings, state.NewWarnings(state.WarningCertificates, c.invalid...)...)
 	for _, outdated := range c.outdated {
 		if c.restartsAutomatically(outdated.Pod) {
 			continue

@@ -76,3 +76,19 @@ func TestAgent_PublishesAnExpiringCertificateBetweenPolls(t *testing.T) {
 		}
 	})
 }
+
+func TestAgent_AdvisesOnAnInvalidKubeletCertificate(t *testing.T) {
+	for advice, years := range map[string]int{"timedatectl": 1, certificates.ExpiredKubeletAdvice: -2} {
+		file := filepath.Join(t.TempDir(), "kubelet.crt")
+		writeCertificateFor(t, file, time.Now().AddDate(years, 0, 0), time.Now().AddDate(years+1, 0, 0))
+		s := newSite(t)
+		s.OtherCertificates = []certificates.ExtraFile{{UsedBy: "kubelet", File: file}}
+		s.forAgent.Node = &observedNode{}
+		s.rebuild()
+		s.push("etcd:3.6.8")
+		s.sync(lifecycle.Confirmed)
+		if message := s.wantWarning(state.WarningCertificates, true); !strings.Contains(message, advice) {
+			t.Errorf("the warning is %q, want %q in it", message, advice)
+		}
+	}
+}

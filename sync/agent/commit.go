@@ -11,7 +11,8 @@ import (
 // maxPollAge is how old the last poll may be when a change begins.
 const maxPollAge = 30 * time.Second
 
-// pollCommit returns the newest commit, and records it as seen and accepted. A requeue reuses the previous poll.
+// pollCommit returns the newest commit, and records it as seen and accepted. A requeue reuses the previous poll, even
+// one that has failed.
 func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 	commit, isAccepted := a.Poller.latest()
 	if at := a.currentPosition(req); req.trigger != TriggerRequeue || !isAccepted || commit.isOutdated(at) {
@@ -20,6 +21,8 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 			commit = a.Poller.pollFrom(ctx, at)
 		})
 		a.record.fetch = commit.fetch
+	} else if err := a.Poller.lastFetchError(); err != nil {
+		commit = PollResult{Err: err}
 	}
 	if commit.Revision.Commit != "" {
 		a.Rollout.Images().SetDesired(commit.Revision)

@@ -10,6 +10,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
@@ -25,6 +26,7 @@ const (
 
 // driftKeeper tracks manual edits of manifests and mounted files, and decides when they are repaired.
 type driftKeeper struct {
+	faults         *faults.Set
 	rollout        *rollout.Rollout
 	log            logrus.FieldLogger
 	isOnlyReported bool

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -59,14 +60,8 @@ func (w *fileWatch) check(context.Context) {
 	for _, manifest := range scan.Pods() {
 		var gone []string
 		for _, file := range listNeededPaths(manifest.Pod) {
-			needed = append(needed, file.path)
-			info, err := os.Stat(file.path)
-			switch wasSeen := slices.Contains(seen, file.path); {
-			case w.host.IsHidden(file.path):
-			case err == nil && !wasSeen && info.IsDir() == file.isDir && (file.isDir || info.Mode().IsRegular()):
-				seen = append(seen, file.path)
-			// The container runtime creates a directory in the place of a missing file that a volume without a type names.
-			case wasSeen && (errors.Is(err, fs.ErrNotExist) || (err == nil && info.IsDir() != file.isDir)):
+			needed = append(needed, file.path, regularFilePrefix+file.path)
+			if !w.host.IsHidden(file.path) && file.observe(&seen) {
 				gone = append(gone, file.path)
 			}
 		}
@@ -74,6 +69,7 @@ func (w *fileWatch) check(context.Context) {
 			advice = append(advice, adviseOnMissingPaths(manifest.String(), gone))
 		}
 	}
+	advice = append(advice, adviseOnDuplicates(scan.Pods())...)
 	w.warnings.replace(state.NewWarnings(state.WarningFiles, advice...))
 	if len(seen) > len(needed)+maxSeenPaths {
 		seen = slices.DeleteFunc(seen, func(path string) bool { return !slices.Contains(needed, path) })
@@ -83,6 +79,20 @@ func (w *fileWatch) check(context.Context) {
 			w.log.WithError(err).Debug("failed to record the files that the Pods need")
 		}
 	}
+}
+
+// adviseOnDuplicates reports the Pods that several files define, as after an editor has left a backup.
+func adviseOnDuplicates(installed render.Manifests) (advice []lifecycle.Advice) {
+	firstFiles := map[string]string{}
+	for _, manifest := range installed {
+		if first, exists := firstFiles[manifest.String()]; exists {
+			problem := fmt.Sprintf("both %s and %s define Pod %s, and the kubelet runs only one of them", first, manifest.File, manifest)
+			advice = append(advice, lifecycle.Advice{Problem: problem, Fix: "move the copy out of the manifest directory"})
+		} else {
+			firstFiles[manifest.String()] = manifest.File
+		}
+	}
+	return advice
 }
 
 func adviseOnMissingPaths(pod string, paths []string) lifecycle.Advice {
@@ -102,6 +112,29 @@ func adviseOnMissingPaths(pod string, paths []string) lifecycle.Advice {
 type neededPath struct {
 	path  string
 	isDir bool
+}
+
+// regularFilePrefix marks a second entry for each seen path that was a regular file. A volume without a type may name a directory too.
+const regularFilePrefix = "file:"
+
+// observe adds a path that exists to those that have been seen, and reports whether one of those has disappeared.
+func (p neededPath) observe(seen *[]string) (isGone bool) {
+	info, err := os.Stat(p.path)
+	var entries []string
+	switch {
+	case err != nil:
+		return errors.Is(err, fs.ErrNotExist) && slices.Contains(*seen, p.path)
+	case p.isDir && !info.IsDir():
+		return slices.Contains(*seen, p.path)
+	case p.isDir:
+		entries = []string{p.path}
+	case info.IsDir(): // The container runtime creates a directory in the place of a missing file that a volume without a type names.
+		return slices.Contains(*seen, regularFilePrefix+p.path)
+	case info.Mode().IsRegular():
+		entries = []string{p.path, regularFilePrefix + p.path}
+	}
+	*seen = append(*seen, slices.DeleteFunc(entries, func(entry string) bool { return slices.Contains(*seen, entry) })...)
+	return false
 }
 
 // listNeededPaths omits ConfigMaps and Secrets, which the agent restores. The rules for volumes are the kubelet's

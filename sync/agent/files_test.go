@@ -104,3 +104,22 @@ func collectFileWarnings(t *testing.T, dir, stateDir string) (warnings string) {
 	}
 	return warnings
 }
+
+func TestAgent_TellsADirectoryFromAReplacedFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		host, dir, stateDir := t.TempDir(), t.TempDir(), t.TempDir()
+		manifest := []byte(strings.ReplaceAll(podWithHostFiles+"  - {name: logs, hostPath: {path: HOST/logs}}\n", "HOST", host))
+		if err := errors.Join(os.WriteFile(dir+"/a.yaml", manifest, 0o600), os.Mkdir(host+"/logs", 0o700), os.WriteFile(host+"/untyped", nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if warnings := collectFileWarnings(t, dir, stateDir); warnings != "" {
+			t.Errorf("got %q although nothing is missing", warnings)
+		}
+		if err := errors.Join(os.Remove(host+"/untyped"), os.Mkdir(host+"/untyped", 0o700), os.WriteFile(dir+"/a.yaml.bak", manifest, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if warnings := collectFileWarnings(t, dir, stateDir); !strings.Contains(warnings, ": "+host+"/untyped;") || !strings.Contains(warnings, "a.yaml.bak") {
+			t.Errorf("got %q, want the replaced file and the copy of the manifest", warnings)
+		}
+	})
+}

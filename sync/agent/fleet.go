@@ -8,6 +8,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -44,6 +45,9 @@ type fleetLink struct {
 	skew   *rollout.SkewChecker
 	log    logrus.FieldLogger
 
+	describeControlPlane func(installed render.Manifests) *status.ControlPlane
+	reportedControlPlane *status.ControlPlane
+
 	nextReport time.Time // nextReport is zero if the fleet has the current status.
 }
 
@@ -79,7 +83,9 @@ func (f *fleetLink) report(ctx context.Context) {
 		return
 	}
 	f.nextReport = time.Time{}
-	if retryAfter := f.SyncStatus(ctx, f.statusWithVersions()); retryAfter > 0 {
+	current := f.statusWithVersions()
+	f.reportedControlPlane = current.ControlPlane
+	if retryAfter := f.SyncStatus(ctx, current); retryAfter > 0 {
 		f.nextReport = time.Now().Add(retryAfter)
 	}
 }
@@ -149,6 +155,7 @@ func (f *fleetLink) statusWithVersions() status.Node {
 	current := f.status()
 	if scan, err := f.dir.Scan(); err == nil {
 		current.Kubernetes = guard.DescribeKubernetes(scan.Pods())
+		current.ControlPlane = f.describeControlPlane(scan.Pods())
 		commit, _ := f.poller.latest()
 		current.Versions = f.skew.PublishedVersions(scan.Pods(), commit.Revision.Manifests)
 	}

@@ -49,6 +49,7 @@ func (f *freshness) update(record *syncRecord) {
 	if newest := f.newest; newest != nil && newest.lastChange == last.Commit {
 		last.Signer = newest.signer
 	}
+	last.FetchFailure = trackFetchFailure(f.store.LastSync().FetchFailure, fetch)
 	last.MissedPolls = countMissedPolls(f.store.LastSync().MissedPolls, fetch)
 	if fetch.commit != nil || !fetch.isComplete { // Otherwise the mirrors failed too, and the sync's error reports that.
 		last.Fallback = errorText(fallback)

@@ -34,6 +34,7 @@ func normalizeMessage(message string) string { return volatilePattern.ReplaceAll
 // resultLogger logs the result of one step of a sync whenever that result changes.
 type resultLogger struct {
 	lastError    string // lastError is the normalized message that was logged last. It is empty after a success.
+	wasWaiting   bool   // wasWaiting is true if that message described a wait.
 	commit       string
 	waitFor      string // waitFor is the kind of wait for other nodes that was logged last.
 	waitLoggedAt time.Time
@@ -54,6 +55,9 @@ func (l *resultLogger) logResult(ctx context.Context, log logrus.FieldLogger, re
 	// A refusal by a preflight check is routine, but an untrusted commit may be an attack.
 	isRoutine := result.waitReason() != nil || result.Outcome == lifecycle.Refused && !isRefusedBySource(err)
 	switch {
+	case err == nil && l.wasWaiting:
+		l.lastError = ""
+		l.wasWaiting = false
 	case err == nil && l.lastError != "":
 		log.Info("recovered from the previous error")
 		l.lastError = ""
@@ -71,8 +75,10 @@ func (l *resultLogger) logResult(ctx context.Context, log logrus.FieldLogger, re
 		log.WithError(err).Debug("still waiting")
 	case isRoutine:
 		l.lastError = normalizeMessage(err.Error())
+		l.wasWaiting = result.waitReason() != nil
 		log.Info(err)
 	default:
+		l.wasWaiting = false
 		l.lastError = normalizeMessage(err.Error())
 		log.Error(err)
 	}

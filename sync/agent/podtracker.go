@@ -13,13 +13,13 @@ import (
 )
 
 // A Pod is failing once it has been unready for unreadyTimeout, or has crashed maxCrashes times within crashWindow. For a
-// controller manager or scheduler, running out of memory once is enough: only the leader does, and each time the Lease moves to
+// control-plane Pod, running out of memory once is enough: each time, its Lease or its clients move to
 // another node, so no node sees many crashes. A Pod has recovered once none of this holds, and it has been ready for
 // recoveryTime.
 const (
 	unreadyTimeout = 2 * time.Minute
 	maxCrashes     = 3
-	crashWindow    = 10 * time.Minute
+	crashWindow    = health.CrashWindow
 	recoveryTime   = 2 * time.Minute
 )
 
@@ -87,7 +87,7 @@ func (t *podTracker) observe(installed render.Manifests, observations []health.P
 			history.crashes = append(history.crashes, slices.Repeat([]time.Time{now}, min(restarts[i], maxCrashes))...)
 		}
 		history.crashes = slices.DeleteFunc(history.crashes, func(crash time.Time) bool { return now.Sub(crash) > crashWindow })
-		if observation.WasOOMKilled && restarts[i] > 0 {
+		if observation.WasOOMKilled {
 			history.oomKilledAt = now
 		} else if now.Sub(history.oomKilledAt) > crashWindow {
 			history.oomKilledAt = time.Time{}
@@ -111,7 +111,7 @@ func (t *podTracker) recordReadiness(observation health.PodObservation, now time
 		observation.Problem = history.last.Problem
 	}
 	history.last = observation
-	history.isDisturbed = observation.Problem != "" || restarts > 0
+	history.isDisturbed = observation.Problem != "" || restarts > 0 || observation.WasOOMKilled
 	if history.isDisturbed {
 		history.steadySince = time.Time{}
 	}
@@ -193,12 +193,16 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 		case history == nil: // The Pod's state is unknown.
 		case history.isDisturbed:
 			pod.ReadySince = time.Time{}
+			if history.last.WasOOMKilled {
+				pod.OOMKilledAt = toStoredTime(now)
+				pod.Digest = history.last.Manifest.Digest
+			}
 		case history.last.IsProbePending:
 		case history.last.Manifest.Digest != pod.Digest:
 			continue
 		case pod.ReadySince.IsZero(), pod.ReadySince.After(now): // The clock may have been set back.
 			pod.ReadySince = toStoredTime(now)
-		case now.Sub(pod.ReadySince) >= recoveryTime && !history.keepsCrashing():
+		case now.Sub(pod.ReadySince) >= recoveryTime && !history.keepsCrashing() && now.Sub(pod.OOMKilledAt).Abs() > crashWindow:
 			continue
 		}
 		remaining = append(remaining, pod)
@@ -217,6 +221,7 @@ func (t *podTracker) findNewFailures(known []state.FailingPod, installed render.
 		switch {
 		case !history.oomKilledAt.IsZero():
 			failure.Since = toStoredTime(history.oomKilledAt)
+			failure.OOMKilledAt = failure.Since
 			failure.Reason = "it was killed because it ran out of memory"
 			failure.isExplained = func(time.Time) bool { return false }
 		case len(history.crashes) >= maxCrashes:

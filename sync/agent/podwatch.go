@@ -103,7 +103,7 @@ func (p *podWatch) check(ctx context.Context) bool {
 	suspicion := suspicion{stored: stored, installed: installed, editedFiles: editedFiles, node: p.nodeName}
 	next := state.PodHealth{RecoveredAt: previous.RecoveredAt}
 	for _, pod := range previous.Failing {
-		if suspicion.isHiddenByEdit(pod) {
+		if suspicion.cannotRecover(pod) {
 			next.Failing = append(next.Failing, pod)
 		} else {
 			next.Failing = append(next.Failing, p.tracker.dropRecovered([]state.FailingPod{pod}, installed, time.Now())...)
@@ -114,7 +114,7 @@ func (p *podWatch) check(ctx context.Context) bool {
 		next.Failing = append(next.Failing, failure.FailingPod)
 	}
 	for i, pod := range next.Failing {
-		if pod.LastSeen == 0 || p.tracker.isDisturbed(pod.File) || suspicion.isHiddenByEdit(pod) {
+		if pod.LastSeen == 0 || p.tracker.isDisturbed(pod.File) || suspicion.cannotRecover(pod) {
 			next.Failing[i].LastSeen = stored.Facts.Clock
 		}
 	}

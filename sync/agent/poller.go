@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/nodeselect/window"
@@ -55,6 +56,10 @@ type Poller struct {
 	graphs    graphCache
 	// selected is the result of the last poll in which the newest commit could be rendered.
 	selected PollResult
+	// fetchErr is the error of the last poll if that has found no acceptable commit.
+	fetchErr error
+	// faults is nil until the Poller belongs to an Agent.
+	faults *faults.Set
 }
 
 // PollResult is the newest commit, or the next step towards it, rendered for this node.
@@ -76,6 +81,7 @@ type PollResult struct {
 // fetchResult describes one request to the Git server.
 type fetchResult struct {
 	commit        *commitInfo // commit is nil if no acceptable commit was fetched.
+	err           error       // err is set if the request is complete, and commit is nil.
 	fetchedAt     time.Time
 	isNew         bool // isNew is true if the commit has not been accepted before.
 	isComplete    bool // isComplete is false if the request was canceled or never sent.
@@ -147,6 +153,13 @@ func (p *Poller) latest() (result PollResult, isAccepted bool) {
 	return p.selected, p.cache.isAccepted
 }
 
+// lastFetchError returns the error of the last poll if that has found no acceptable commit.
+func (p *Poller) lastFetchError() error {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.fetchErr
+}
+
 // fetchHead fetches the newest commit without rendering it.
 func (p *Poller) fetchHead(ctx context.Context) (fetchResult, error) {
 	p.mutex.Lock()
@@ -181,6 +194,9 @@ func (p *Poller) accept(fetch fetchResult) error {
 
 func (p *Poller) fetchAndRender(ctx context.Context, at position) PollResult {
 	commit, fetch, err := p.fetch(ctx)
+	if fetch.isComplete {
+		p.fetchErr = err
+	}
 	if err != nil {
 		return PollResult{Err: err, fetch: fetch}
 	}
@@ -207,7 +223,7 @@ func (p *Poller) renderCached(ctx context.Context, commit *gitsrc.Commit, cache 
 	}
 	revision, err := p.renderCommit(ctx, commit)
 	if isNewest := cache == &p.cache; isNewest && err == nil {
-		p.warnIfUnrecognized(revision.Manifests)
+		p.faults.Record(unrecognizedFault, p.checkRecognized(revision.Manifests))
 	}
 	if ctx.Err() == nil && !errors.Is(err, gitsrc.ErrDamagedCache) {
 		*cache = renderCache{revision: revision, err: err}
@@ -227,13 +243,13 @@ func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error)
 	head, err := p.Source.Fetch(ctx, previous)
 	if err != nil {
 		// A poll that a shutdown has interrupted is incomplete, because it is no evidence about the server.
-		result := fetchResult{isComplete: ctx.Err() == nil, isRefused: isRefusedBySource(err)}
+		result := fetchResult{err: err, isComplete: ctx.Err() == nil, isRefused: isRefusedBySource(err)}
 		result.isUnreachable = result.isComplete && !result.isRefused && !isRefUnusable(err)
 		return nil, result, err
 	}
 	commit, err := p.skipUnrelatedCommits(ctx, head, previous)
 	if err != nil {
-		return nil, fetchResult{isComplete: ctx.Err() == nil}, err
+		return nil, fetchResult{err: err, isComplete: ctx.Err() == nil}, err
 	}
 	info := &commitInfo{
 		hash:       head.Hash,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -20,6 +21,8 @@ const (
 	polledRefused   = "refused"
 	polledFailed    = "failed"
 )
+
+var stateFault = faults.Fault{Summary: "the agent cannot write to its state directory", Fix: "free up space or repair the disk", Delay: time.Minute}
 
 // syncRecord collects what the current or last sync has found.
 type syncRecord struct {
@@ -66,6 +69,9 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 	updated := stored
 	updated.Newest = last.Newest
 	updated.Desired = last.Desired
+	if commit.fetch.commit != nil {
+		updated.FetchFailure = trackFetchFailure(stored.FetchFailure, commit.fetch)
+	}
 	if !reflect.DeepEqual(updated.Desired, stored.Desired) {
 		updated.Wait = nil // The recorded wait belongs to the previous revision.
 	}
@@ -161,8 +167,9 @@ func (a *Agent) saveRecord() {
 	a.record.last.SavedEdits = a.Rollout.Edits().ListRecentCopies()
 	err := errors.Join(a.Store.SaveLastSync(a.record.last), a.Store.SaveProgress(state.Progress{}))
 	if err != nil && !a.logged.hasSaveFailed {
-		a.Log.WithError(err).Warn("failed to record the sync; `perch status` will show outdated results")
+		a.Log.WithError(err).Warn("failed to record the sync")
 	}
+	a.settings.Faults.Record(stateFault, err)
 	a.logged.hasSaveFailed = err != nil
 }
 

@@ -19,11 +19,16 @@ import (
 // writeCertificate writes a certificate that is valid for a year, and was last modified ten minutes ago.
 func writeCertificate(t *testing.T, file string) {
 	t.Helper()
+	writeCertificateFor(t, file, time.Time{}, time.Now().AddDate(1, 0, 0))
+}
+
+func writeCertificateFor(t *testing.T, file string, notBefore, notAfter time.Time) {
+	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(1, 0, 0)}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: notBefore, NotAfter: notAfter}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
 		t.Fatal(err)

@@ -24,15 +24,21 @@ func (s suspicion) findUpdate(failure newFailure, isInSoak func(state.Update) bo
 	if current == nil || failure.isExplained(current.ConfirmedAt) || slices.Contains(s.editedFiles, failure.File) {
 		return 0
 	}
+	var newest state.Tick
 	for _, update := range slices.Backward(s.stored.RecentUpdates()) {
 		if slices.Contains(update.Unhealthy, failure.File) || !s.canAffect(update, *s.installed.Of(failure.File)) {
 			continue
 		}
-		if failure.Since.Sub(update.ConfirmedAt) <= state.RegressionWindow || isInSoak(update) {
+		if failure.Since.Sub(update.ConfirmedAt) > state.RegressionWindow && !isInSoak(update) {
+			continue
+		}
+		// An update of the Pod itself explains a lack of memory better than a later one of another Pod.
+		if failure.OOMKilledAt.IsZero() || !slices.Contains(update.Unchanged, failure.File) {
 			return update.Tick
 		}
+		newest = max(newest, update.Tick)
 	}
-	return 0
+	return newest
 }
 
 // canAffect reports whether an update may explain the failure of a Pod.
@@ -66,6 +72,14 @@ func (s suspicion) mayUseLoadBalancer(pod render.Manifest, client controlplane.C
 	}
 	address := controlplane.ReadClientServer(pod.Pod, client)
 	return address == "" || controlplane.IsRemoteServer(address, local, s.node)
+}
+
+// cannotRecover reports whether a failing Pod's readiness says nothing about the suspect revision. The digest of a manifest covers
+// its ConfigMaps and Secrets.
+func (s suspicion) cannotRecover(pod state.FailingPod) bool {
+	installed := s.installed.Of(pod.File)
+	isUnchanged := installed != nil && installed.Digest == pod.Digest
+	return s.isHiddenByEdit(pod) || (isUnchanged && s.stored.IsStarvedByUpdate(pod))
 }
 
 // isHiddenByEdit reports whether a Pod that makes a revision suspect was edited or removed by hand. It then cannot recover,

@@ -47,11 +47,13 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		{run: a.pods.undoCrashingRepairs, trigger: TriggerRequeue},
 		{run: do(a.kubeadm.check)},
 		{run: do(a.files.check)},
+		{run: do(a.warnAboutFaults)},
 		{run: do(a.endpoint.check), dueAt: a.endpoint.nextCheck},
 		{run: when(func() bool { return isDue(events.requeueAt) || a.hasWaitExpired() }), trigger: TriggerRequeue, dueAt: func() time.Time { return events.requeueAt }},
 		{run: a.isRestartDue, trigger: TriggerRequeue, dueAt: func() time.Time { return a.restart.retryAt }},
 		{run: when(a.refreshDataStatus), trigger: TriggerRequeue},
 		{run: when(func() bool { return a.warnings.hasNews }), trigger: TriggerRequeue, dueAt: a.warnings.dueAt},
+		{run: do(a.fleet.checkControlPlane)},
 		{run: do(a.fleet.retryReport), dueAt: func() time.Time { return a.fleet.nextReport }, isSlow: true},
 		// This retries a repair that is held. It comes last, because it may be due in every round.
 		{run: when(func() bool { return !a.settings.ReportDrift && a.drift.isRepairDue() }), trigger: TriggerDrift},

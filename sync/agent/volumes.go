@@ -4,7 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/perch-gitops/perch/internal/faults"
 )
+
+// pruneFault has a delay, because the container runtime must confirm that no container uses the files.
+var pruneFault = faults.Fault{Summary: "the files of unused ConfigMaps and Secrets stay on the node", Fix: "remove the cause", Delay: faults.OutageDelay}
 
 // restoreVolumes restores missing volumes and removes unused ones. It runs at the start of a sync, even on a held or
 // degraded node.
@@ -16,6 +21,7 @@ func (d *driftKeeper) restoreVolumes(ctx context.Context) {
 		d.log.WithError(err).Error("failed to remove the files of unused ConfigMaps and Secrets")
 	}
 	d.pruneError = message
+	d.faults.Record(pruneFault, err)
 }
 
 // repairVolumes repairs drift in mounted files, and records the drift that stays. It runs at the end of a sync, so that

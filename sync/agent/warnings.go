@@ -7,6 +7,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -93,10 +95,20 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 		desired = commit.Revision
 	}
 	a.pods.warn()
-	a.syncWarnings.replace(a.Rollout.Warnings(ctx, desired), a.barriers.warnings(), a.scopeWarnings())
+	a.warnAboutFaults(ctx)
+	a.syncWarnings.replace(fetchWarnings(a.record.last.FetchFailure), a.Rollout.Warnings(ctx, desired), a.barriers.warnings(), a.scopeWarnings())
 	a.imageWarnings.replace(a.Rollout.Images().Warnings())
 	a.certificates.warn()
 	a.files.check(ctx)
 	a.endpoint.refresh(ctx)
 	a.warnings.isComplete = true
+}
+
+// warnAboutFaults raises a warning for each part of the agent that keeps failing.
+func (a *Agent) warnAboutFaults(context.Context) {
+	var advice []lifecycle.Advice
+	for _, fault := range a.settings.Faults.List() {
+		advice = append(advice, lifecycle.Advice{Problem: fault.Summary + ": " + sanitize.OneLine(fault.Cause.Error()), Fix: fault.Fix})
+	}
+	a.faultWarnings.replace(state.NewWarnings(state.WarningAgent, advice...))
 }

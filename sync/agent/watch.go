@@ -10,6 +10,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
@@ -36,10 +37,16 @@ func (f WatchFunc) Start(ctx context.Context, onChange func()) (stop func()) {
 // Renew implements DirWatcher.
 func (WatchFunc) Renew() {}
 
+var watchFault = faults.Fault{
+	Summary: "the agent cannot watch staticPodPath, so it notices edits and upgrades only at the next sync",
+	Fix:     "if the directory exists, raise the sysctls fs.inotify.max_user_instances and max_user_watches, and run `systemctl reload perch`",
+}
+
 // Inotify is the DirWatcher of a real directory.
 type Inotify struct {
-	Path string
-	Log  logrus.FieldLogger
+	Path   string
+	Log    logrus.FieldLogger
+	Faults *faults.Set
 
 	inotify   *fsnotify.Watcher // inotify is nil if the kernel's watch is unavailable.
 	hasWarned bool
@@ -69,6 +76,7 @@ func (w *Inotify) Renew() {
 		return
 	}
 	w.hasWarned = false
+	w.Faults.Record(watchFault, nil)
 }
 
 func (w *Inotify) warnOnce(err error) {
@@ -76,6 +84,7 @@ func (w *Inotify) warnOnce(err error) {
 		w.Log.WithError(err).Warn("failed to watch staticPodPath; drift will only be detected at the next sync")
 	}
 	w.hasWarned = true
+	w.Faults.Record(watchFault, err)
 }
 
 func (w *Inotify) forwardEvents(ctx context.Context, onChange func()) {

@@ -25,6 +25,8 @@ type Certificate struct {
 	File string `json:"file"`
 	// UsedBy is the first component that references the file: a Pod such as kube-system/etcd, the kubelet, or perch.
 	UsedBy string `json:"usedBy"`
+	// NotBefore is the start of the validity. For a CA bundle, it is the earliest one.
+	NotBefore time.Time `json:"starts,omitzero"`
 	// NotAfter is the expiration time. It is zero if Problem is set.
 	NotAfter time.Time `json:"ends,omitzero"`
 	// RenewBy is the time from which perch warns about the expiration.

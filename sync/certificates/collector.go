@@ -122,6 +122,9 @@ func (c *Certificate) decodePEM(data []byte) error {
 			c.NotAfter = parsed.NotAfter
 			c.RenewBy = renewalDeadline(parsed)
 		}
+		if isFirst || parsed.NotBefore.Before(c.NotBefore) {
+			c.NotBefore = parsed.NotBefore
+		}
 		c.IsCA = c.IsCA || parsed.IsCA
 		if !c.IsCA {
 			return nil

@@ -138,6 +138,8 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 			pod.Obstacle = certificate.File + " is unusable: " + certificate.Problem
 		case now.After(certificate.NotAfter):
 			pod.Obstacle = certificate.File + " has expired"
+		case certificate.IsPremature(now):
+			pod.Obstacle = certificate.File + " is not valid yet"
 		case pod.Obstacle == "" && now.Sub(modifiedAt).Abs() < settleDuration:
 			pod.Obstacle = "its files have only just changed"
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/sirupsen/logrus"
 	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -49,6 +50,8 @@ type Config struct {
 	// Version is the version of perch.
 	Version string
 	Log     logrus.FieldLogger
+	// Faults learns of a cluster that keeps rejecting the status. It may be nil.
+	Faults *faults.Set
 	// EtcdRank, if not nil, returns the value for rule.Node.EtcdRank. It must be safe for concurrent use.
 	EtcdRank func() int
 

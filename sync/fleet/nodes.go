@@ -122,6 +122,8 @@ type Member struct {
 	// IsAgentStopped is true if an agent that watched its Pods has been shut down.
 	IsAgentStopped bool
 	FailingPods    []FailingPod
+	// Overview is empty for releases up to 0.6.0.
+	Overview Overview
 }
 
 // listNodes returns the Nodes that match a label selector.
@@ -215,6 +217,7 @@ func parseMember(n *corev1.Node) Member {
 		m.Blocked.Commit = n.Labels[LabelBlocked]
 	}
 	m.parsePodHealth(annotations)
+	m.parseOverview(annotations[AnnotationOverview])
 	m.parseWarnings(annotations[AnnotationWarnings])
 	m.Refused = parseRefusals(annotations[AnnotationRefused])
 	for _, condition := range n.Status.Conditions {

@@ -37,6 +37,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationBackups] = encodeBackups(node)
 	annotations[AnnotationUpgradeWarnings] = encodeUpgradeWarnings(node)
 	annotations[AnnotationWarnings] = encodeWarnings(node, c.config.Version)
+	annotations[AnnotationOverview] = encodeOverview(node, c.config.Version)
 	annotations[AnnotationAgentVersion] = c.config.Version
 	annotations[AnnotationPath] = cmp.Or(c.config.Path, rootPath)
 	addStep(node, labels, annotations)
@@ -112,12 +113,12 @@ func truncateReason(block rule.Block) rule.Block {
 	return block
 }
 
+// maxChanges limits the changes in AnnotationHistory.
+const maxChanges = 5
+
 // recentChanges returns the most recent changes, for publishing on the Node.
 func recentChanges(records []state.Record) []Change {
-	const (
-		maxChanges     = 5
-		maxReasonBytes = 200
-	)
+	const maxReasonBytes = 200
 	changes := []Change{}
 	for _, r := range records[max(0, len(records)-maxChanges):] {
 		change := Change{Commit: r.Commit, Outcome: r.Outcome, Started: r.Started, Ended: r.Ended, Reason: sanitize.Message(r.Reason, maxReasonBytes)}

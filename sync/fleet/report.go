@@ -9,6 +9,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -24,7 +25,7 @@ type Event struct {
 
 const (
 	// maxQueuedEvents limits the number of events that are waiting to be sent.
-	maxQueuedEvents = 16
+	maxQueuedEvents = 32
 	// maxEventAge matches the time for which the API server retains Events.
 	maxEventAge = time.Hour
 )
@@ -52,6 +53,8 @@ func (c *Cluster) Serve(ctx context.Context) {
 	for {
 		next, events := c.pendingReports()
 		if next == nil && len(events) == 0 {
+			c.config.Faults.Record(reportFault, nil) // The rejected events may have expired.
+			rejections = 0
 			select {
 			case <-ctx.Done():
 				// Check again, because select chooses at random if both channels are ready.
@@ -76,6 +79,7 @@ func (c *Cluster) Serve(ctx context.Context) {
 			rejections++
 		}
 		if isPermanent && rejections == rejectionWarningThreshold {
+			c.config.Faults.Record(reportFault, err)
 			c.config.Log.WithError(err).Warn("failed to publish the node status to the cluster; syncing is not affected")
 		} else {
 			c.config.Log.WithError(err).Debug("failed to publish the node status to the cluster; retrying")
@@ -90,6 +94,12 @@ func (c *Cluster) Serve(ctx context.Context) {
 // rejectionWarningThreshold is the number of consecutive rejections that triggers a warning. An API server rejects all
 // clients for a few seconds after it starts.
 const rejectionWarningThreshold = 3
+
+// These are the faults of SyncStatus and of Serve. Their delay outlasts the longest backoff.
+var (
+	statusFault = faults.Fault{Summary: "the cluster rejects the node's status, so other nodes may wait for it", Fix: "run `perch check`", Delay: 5 * time.Minute}
+	reportFault = faults.Fault{Summary: "the cluster rejects the node's Events or annotations", Fix: "run `perch check`", Delay: 5 * time.Minute}
+)
 
 // pendingReports returns the annotations and events that need to be sent. It drops events that the API server would no
 // longer retain.

@@ -56,6 +56,7 @@ func (c *Cluster) SyncStatus(ctx context.Context, node status.Node) (retryDelay 
 		c.connection.recordSuccess(0)
 	}
 	c.rejections = 0
+	c.config.Faults.Record(statusFault, nil)
 	// A write that got no response may still give this node a slot.
 	if node.IsIdle() && c.record.MayHoldSlot {
 		return max(time.Second, time.Until(c.unconfirmedWriteAt.Add(c.inFlightTimeout)))
@@ -92,6 +93,7 @@ func (c *Cluster) logFailure(err error) {
 	if errors.As(err, new(*permanentError)) {
 		c.rejections++
 		if c.rejections == rejectionWarningThreshold {
+			c.config.Faults.Record(statusFault, err)
 			c.config.Log.WithError(err).Warn("failed to publish the node status to the cluster, so any rollout slot that this node holds cannot be released; retrying")
 			return
 		}

@@ -15,9 +15,15 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
+
+var addressFault = faults.Fault{
+	Summary: "the API server's address is unknown, so only its Pod's probes judge it",
+	Fix:     "set health.apiServer in the agent configuration",
+}
 
 // checkAPIServer returns an error if the API server is not ready. It checks the API server among the desired Pods, or
 // the configured one if the desired state is complete or the Pod's address cannot be determined.
@@ -25,6 +31,9 @@ func (n *Node) checkAPIServer(ctx context.Context, desired DesiredState) error {
 	url, locateErr := LocateAPIServer(desired.Running)
 	if n.config.APIServer != "" && (desired.IsComplete || locateErr != nil) {
 		url, locateErr = n.config.APIServer, nil
+	}
+	if url != "" || locateErr != nil || desired.IsComplete {
+		n.config.Faults.Record(addressFault, locateErr)
 	}
 	if locateErr != nil {
 		n.alert("cannot determine the API server's address, so its readiness is based only on the Pod's probes: %v; set health.apiServer in the agent configuration", locateErr)

@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
@@ -104,6 +105,8 @@ type Config struct {
 
 	// Alert is called once for each problem that needs an operator. It may be nil.
 	Alert func(message string)
+	// Faults learns of an API server whose address is unknown. It may be nil.
+	Faults *faults.Set
 	// StopStuck enables stopping old sandboxes that the kubelet has lost track of. Otherwise they are only reported.
 	StopStuck bool
 	// KubeletStateFile is the file that records which kubelet process has reached its API server. If it is empty, that

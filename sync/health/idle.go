@@ -23,6 +23,8 @@ const (
 	// idleObservationTimeout limits one observation, which includes a round of probes if the kubelet's results are unavailable.
 	idleObservationTimeout = 10 * time.Second
 	maxProblemBytes        = 300
+	// CrashWindow is how long a crash counts against a Pod.
+	CrashWindow = 10 * time.Minute
 )
 
 // PodObservation is the state of one Pod at one moment.
@@ -39,7 +41,7 @@ type PodObservation struct {
 	// LacksServer is true if the Pod is unready or has restarted, and the API server or external etcd that it names does not
 	// respond.
 	LacksServer bool
-	// WasOOMKilled is true if a controller manager or scheduler has restarted since the last call, after it ran out of memory.
+	// WasOOMKilled is true once for each time that a control-plane Pod has restarted after it ran out of memory.
 	WasOOMKilled bool
 }
 
@@ -52,6 +54,8 @@ type idleWatch struct {
 	prober *probe.Prober
 	// restarts holds each Pod's last restart count, by file name.
 	restarts map[string]int32
+	// startTimes identifies the sandboxes of those counts.
+	startTimes map[string]time.Time
 }
 
 func (w *idleWatch) stopWatch() {
@@ -153,6 +157,8 @@ func (n *Node) observeIdlePods(ctx context.Context, o *observer, manifests rende
 // explainProblems sets LacksServer and WasOOMKilled.
 func (n *Node) explainProblems(ctx context.Context, manifests render.Manifests, observations []PodObservation) {
 	previous := n.idle.restarts
+	previousStarts := n.idle.startTimes
+	n.idle.startTimes = map[string]time.Time{}
 	n.idle.restarts = map[string]int32{}
 	for i, observation := range observations {
 		n.idle.restarts[observation.Manifest.File] = observation.Restarts
@@ -160,19 +166,25 @@ func (n *Node) explainProblems(ctx context.Context, manifests render.Manifests, 
 		if observation.Problem != "" || (isKnown && restarts != observation.Restarts) {
 			observations[i].LacksServer = lacksServer(ctx, observation.Manifest, manifests)
 		}
-		if _, isClient := controlplane.FindAPIClient(observation.Manifest.Pod); isClient && isKnown && observation.Restarts > restarts {
-			observations[i].WasOOMKilled = n.wasOOMKilled(ctx, observation.Manifest)
+		isNew := !isKnown || !previousStarts[observation.Manifest.File].Equal(observation.StartedAt)
+		n.idle.startTimes[observation.Manifest.File] = observation.StartedAt
+		switch {
+		case len(controlplane.Detect(observation.Manifest.Pod)) == 0:
+		case isKnown && observation.Restarts > restarts:
+			observations[i].WasOOMKilled = n.wasOOMKilled(ctx, observation.Manifest, time.Time{})
+		case isNew && observation.Restarts > 0: // A health check tolerates a single crash, and the agent may have been stopped.
+			observations[i].WasOOMKilled = n.wasOOMKilled(ctx, observation.Manifest, time.Now().Add(-CrashWindow))
 		}
 	}
 }
 
-// wasOOMKilled reports whether the last container of a Pod that has exited ran out of memory. The kubelet keeps that container
+// wasOOMKilled reports whether the last container of a Pod that has exited ran out of memory since a time. The kubelet keeps that container
 // after it has started the next one (pkg/kubelet/pod_container_deletor.go), and the CRI defines the reason (ContainerStatus in
 // k8s.io/cri-api/pkg/apis/runtime/v1/api.proto).
-func (n *Node) wasOOMKilled(ctx context.Context, manifest render.Manifest) bool {
+func (n *Node) wasOOMKilled(ctx context.Context, manifest render.Manifest, since time.Time) bool {
 	exits, _ := n.TemporaryPods.ExitedContainers(ctx, manifest) // Without the reason, the restart counts like any other.
 	for _, exit := range exits {
-		if exit.Reason == "OOMKilled" {
+		if exit.Reason == "OOMKilled" && !exit.FinishedAt.Before(since) {
 			return true
 		}
 	}

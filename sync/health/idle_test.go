@@ -89,7 +89,7 @@ func TestNode_ObservesAProbeThatHangs(t *testing.T) {
 	t.Error("the probe is still pending")
 }
 
-func TestNode_ObservesThatALeaderRanOutOfMemory(t *testing.T) {
+func TestNode_ObservesThatAComponentRanOutOfMemory(t *testing.T) {
 	t.Parallel()
 	for reason, want := range map[string]bool{"OOMKilled": true, "Error": false} {
 		exited := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_EXITED, Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}
@@ -97,7 +97,7 @@ func TestNode_ObservesThatALeaderRanOutOfMemory(t *testing.T) {
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", RestartCount: 1, Ready: true}}
 		n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: exited, exitReason: reason}, Config{})
 		n.idle.restarts = map[string]int32{"etcd.yaml": 0}
-		manifests := wanted(t, `, "command": ["kube-scheduler"]`)
+		manifests := wanted(t, `, "command": ["etcd"]`)
 		if got, err := n.ObservePods(t.Context(), manifests); err != nil || len(got) != 1 || got[0].WasOOMKilled != want {
 			t.Errorf("after the exit reason %s, got %+v, %v", reason, got, err)
 		}

@@ -225,7 +225,7 @@ func (rs *rehearsals) rehearsalWarnings() (warnings []state.Warning) {
 	for _, pod := range last.Inconclusive {
 		warnings = append(warnings, state.Warning{
 			Kind:    state.WarningRehearsal,
-			Message: fmt.Sprintf("the rehearsal of Pod %s in revision %s was inconclusive: %s", pod.Pod, state.Origin{Digest: last.Digest}.Short(), pod.Reason),
+			Message: fmt.Sprintf("the rehearsal of Pod %s was inconclusive: in revision %s, %s", pod.Pod, state.Origin{Digest: last.Digest}.Short(), pod.Reason),
 		})
 	}
 	return warnings

@@ -27,10 +27,14 @@ type EtcdUsage struct {
 // EtcdObservation is what the agent has last seen of this node's etcd member.
 type EtcdObservation struct {
 	EtcdUsage
+	// Name is the name of the member.
+	Name string `json:"name,omitempty"`
 	// Others lists the other members of its cluster.
 	Others []EtcdMember `json:"others,omitempty"`
 	// Foreign lists the names of those that respond as members of another cluster.
 	Foreign []string `json:"foreign,omitempty"`
+	// Lost holds the time since which each of them has not responded, by name. It is replaced and never modified.
+	Lost map[string]time.Time `json:"lost,omitempty"`
 	// IsOutdated is true if one of them was restored without this member.
 	IsOutdated bool `json:"outdated,omitempty"`
 }

@@ -26,7 +26,7 @@ type FailingPod struct {
 	// Pod has the form namespace/name.
 	Pod  string `json:"pod"`
 	File string `json:"file"`
-	// Digest identifies the manifest with which the Pod began to fail.
+	// Digest identifies the manifest with which the Pod began to fail, or has last run out of memory.
 	Digest string `json:"digest"`
 	// Reason contains no output of the Pod, so it may be published.
 	Reason string `json:"reason"`
@@ -35,6 +35,8 @@ type FailingPod struct {
 	ReportedAt time.Time `json:"reportedAt"`
 	// ReadySince is when the Pod was first seen ready after its last problem. It is zero while the Pod is unready.
 	ReadySince time.Time `json:"readySince,omitzero"`
+	// OOMKilledAt is when the Pod was last found to have run out of memory, or zero.
+	OOMKilledAt time.Time `json:"oomKilledAt,omitzero"`
 	// Update is the tick of the Update that the failure counts against, or zero.
 	Update Tick `json:"update,omitempty"`
 	// LastSeen is the clock of the node's facts when the Pod last had a problem.
@@ -106,6 +108,13 @@ func (s State) FindSuspectUpdate(pod FailingPod) *Update {
 	return nil
 }
 
+// IsStarvedByUpdate reports whether a Pod has run out of memory after a suspect update that changed it. Such a Pod proves nothing
+// by staying up, because its load has moved to the nodes that do not have the update yet.
+func (s State) IsStarvedByUpdate(pod FailingPod) bool {
+	update := s.FindSuspectUpdate(pod)
+	return !pod.OOMKilledAt.IsZero() && update != nil && !slices.Contains(update.Unchanged, pod.File)
+}
+
 // FindRegression returns the regression among the failing Pods, or nil. A pending one comes last.
 func (s State) FindRegression(failing []FailingPod) (regression *Regression) {
 	for _, pod := range failing {
@@ -114,6 +123,9 @@ func (s State) FindRegression(failing []FailingPod) (regression *Regression) {
 			continue
 		}
 		isPending := max(pod.Update, pod.LastSeen) < s.LastUpdate.Tick
+		if s.IsStarvedByUpdate(pod) && slices.Contains(s.LastUpdate.Unchanged, pod.File) {
+			isPending = false
+		}
 		if regression == nil || (regression.IsPending && !isPending) {
 			regression = &Regression{
 				Digest:     s.Confirmed.Digest,

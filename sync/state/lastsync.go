@@ -44,6 +44,8 @@ type LastSync struct {
 	VerifiedAt time.Time `json:"verified,omitzero"`
 	// MissedPolls counts the polls since VerifiedAt that returned no such commit.
 	MissedPolls int `json:"missed,omitempty"`
+	// FetchFailure is set while source.url offers no commit at all.
+	FetchFailure *FetchFailure `json:"fetchFailure,omitempty"`
 	// Signer identifies the signer of the commit, if signatures are verified.
 	Signer string `json:"signer,omitempty"`
 	// Alarm explains why the source is considered stale.
@@ -60,8 +62,15 @@ type LastSync struct {
 	// Pods holds what the agent has seen of its Pods between changes.
 	Pods PodHealth `json:"pods,omitzero"`
 
-	// Warnings lists the persistent problems that do not stop the node from following Git.
+	// Warnings lists the persistent problems that need an operator's attention.
 	Warnings []Warning `json:"warnings,omitempty"`
+}
+
+// FetchFailure describes the fetches that have failed since the last one that worked.
+type FetchFailure struct {
+	Since time.Time `json:"since"`
+	// IsCredentialRejected is true if the server has rejected the credential in one of them.
+	IsCredentialRejected bool `json:"credentialRejected,omitempty"`
 }
 
 // StandIn holds the state of a stand-in at its last check.
@@ -106,7 +115,22 @@ type Wait struct {
 // losing the record in a power failure is harmless. This process uses the new record even if the write fails.
 func (s *Store) SaveLastSync(last LastSync) error {
 	s.lastSync = &last
-	return durable.WriteJSONNoSync(filepath.Join(s.dir, lastSyncFile), last)
+	err := durable.WriteJSONNoSync(filepath.Join(s.dir, lastSyncFile), last)
+	var unsaved []byte
+	if err != nil {
+		unsaved, _ = json.Marshal(last) // The write has returned the same error.
+	}
+	s.unsavedLastSync.Store(&unsaved)
+	return err
+}
+
+// UnsavedLastSync returns a copy of the record if the disk has an older one, and otherwise nil. It is safe for concurrent use.
+func (s *Store) UnsavedLastSync() *LastSync {
+	var last LastSync
+	if data := s.unsavedLastSync.Load(); data == nil || json.Unmarshal(*data, &last) != nil {
+		return nil
+	}
+	return &last
 }
 
 // ReadLastSync returns the stored record. It returns nil if there is none, or if a power failure has corrupted it.

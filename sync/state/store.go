@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/gofrs/flock"
 
@@ -43,6 +44,8 @@ type Store struct {
 	ownership map[string]Ownership
 	// lastSync is the record that this store saved last, or nil.
 	lastSync *LastSync
+	// unsavedLastSync holds that record in JSON if its write has failed.
+	unsavedLastSync atomic.Pointer[[]byte]
 
 	// backupClock is the clock of the facts that this store backed up last.
 	backupClock Tick

@@ -6,8 +6,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// Warning describes a persistent problem that needs an operator's attention, but does not stop the node from following
-// Git.
+// Warning describes a persistent problem that needs an operator's attention.
 type Warning struct {
 	Kind WarningKind `json:"kind"`
 	// Message describes the problem and its remedy. It must not change while the problem persists, because each message is
@@ -44,6 +43,8 @@ type WarningKind string
 
 // These are the kinds of warnings. Each needs a line in docs/monitoring.md.
 var (
+	WarningSource       = newWarningKind("source")       // The node cannot fetch from Git.
+	WarningAgent        = newWarningKind("agent")        // A part of the agent keeps failing, such as a server or a notification target.
 	WarningCoordination = newWarningKind("coordination") // A control-plane node changes without a rollout slot.
 	WarningPeers        = newWarningKind("peers")        // This node no longer waits for a peer's unavailable API server.
 	WarningOverride     = newWarningKind("override")     // An override disables a guard for every change.
@@ -55,7 +56,7 @@ var (
 	WarningRehearsal    = newWarningKind("rehearsal")    // A recent rehearsal was inconclusive.
 	WarningCertificates = newWarningKind("certificates") // A certificate expires, a renewal had a problem, or a Pod started before it.
 	WarningBackup       = newWarningKind("backup")       // A backup, its copy or its drill has failed, or is overdue.
-	WarningEtcd         = newWarningKind("etcd")         // etcd's database is nearly full, or has an alarm.
+	WarningEtcd         = newWarningKind("etcd")         // etcd's database is nearly full or has an alarm, or a member is lost.
 	WarningPod          = newWarningKind("pod")          // A Pod is failing.
 	WarningEdit         = newWarningKind("edit")         // A manual edit is kept.
 	WarningEndpoint     = newWarningKind("endpoint")     // The control-plane endpoint does not answer.

@@ -93,6 +93,8 @@ type Node struct {
 	HasOwnRoute  bool     `json:"-"`
 	// Versions is set only in the status for other nodes. It is nil if the node has no control-plane components.
 	Versions *guard.NodeVersions `json:"-"`
+	// ControlPlane is set like Versions.
+	ControlPlane *ControlPlane `json:"-"`
 }
 
 // Summary is the result of the last sync that affected the node's status. It is shown in notifications and annotations.
@@ -151,12 +153,17 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 }
 
 // Read builds the status from the files on disk, whether or not an agent is running.
-func Read(dir, holdFile string) (Node, error) {
+func Read(dir, holdFile string) (Node, error) { return ReadWith(dir, holdFile, nil) }
+
+// ReadWith is like Read, but prefers the given record of the last sync unless it is nil.
+func ReadWith(dir, holdFile string, last *state.LastSync) (Node, error) {
 	stored, err := state.Read(dir)
 	if err != nil {
 		return Node{}, err
 	}
-	last, err := state.ReadLastSync(dir)
+	if last == nil {
+		last, err = state.ReadLastSync(dir)
+	}
 	n := New(stored, state.ReadHolds(dir, holdFile), last)
 	if stored.CheckNode("") != nil {
 		n.StoredName = stored.Node
@@ -223,6 +230,14 @@ func (n Node) IsDesiredConfirmed() bool {
 // IsUpToDate reports whether the node runs the newest commit that it has fetched and has no unfinished change.
 func (n Node) IsUpToDate() bool {
 	return n.IsDesiredConfirmed() && n.UnusableReason() == "" && n.InProgress == nil && !n.IsBehindBarrier()
+}
+
+// FetchFailure returns nil unless the last fetch from source.url has failed.
+func (n Node) FetchFailure() *state.FetchFailure {
+	if n.LastSync == nil {
+		return nil
+	}
+	return n.LastSync.FetchFailure
 }
 
 // IsBehindBarrier reports whether the desired revision is only a step on the way to the newest commit.

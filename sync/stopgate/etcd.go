@@ -68,7 +68,7 @@ func (g Gate) waitForQuorum(ctx context.Context, stop Stop) (waited bool, err er
 		case !time.Now().Before(deadline):
 			return waited, &QuorumError{Cause: err}
 		case !waited:
-			g.Log.WithError(err).WithField("pod", stop.Name).Warn("waiting until etcd can spare its member")
+			g.Log.WithField("pod", stop.Name).Info("waiting until etcd can spare its member: " + err.Error())
 			g.ReportProgress("waiting until etcd can spare its member: " + err.Error())
 		}
 		g.Sleep(ctx, quorumPollInterval)

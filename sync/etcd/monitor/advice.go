@@ -2,7 +2,10 @@ package monitor
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -11,6 +14,9 @@ import (
 
 // quotaWarningPercent leaves an operator time to act before etcd rejects writes.
 const quotaWarningPercent = 80
+
+// lostMemberDelay keeps a restart or a quick reboot from causing a warning. The status names the member at once.
+const lostMemberDelay = 3 * time.Minute
 
 // Advise returns the problems in an observation, which may be nil.
 func Advise(o *state.EtcdObservation) (advice []lifecycle.Advice) {
@@ -28,6 +34,14 @@ func Advise(o *state.EtcdObservation) (advice []lifecycle.Advice) {
 			Problem: "the etcd on " + others + " belongs to another cluster than this node's member",
 			Fix:     "stop the control plane there now, because it serves other data, and rejoin it as docs/disaster.md describes",
 		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.Lost)) {
+		if time.Since(o.Lost[name]) >= lostMemberDelay {
+			advice = append(advice, lifecycle.Advice{
+				Problem: "the etcd member " + name + " does not respond",
+				Fix:     "restart no other member, and repair that node, or replace it as docs/disaster.md describes",
+			})
+		}
 	}
 	return append(advice, AdviseOnUsage(o.EtcdUsage)...)
 }

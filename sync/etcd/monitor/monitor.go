@@ -1,11 +1,13 @@
 // Package monitor watches this node's etcd member beside the agent's loop: how full its database is, whether the other
-// members are still in its cluster, and whether a restart should defragment it.
+// members respond and are still in its cluster, and whether a restart should defragment it.
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -97,12 +99,16 @@ func (m *Monitor) compareClusters(ctx context.Context, member render.Manifest, o
 	clusterID := etcd.LocateData(member).ClusterID()
 	if membership, err := m.Etcd.Membership(ctx, member.Pod); err == nil {
 		clusterID = membership.ClusterID
+		if i := slices.IndexFunc(membership.Members, func(m etcd.Member) bool { return m.ID == membership.Local }); i >= 0 {
+			o.Name = membership.Members[i].Name
+		}
 		o.Others = nil
 		for _, other := range membership.RemoteMembers() {
 			o.Others = append(o.Others, state.EtcdMember{ID: other.ID, Name: other.Name, ClientURLs: other.ClientURLs})
 		}
 	}
 	probes, _ := m.Etcd.Probe(ctx, member.Pod, etcd.ToMembers(o.Others)) // Without certificates, no member is seen.
+	o.Lost = findLostMembers(o.Lost, probes)
 	o.Foreign = nil
 	o.IsOutdated = false
 	for _, other := range probes {
@@ -112,6 +118,20 @@ func (m *Monitor) compareClusters(ctx context.Context, member render.Manifest, o
 			o.IsOutdated = o.IsOutdated || other.Revision > o.Revision+etcd.MinRevisionBump/2
 		}
 	}
+}
+
+// findLostMembers returns the members that do not respond. One without a name has never started, and is still joining.
+func findLostMembers(previous map[string]time.Time, probes []etcd.ProbeResult) map[string]time.Time {
+	lost := map[string]time.Time{}
+	for _, probe := range probes {
+		if probe.ClusterID == 0 && probe.Name != "" {
+			lost[probe.Name] = cmp.Or(previous[probe.Name], time.Now().UTC().Truncate(time.Second))
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return lost
 }
 
 func (m *Monitor) store(next *state.EtcdObservation) {

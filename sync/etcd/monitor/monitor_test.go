@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -94,5 +95,14 @@ func TestMonitor_RemembersARestartAcrossProcesses(t *testing.T) {
 	}
 	if plan := (&Monitor{StateDir: dir}).planDefragmentation(member, newFragmented()); plan.pod != "" {
 		t.Error("the next process would restart the member again")
+	}
+}
+
+func TestAdvise_NamesAMemberThatStaysLost(t *testing.T) {
+	longAgo := time.Now().Add(-lostMemberDelay)
+	probes := []etcd.ProbeResult{{Name: "dead"}, {Name: "restarting"}, {Name: "recovered", ClusterID: 1}, {}}
+	lost := findLostMembers(map[string]time.Time{"dead": longAgo, "recovered": longAgo, "removed": longAgo}, probes)
+	if advice := Advise(&state.EtcdObservation{Lost: lost}); len(lost) != 2 || len(advice) != 1 || !strings.Contains(advice[0].Problem, "dead") {
+		t.Errorf("the lost members are %v, and the advice is %v", lost, advice)
 	}
 }

@@ -98,6 +98,7 @@ var floor = map[string]int{
 	"internal/selinux":                       -3,
 	"internal/sanitize":                      -3,
 	"internal/required":                      -3,
+	"internal/faults":                        -3,
 	"internal/wait":                          -2,
 	"internal/testing/gittest":               -1,
 	"internal/testing/kubelettest":           -1,

@@ -87,6 +87,8 @@ func (v statusView) describePhase() string {
 		text = "the node is running its last good revision"
 	case v.isWaitingFor(lifecycle.CheckBarrier), v.IsBehindBarrier() && v.IsDesiredConfirmed():
 		text = "the node is running its last good revision, and has not passed a barrier yet"
+	case v.hasFailedToFetch():
+		text = "the node is running its last good revision, but has failed to fetch from Git for " + v.formatAge(v.FetchFailure().Since)
 	case v.IsDesiredConfirmed():
 		text = "the node is up to date with Git"
 	default:
@@ -210,6 +212,8 @@ func (v statusView) suggestNextStep() string {
 		return "run `systemctl enable --now perch` or `perch once`"
 	case v.Health == status.Unhealthy && !v.IsChanging():
 		return "for details, run `crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e`"
+	case v.hasFailedToFetch():
+		return "remove the cause of the last error, and run `perch sync --wait`"
 	}
 	return ""
 }

@@ -1,11 +1,19 @@
 package nodecmd
 
-import "github.com/perch-gitops/perch/cmd/perch/internal/explain"
+import (
+	"maps"
+	"slices"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+)
 
 // printData prints the size of etcd's database and the age of its backups. Their problems are among the warnings.
 func (v statusView) printData() {
 	if v.Etcd != nil {
 		v.PrintField("etcd", explain.DescribeUsage(v.Etcd.EtcdUsage))
+		for _, name := range slices.Sorted(maps.Keys(v.Etcd.Lost)) {
+			v.PrintColoredField("", "the member "+name+" has not responded since "+v.formatTime(v.Etcd.Lost[name]), v.colors.Red)
+		}
 	}
 	switch {
 	case v.HasExternalEtcd:

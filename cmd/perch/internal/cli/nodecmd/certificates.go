@@ -43,6 +43,8 @@ func (v statusView) printNextRenewal(c certificates.Certificate, due int) {
 		color = v.colors.Red
 		if advice == defaultRenewalAdvice || c.NeedsRestart {
 			advice += ". If the API server is down, add --alone"
+		} else if c.UsedBy == "kubelet" {
+			advice = "To recover, " + certificates.ExpiredKubeletAdvice
 		}
 	}
 	if due > 1 {

@@ -64,7 +64,6 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 	v.printStandIns()
 	v.printCertificates()
 	v.printData()
-	v.PrintColoredField("Upgrades", v.UpgradeAdvice, v.colors.Yellow)
 	v.PrintColoredField("Next", v.suggestNextStep(), v.colors.Yellow)
 	v.printPods()
 	return v.Err
@@ -72,7 +71,7 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 
 func (v statusView) printPhase() {
 	text := v.namePhase() + ": " + v.describePhase()
-	if v.State == lifecycle.PhaseConfirmed && v.isUsingMirror() {
+	if v.State == lifecycle.PhaseConfirmed && v.isUsingMirror() && !v.hasFailedToFetch() {
 		text += ", according to a mirror"
 	}
 	v.PrintColoredField("State", text, v.phaseColor())
@@ -83,9 +82,14 @@ func (v statusView) isUsingMirror() bool {
 	return v.LastSync != nil && v.LastSync.Fallback != ""
 }
 
+// hasFailedToFetch reports whether the last poll has reached neither source.url nor a mirror.
+func (v statusView) hasFailedToFetch() bool {
+	return v.FetchFailure() != nil && (!v.isUsingMirror() || v.LastSync.Outcome == lifecycle.Failed)
+}
+
 func (v statusView) phaseColor() terminal.ColorFunc {
 	isUpToDate := v.UnusableReason() == "" && !v.IsBehindBarrier() && !v.isWaitingFor(lifecycle.CheckBarrier) && (v.Desired == nil || v.IsDesiredConfirmed())
-	isLive := v.AgentRunning && !v.isUsingMirror()
+	isLive := v.AgentRunning && !v.isUsingMirror() && !v.hasFailedToFetch()
 	switch {
 	case v.State == lifecycle.PhaseDegraded, v.State == lifecycle.PhaseRollingBack, v.Regression != nil:
 		return v.colors.Red
@@ -259,8 +263,12 @@ func (v statusView) printLastSync() {
 	}
 	// A running agent has resumed what its predecessor left, as after a boot.
 	isResumed := last.Outcome == lifecycle.Interrupted && v.AgentRunning
-	if !isResumed && !v.isShownElsewhere(last.Error) {
+	switch {
+	case isResumed, v.isShownElsewhere(last.Error):
+	case last.Outcome != lifecycle.Held:
 		v.PrintColoredField("Last error", last.Error, v.colors.Red)
+	case !v.IsChanging():
+		v.PrintField("Last wait", last.Error)
 	}
 	for _, drift := range last.Drift {
 		v.PrintColoredField("Drift", drift, v.colors.Yellow)

@@ -5,6 +5,7 @@
 package assembly
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/fleet"
@@ -54,6 +56,9 @@ type Options struct {
 	// OnHeartbeat is called at each step of the agent's loop, with the longest time until the next call.
 	OnHeartbeat func(within time.Duration)
 
+	// Faults holds the lasting errors that become warnings. The node has its own set if this is nil.
+	Faults *faults.Set
+
 	Dependencies Dependencies
 	Caches       Caches
 	Limits       Limits
@@ -82,6 +87,7 @@ type Node struct {
 
 // Assemble builds the agent of this node. The caller must close the result.
 func Assemble(c config.AgentConfiguration, o Options) (*Node, error) {
+	o.Faults = cmp.Or(o.Faults, &faults.Set{})
 	n := &Node{config: c, options: o}
 	if err := n.assemble(); err != nil {
 		return nil, errors.Join(err, n.Close())
@@ -114,7 +120,7 @@ func (n *Node) assemble() (err error) {
 		Node:       agent.Unobserved,
 		Host:       n.newHost(),
 		Data:       agent.NoData,
-		DirWatcher: &agent.Inotify{Path: c.Kubelet.StaticPodPath, Log: o.Log},
+		DirWatcher: &agent.Inotify{Path: c.Kubelet.StaticPodPath, Log: o.Log, Faults: o.Faults},
 		Heartbeat:  n.heartbeatWithin,
 	}
 	if watch := o.Dependencies.WatchManifests; watch != nil {
@@ -133,6 +139,7 @@ func (n *Node) assemble() (err error) {
 		RestartAfterRenewal: c.Certificates.Restart,
 		RenewalDir:          certificates.RenewalDir,
 		OtherCertificates:   listOtherCertificates(c),
+		Faults:              o.Faults,
 		Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
 	})
 	return nil

@@ -54,6 +54,7 @@ func (n *Node) newFleetConfig() fleet.Config {
 	o := n.options
 	fleetConfig := ClusterConfig(n.config, o.Version)
 	fleetConfig.Log = o.Log
+	fleetConfig.Faults = o.Faults
 	fleetConfig.Transport = o.Dependencies.ClusterTransport
 	fleetConfig.Random = o.Dependencies.ClusterRandom
 	fleetConfig.Limits = o.Limits.Fleet

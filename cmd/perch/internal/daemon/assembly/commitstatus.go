@@ -21,6 +21,7 @@ func (n *Node) startCommitStatuses(ctx context.Context, onResult func(string)) (
 		Path:      c.Source.Path,
 		Log:       o.Log,
 		OnResult:  onResult,
+		Faults:    o.Faults,
 		Transport: o.Dependencies.NotificationTransport,
 	}
 	if c.Kubernetes.Coordination == config.CoordinationRequired {

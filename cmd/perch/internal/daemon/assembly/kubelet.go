@@ -55,6 +55,7 @@ func (n *Node) openKubelet() (Kubelet, error) {
 		return kubelet, nil
 	}
 	healthConfig := HealthConfig(n.config)
+	healthConfig.Faults = n.options.Faults
 	healthConfig.Alert = func(message string) { n.options.Log.Error(message) }
 	healthConfig.Heartbeat = n.heartbeat
 	healthConfig.GetPod = fleet.NodePods{Node: n.config.Node.Name, Version: n.options.Version}.Get

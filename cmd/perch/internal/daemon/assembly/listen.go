@@ -17,14 +17,14 @@ import (
 )
 
 // Listen starts the metrics, the backups, the notifications, the webhook and the socket, and connects them to the agent. If one
-// cannot be started, the error is logged and polling continues, because the agent must bring up the control plane.
+// cannot be started, the error is a warning and polling continues, because the agent must bring up the control plane.
 //
 // The servers stop when the context is canceled. Call the returned function after the agent has stopped to wait for
 // them.
 func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan<- struct{}) (waitForShutdown func()) {
 	c, log := n.config, n.options.Log
 	var servers sync.WaitGroup
-	updateTextfile := serveMetrics(ctx, c.Metrics, c.State.Dir, m, log, &servers)
+	updateTextfile := n.serveMetrics(ctx, m, &servers)
 	servers.Go(func() { watchCertificates(ctx, c, m) })
 	servers.Go(func() { n.MaintainEtcd(ctx, m.SetEtcd) })
 	n.Agent.Subscribe(func(now status.Node, synced bool) {
@@ -48,6 +48,7 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 				Poll:       requestSync,
 				OnResult:   m.RecordWebhook,
 				Log:        log,
+				Faults:     n.options.Faults,
 			})
 		})
 	}
@@ -73,7 +74,7 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 		SkipSlot:         n.Agent.Requests.SkipSlot,
 		RepairDrift:      n.Agent.Requests.ForceDriftRepair,
 		Status: func(ctx context.Context) (any, error) {
-			now, err := ReadStatus(ctx, c, n.Report)
+			now, err := readStatusWith(ctx, c, n.Report, n.Agent.Store.UnsavedLastSync())
 			now.AgentRunning = true
 			return now, err
 		},
@@ -81,9 +82,10 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 	})
 	if err != nil {
 		log.WithError(err).Warn("failed to listen on the socket; commands cannot reach this agent, but perch hold and perch release still work")
+		n.options.Faults.Record(socketFault, err)
 		return waitForShutdown
 	}
-	servers.Go(func() { logServeError(log, socket.Serve(ctx)) })
+	servers.Go(func() { n.options.Faults.Record(socketFault, logServeError(log, socket.Serve(ctx))) })
 	return waitForShutdown
 }
 
@@ -96,9 +98,10 @@ func serveWebhook(ctx context.Context, c webhook.Config, o webhook.Options) {
 	var loggedError string
 	for {
 		server, err := webhook.Listen(c, o)
+		o.Faults.Record(webhookFault, err)
 		if err == nil {
 			o.Log.WithField("webhook", server.Addr().String()).Info("serving the webhook")
-			logServeError(o.Log, server.Serve(ctx))
+			o.Faults.Record(webhookFault, logServeError(o.Log, server.Serve(ctx)))
 			return
 		}
 		if err.Error() != loggedError {
@@ -111,8 +114,9 @@ func serveWebhook(ctx context.Context, c webhook.Config, o webhook.Options) {
 	}
 }
 
-func logServeError(log logrus.FieldLogger, err error) {
+func logServeError(log logrus.FieldLogger, err error) error {
 	if err != nil {
 		log.WithError(err).Error("server failed; it is unavailable until the agent restarts")
 	}
+	return err
 }

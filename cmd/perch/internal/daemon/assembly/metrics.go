@@ -4,33 +4,34 @@ import (
 	"context"
 	"sync"
 
-	"github.com/sirupsen/logrus"
-
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/monitor"
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
-// serveMetrics serves metrics on a port and writes them to a text file, as configured. Errors are logged and do not
+// serveMetrics serves metrics on a port and writes them to a text file, as configured. Errors are warnings and do not
 // stop the agent. The returned function triggers an update of the text file.
-func serveMetrics(ctx context.Context, c monitor.Config, stateDir string, m *metrics.Metrics, log logrus.FieldLogger, servers *sync.WaitGroup) func() {
+func (n *Node) serveMetrics(ctx context.Context, m *metrics.Metrics, servers *sync.WaitGroup) func() {
+	c, log, faults := n.config.Metrics, n.options.Log, n.options.Faults
 	if c.Listen != "" {
 		server, err := monitor.Listen(c, m.Handler(), m.ReadinessHandler())
 		if err != nil {
 			log.WithError(err).Error("failed to listen on metrics.listen; metrics are not served there until perch restarts")
+			faults.Record(metricsFault, err)
 		} else {
 			log.WithField("metrics", server.Addr().String()).Info("serving metrics")
-			servers.Go(func() { logServeError(log, server.Serve(ctx)) })
+			servers.Go(func() { faults.Record(metricsFault, logServeError(log, server.Serve(ctx))) })
 		}
 	}
-	if err := monitor.MoveTextfile(stateDir, c.Textfile); err != nil {
+	if err := monitor.MoveTextfile(n.config.State.Dir, c.Textfile); err != nil {
 		log.WithError(err).Error("the previous metrics.textfile may still exist; remove it, because node_exporter keeps reading it")
+		faults.Record(oldTextfileFault, err)
 	}
 	if c.Textfile == "" {
 		return func() {}
 	}
 	changed := make(chan struct{}, 1)
-	file := &monitor.Textfile{Path: c.Textfile, Write: m.WriteText, Log: log}
+	file := &monitor.Textfile{Path: c.Textfile, Write: m.WriteText, Log: log, Faults: faults}
 	servers.Go(func() { file.Run(ctx, changed) })
 	return func() { wait.Wake(changed) }
 }

@@ -40,6 +40,7 @@ func (n *Node) startNotifier(ctx context.Context, initial status.Node, onResult 
 		Dir:       c.State.Dir,
 		Log:       n.options.Log,
 		OnResult:  onResult,
+		Faults:    n.options.Faults,
 		Transport: n.options.Dependencies.NotificationTransport,
 		Limits:    n.options.Limits.Notifications,
 	}

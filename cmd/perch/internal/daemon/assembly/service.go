@@ -17,6 +17,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -34,13 +35,15 @@ type Service struct {
 	ConfigPath string
 	// LoadConfig reads and validates that file, at startup and on each SIGHUP.
 	LoadConfig func() (config.AgentConfiguration, error)
-	// Options is passed to Assemble. The Service sets OnTransfer and OnHeartbeat itself.
+	// Options is passed to Assemble. The Service sets OnTransfer, OnHeartbeat and Faults itself.
 	Options Options
 
 	syncRequests   chan struct{}
 	reloadRequests chan os.Signal
 	metrics        *metrics.Metrics
 	watchdog       *watchdog
+	// configErr explains why the file at ConfigPath is not in use. It outlasts the agent, unlike the other faults.
+	configErr error
 }
 
 // Run runs the daemon until the context is canceled. It returns the errors of LoadConfig and Assemble unchanged.
@@ -79,6 +82,7 @@ func (s *Service) runAgents(ctx context.Context, c config.AgentConfiguration) er
 			continue
 		case err != nil && canRestorePrevious:
 			log.WithError(err).Error("failed to start with the new agent configuration; keeping the previous one")
+			s.configErr = err
 			c = *previous
 			previous = nil
 			continue
@@ -113,6 +117,8 @@ func (s *Service) runAgent(ctx context.Context, c config.AgentConfiguration) (ne
 	for _, problem := range config.CheckDirectories(c, config.CheckWritable) {
 		log.WithField(logrus.ErrorKey, problem.String()).Error("a directory in the agent configuration is not writable")
 	}
+	s.Options.Faults = &faults.Set{}
+	s.Options.Faults.Record(configFault, s.configErr)
 	options := s.Options
 	options.OnTransfer = s.metrics.RecordTransfer
 	options.OnHeartbeat = func(within time.Duration) {
@@ -171,7 +177,10 @@ func (s *Service) waitForReload(ctx context.Context, c config.AgentConfiguration
 func (s *Service) reloadConfig() *config.AgentConfiguration {
 	notifySystemd(fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, readMonotonicClock().Microseconds()))
 	next, err := s.LoadConfig()
+	s.configErr = err
+	s.Options.Faults.Record(configFault, nil) // The operator must see the error of this attempt.
 	if err != nil {
+		s.Options.Faults.Record(configFault, err)
 		s.Options.Log.WithError(err).Error("failed to reload the agent configuration; keeping the previous one")
 		notifySystemd(daemon.SdNotifyReady)
 		return nil
@@ -192,6 +201,7 @@ func (s *Service) reloadKubeletSettings(c *config.AgentConfiguration) *config.Ag
 	}
 	hadKubelet := c.Kubelet.Kubeconfig != nil
 	c.RunningKubelet = next.RunningKubelet
+	s.Options.Faults.Record(kubeletSettingsFault, err)
 	switch {
 	case err != nil:
 		s.Options.Log.WithError(err).Error("the kubelet restarted with unusable settings; keeping the previous ones")

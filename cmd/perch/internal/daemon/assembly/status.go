@@ -8,12 +8,18 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
 // ReadStatus combines the stored state with the current health and certificates of the node's Pods.
 func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.Reporter) (status.Node, error) {
-	now, err := status.Read(c.State.Dir, c.HoldFile)
+	return readStatusWith(ctx, c, report, nil)
+}
+
+// readStatusWith prefers the record that a running agent has failed to save, unless that is nil.
+func readStatusWith(ctx context.Context, c config.AgentConfiguration, report status.Reporter, unsaved *state.LastSync) (status.Node, error) {
+	now, err := status.ReadWith(c.State.Dir, c.HoldFile, unsaved)
 	now.SetName(c.Node.Name)
 	if err == nil {
 		pods := now.ObservePods(ctx, c.Kubelet.StaticPodPath, report)

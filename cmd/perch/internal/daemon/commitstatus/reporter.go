@@ -1,6 +1,7 @@
 package commitstatus
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/status"
@@ -45,6 +47,8 @@ type Options struct {
 	Log     logrus.FieldLogger
 	// OnResult is called with notify.Delivered, Retried or Dropped.
 	OnResult func(result string)
+	// Faults learns of the targets that receive nothing. It may be nil.
+	Faults *faults.Set
 	// Transport overrides the HTTP transport to the Git host if it is not nil.
 	Transport http.RoundTripper
 }
@@ -57,6 +61,7 @@ type Reporter struct {
 	tracker   tracker
 	publisher Publisher
 	wake      chan struct{}
+	fault     faults.Fault
 
 	// lastStatus is the status of the newest commit, which it has had since changedAt.
 	lastStatus Status
@@ -66,6 +71,8 @@ type Reporter struct {
 	retryAt     time.Time
 	// isFailing and hasSaveFailed keep a lasting error from being logged repeatedly.
 	isFailing, hasSaveFailed bool
+	// rejection is the error with which the host has refused the last status of the newest commit, or nil.
+	rejection error
 }
 
 // NewReporters returns a Reporter for each of the valid targets that receive commit statuses. It removes the state of
@@ -76,6 +83,7 @@ func NewReporters(targets []notify.Config, o Options) []*Reporter {
 	for i, target := range targets {
 		if target.IsCommitStatus() {
 			r := newReporter(target, o, o.Log.WithField("notification", i))
+			r.fault = notify.NewDeliveryFault(i)
 			reporters = append(reporters, r)
 			obsolete = slices.DeleteFunc(obsolete, func(path string) bool { return path == r.tracker.path })
 		}
@@ -161,6 +169,7 @@ func (r *Reporter) runPass(ctx context.Context) time.Duration {
 	}
 	defer r.saveState()
 	delay, err := r.updateStatuses(ctx)
+	r.recordFault(cmp.Or(err, r.rejection))
 	switch {
 	case err == nil && r.isFailing:
 		r.log.Info("commit statuses are posted again")
@@ -177,6 +186,14 @@ func (r *Reporter) runPass(ctx context.Context) time.Duration {
 	}
 	r.isFailing = err != nil
 	return delay
+}
+
+func (r *Reporter) recordFault(err error) {
+	fault := r.fault
+	if IsPermanent(err) {
+		fault.Delay = 0
+	}
+	r.options.Faults.Record(fault, err)
 }
 
 func (r *Reporter) saveState() {

@@ -137,6 +137,9 @@ func (o observation) isBeingApplied(commit string) bool {
 // because the commit may be retried.
 func (r *Reporter) publishStatus(ctx context.Context, commit string, status Status, isNewest bool) (isDeferred bool, err error) {
 	isDeferred, err = r.publisher.Publish(ctx, commit, status, isNewest)
+	if isNewest && (err == nil || isRejected(err)) {
+		r.rejection = err
+	}
 	// A commit that was removed by a force push must not hold up the others.
 	isGone := !isNewest && asResponseError(err).isMissing
 	if isRejected(err) || isGone {

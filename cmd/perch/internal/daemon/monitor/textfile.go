@@ -12,6 +12,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
@@ -19,12 +20,15 @@ import (
 // scrape interval, so the file's age (node_textfile_mtime_seconds) indicates whether the agent is running.
 const writeInterval = 15 * time.Second
 
+var textfileFault = faults.Fault{Summary: "the agent cannot write metrics.textfile, so its alerts are outdated", Fix: "run `perch config check`"}
+
 // Textfile keeps a node_exporter metrics file up to date.
 type Textfile struct {
 	Path string
 	// Write writes the current metrics.
-	Write func(io.Writer) error
-	Log   logrus.FieldLogger
+	Write  func(io.Writer) error
+	Log    logrus.FieldLogger
+	Faults *faults.Set
 
 	// lastError is the most recently logged error. It is empty while writes succeed.
 	lastError string
@@ -34,7 +38,9 @@ type Textfile struct {
 // place on exit because the file holds the node's last known state, and removing it would resolve the node's alerts.
 func (t *Textfile) Run(ctx context.Context, changed <-chan struct{}) {
 	for {
-		t.logResult(t.replaceFile())
+		err := t.replaceFile()
+		t.logResult(err)
+		t.Faults.Record(textfileFault, err)
 		if !wait.SleepOrWake(ctx, writeInterval, changed) {
 			return
 		}

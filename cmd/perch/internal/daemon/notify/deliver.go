@@ -31,6 +31,11 @@ func (n *Notifier) runDeliveryLoop(ctx, sendCtx context.Context, t *target) {
 			continue
 		}
 		result := t.sendEvent(sendCtx, n.options, e)
+		fault := t.fault
+		if result.isRejected {
+			fault.Delay = 0
+		}
+		n.options.Faults.Record(fault, result.err)
 		log := t.log.WithField("event", e.Kind)
 		switch {
 		case result.err == nil:

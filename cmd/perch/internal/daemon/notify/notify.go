@@ -8,6 +8,7 @@ package notify
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/wait"
 )
 
@@ -48,6 +50,8 @@ type Options struct {
 	Log logrus.FieldLogger
 	// OnResult is called with the result of each attempt: Delivered, Retried or Dropped.
 	OnResult func(result string)
+	// Faults learns of the targets that receive nothing. It may be nil.
+	Faults *faults.Set
 	// Transport overrides the HTTP transport if it is not nil.
 	Transport http.RoundTripper
 	Limits    Limits
@@ -69,8 +73,18 @@ type target struct {
 	Config
 	queue []Event
 	// wake is signaled when an event is queued.
-	wake chan struct{}
-	log  logrus.FieldLogger
+	wake  chan struct{}
+	log   logrus.FieldLogger
+	fault faults.Fault
+}
+
+// NewDeliveryFault returns the fault of a target. It names the target's index, because its URL may be a secret.
+func NewDeliveryFault(index int) faults.Fault {
+	return faults.Fault{
+		Summary: fmt.Sprintf("the agent cannot deliver to notifications[%d]", index),
+		Fix:     "repair the receiver or its entry in the agent configuration, and run `systemctl reload perch`",
+		Delay:   faults.OutageDelay,
+	}
 }
 
 // New returns a Notifier that resumes from the state file in o.Dir. If the file cannot be read, New logs a warning and
@@ -87,11 +101,12 @@ func New(targets []Config, o Options) *Notifier {
 		if c.IsCommitStatus() {
 			continue
 		}
-		t := &target{Config: c, wake: make(chan struct{}, 1), log: o.Log.WithField("notification", i)}
+		t := &target{Config: c, wake: make(chan struct{}, 1), log: o.Log.WithField("notification", i), fault: NewDeliveryFault(i)}
 		t.queue = slices.Clone(pending[c.TargetID()])
 		t.queue = t.queue[max(0, len(t.queue)-cmp.Or(o.Limits.QueuedEvents, maxQueuedEvents)):]
 		if _, err := c.newRequest(context.Background(), o.Node, o.Version, Event{}); err != nil {
 			t.log.WithError(err).Warn("notification target is misconfigured")
+			o.Faults.Record(t.fault.After(0), err)
 		}
 		n.targets = append(n.targets, t)
 		delete(pending, c.TargetID())

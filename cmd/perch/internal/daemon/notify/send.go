@@ -27,6 +27,8 @@ type deliveryResult struct {
 	err error
 	// permanent is true if retrying the same body would fail again.
 	permanent bool
+	// isRejected is true if the receiver works, but accepts no event from this node.
+	isRejected bool
 	// retryAfter is the delay that the server requested.
 	retryAfter time.Duration
 }
@@ -55,6 +57,8 @@ func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResul
 	}
 	_ = response.Body.Close() // The connection is not reused, so the body need not be drained.
 	result := classifyResponse(response)
+	isBusy := response.StatusCode == http.StatusRequestTimeout || response.StatusCode == http.StatusTooManyRequests
+	result.isRejected = result.err != nil && response.StatusCode < http.StatusInternalServerError && !isBusy
 	if slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone}, response.StatusCode) {
 		result.err = secretfile.WithWhitespaceHint(result.err, c.SecretFile)
 		result.err = secretfile.WithRotationHint(result.err, c.URLFile, c.SecretFile, c.BearerTokenFile)

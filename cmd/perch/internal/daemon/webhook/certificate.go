@@ -10,6 +10,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -20,6 +21,7 @@ const maxCertificateBytes = 256 << 10
 type keyPairLoader struct {
 	certificateFile, keyFile string
 	log                      logrus.FieldLogger
+	faults                   *faults.Set
 
 	mutex sync.Mutex
 	// lastValid is served while the two files do not match during a rotation, so that no push event is lost.
@@ -42,6 +44,7 @@ func (p *keyPairLoader) getCertificate(*tls.ClientHelloInfo) (*tls.Certificate, 
 		p.log.WithError(err).Warn("failed to reload the webhook certificate; using the previous one")
 		p.warned = true
 	}
+	p.faults.Record(certificateFault, err)
 	return p.lastValid, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
 
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/httpserver"
 )
 
@@ -27,6 +28,12 @@ const (
 	readTimeout  = 30 * time.Second
 )
 
+// The files are read only for a request, so without a reload, these faults last until the next one.
+var (
+	secretFault      = faults.Fault{Summary: "the webhook rejects every push", Fix: "repair webhook.secretFile, and run `systemctl reload perch`"}
+	certificateFault = faults.Fault{Summary: "the webhook serves its previous certificate", Fix: "repair its files, and run `systemctl reload perch`"}
+)
+
 // Options configures the webhook listener.
 type Options struct {
 	// ReadSecret is called on every request, so that rotating the secret does not require a restart.
@@ -37,6 +44,8 @@ type Options struct {
 	// otherwise.
 	OnResult func(string)
 	Log      logrus.FieldLogger
+	// Faults learns of a secret or a certificate that has become unreadable. It may be nil.
+	Faults *faults.Set
 
 	// secretFile is the configured file name, which is used in error messages.
 	secretFile string
@@ -53,7 +62,7 @@ func Listen(c Config, o Options) (*httpserver.Listener, error) {
 	}
 	var tlsConfig *tls.Config
 	if c.CertificateFile != "" {
-		loader := &keyPairLoader{certificateFile: c.CertificateFile, keyFile: c.KeyFile, log: o.Log}
+		loader := &keyPairLoader{certificateFile: c.CertificateFile, keyFile: c.KeyFile, log: o.Log, faults: o.Faults}
 		if _, err := loader.getCertificate(nil); err != nil {
 			return nil, fmt.Errorf("webhook: %w", err)
 		}
@@ -68,6 +77,12 @@ func Listen(c Config, o Options) (*httpserver.Listener, error) {
 		return nil, fmt.Errorf("webhook: %w", err)
 	}
 	o.secretFile = c.SecretFile
+	read := o.ReadSecret
+	o.ReadSecret = func() ([]byte, error) {
+		secret, err := read()
+		o.Faults.Record(secretFault, err)
+		return secret, err
+	}
 	return newListener(socket, tlsConfig, c.Provider, o), nil
 }
 

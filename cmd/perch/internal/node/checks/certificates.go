@@ -30,26 +30,14 @@ func checkCertificates(ctx context.Context, n *Node) Result {
 		case c.Problem != "":
 			problems = append(problems, warn("failed to read "+name+": "+c.Problem, "repair the file, so that perch can monitor its expiration"))
 		case now.After(c.NotAfter):
-			problems = append(problems, fail(name+" expired on "+formatDate(c.NotAfter), suggestRenewal(c)))
+			problems = append(problems, fail(name+" expired on "+formatDate(c.NotAfter), c.Advise(now)))
+		case c.IsPremature(now):
+			problems = append(problems, warn(name+" is not valid before "+c.NotBefore.UTC().Format(time.RFC3339)+", which this node's clock has not reached", c.Advise(now)))
 		case now.After(c.RenewBy):
-			problems = append(problems, warn(name+" expires on "+formatDate(c.NotAfter), suggestRenewal(c)))
+			problems = append(problems, warn(name+" expires on "+formatDate(c.NotAfter), c.Advise(now)))
 		case c.NotAfter.Before(first.NotAfter):
 			first = c
 		}
 	}
 	return combine(problems, pass("the next one expires on %s: %s", formatDate(first.NotAfter), first.File))
-}
-
-func suggestRenewal(c certificates.Certificate) string {
-	switch {
-	case c.NeedsRestart:
-		return "the file has been replaced since the Pod started; run `perch restart --pod " + c.UsedBy + "`"
-	case c.UsedBy == "kubelet":
-		return "find out why the kubelet has not rotated its certificate: `journalctl -u kubelet`"
-	case c.UsedBy == "perch":
-		return "replace the agent's kubeconfig, or switch to the kubelet's credential"
-	case c.IsCA:
-		return "rotate the CA manually, because kubeadm does not renew it"
-	}
-	return "run `perch renew-certificates --force`, or the tool that issued the certificate, then `perch restart`"
 }

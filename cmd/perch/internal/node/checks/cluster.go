@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
+	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -77,6 +78,9 @@ func checkCredential(_ context.Context, n *Node) Result {
 	case credential.NotAfter.IsZero():
 		return warn(credential.File+" contains no certificate, so perch cannot determine when the credential expires", fix)
 	case time.Now().After(credential.NotAfter):
+		if usesKubelet {
+			fix = certificates.ExpiredKubeletAdvice
+		}
 		return fail(fmt.Sprintf("%s expired on %s", credential.File, formatDate(credential.NotAfter)), fix)
 	case !credential.IsRotated:
 		return warn(fmt.Sprintf("%s is not rotated automatically, and expires on %s", credential.File, formatDate(credential.NotAfter)), fix)

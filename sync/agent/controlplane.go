@@ -1,0 +1,61 @@
+package agent
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// describeControlPlane summarizes what the observers have last seen. It returns nil on a worker, which must not write to the
+// cluster while it is idle.
+func (a *Agent) describeControlPlane(installed render.Manifests) *status.ControlPlane {
+	summary := &status.ControlPlane{Certificate: a.certificates.nextExpiry}
+	isControlPlane := false
+	for _, manifest := range installed {
+		pod := status.StaticPod{Name: manifest.Name, Health: a.pods.describeHealth(manifest)}
+		if components := controlplane.Detect(manifest.Pod); len(components) > 0 {
+			isControlPlane = true
+			pod.Version = controlplane.ImageTag(components[0].Container.Image)
+		} else if containers := manifest.Pod.Spec.Containers; len(containers) > 0 {
+			pod.Version = controlplane.ImageTag(containers[0].Image)
+		}
+		summary.Pods = append(summary.Pods, pod)
+	}
+	if !isControlPlane {
+		return nil
+	}
+	if member := a.data.Etcd; member != nil {
+		summary.Etcd = &status.EtcdMember{Name: member.Name}
+		if member.QuotaBytes > 0 {
+			summary.Etcd.QuotaPercent = (100*member.SizeBytes + member.QuotaBytes - 1) / member.QuotaBytes
+		}
+	}
+	return summary
+}
+
+// describeHealth returns the health of a Pod in its last observation.
+func (p *podWatch) describeHealth(manifest render.Manifest) status.Health {
+	switch history := p.tracker.histories[manifest.File]; {
+	case history == nil, history.last.Manifest.Digest != manifest.Digest:
+		return status.Unknown
+	case history.last.Problem != "", p.hasFailed(p.store.LastSync().Pods.Failing, manifest):
+		return status.Unhealthy
+	case !history.hasBeenReady:
+		return status.Unknown
+	default:
+		return status.Healthy
+	}
+}
+
+// checkControlPlane schedules a report if the summary has changed since the last one. The next sync may be a day away.
+func (f *fleetLink) checkControlPlane(context.Context) {
+	if f.reportedControlPlane == nil || !f.nextReport.IsZero() {
+		return
+	}
+	if scan, err := f.dir.Scan(); err == nil && !reflect.DeepEqual(f.describeControlPlane(scan.Pods()), f.reportedControlPlane) {
+		f.nextReport = now()
+	}
+}

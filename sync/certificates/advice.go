@@ -1,0 +1,35 @@
+package certificates
+
+import "time"
+
+// ExpiredKubeletAdvice is for a kubelet whose certificate has expired. The kubelet requests its next certificate with the present
+// one (k8s.io/kubernetes/pkg/kubelet/certificate/bootstrap, LoadClientConfig), so it cannot recover by itself.
+const ExpiredKubeletAdvice = "give the kubelet a new kubeconfig, because it cannot rotate an expired certificate, and no renewal covers it; see " +
+	"https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/troubleshooting-kubeadm/#kubelet-client-cert"
+
+// IsPremature reports whether a certificate is not valid yet, which means that a clock is or was wrong.
+func (c Certificate) IsPremature(now time.Time) bool { return now.Before(c.NotBefore) }
+
+// Advise returns what to do about a certificate that is due for renewal, has expired, or is not valid yet.
+func (c Certificate) Advise(now time.Time) string {
+	if c.IsPremature(now) {
+		return "check this node's clock with `timedatectl`; if it is right, a clock that was ahead has issued the certificate, so " + c.adviseOnRenewal(now)
+	}
+	return c.adviseOnRenewal(now)
+}
+
+func (c Certificate) adviseOnRenewal(now time.Time) string {
+	switch {
+	case c.NeedsRestart && !c.IsPremature(now):
+		return "the file has been replaced since the Pod started; run `perch restart --pod " + c.UsedBy + "`"
+	case c.UsedBy == "kubelet" && now.After(c.NotAfter):
+		return ExpiredKubeletAdvice
+	case c.UsedBy == "kubelet":
+		return "find out why the kubelet has not rotated its certificate: `journalctl -u kubelet`"
+	case c.UsedBy == "perch":
+		return "replace the agent's kubeconfig, or switch to the kubelet's credential"
+	case c.IsCA:
+		return "rotate the CA manually, because kubeadm does not renew it"
+	}
+	return "run `perch renew-certificates --force`, or the tool that issued the certificate, then `perch restart`"
+}
