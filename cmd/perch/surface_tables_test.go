@@ -143,6 +143,7 @@ var taken = map[string]any{
 	"perch/health":              unexported("sync/fleet.podHealth"),
 	"perch/history":             []fleet.Change{},
 	"perch/kubernetes":          guard.Kubernetes{},
+	"perch/overview":            fleet.Overview{},
 	"perch/paused":              rule.OperatorAction{},
 	"perch/place":               fleet.Place{},
 	"perch/refused":             []fleet.Refusal{},

@@ -105,5 +105,5 @@ func TestClients_DuringRollback(t *testing.T) {
 	if len(result.Failed) > 0 {
 		t.Errorf("%d requests failed, want none", len(result.Failed))
 	}
-	w.checkFleetPage(ctx, "1 rolled back", "kube-apiserver")
+	w.checkFleetPage(w.openFleetPage(ctx), "1 rolled back", "kube-apiserver")
 }

@@ -44,6 +44,7 @@ func fleetShards() []Shard {
 		inUseShard("fleet-admission", admission+"/a_proxy_is_rolled_back", admission),
 		inUseShard("fleet-webhook-outage", outage+"/the_backend_is_down", outage),
 		shard("fleet-repair", "TestRepair_SurvivesOnThreeNodes/the_API_servers_stop", "TestRepair_SurvivesOnThreeNodes"),
+		shard("fleet-verdict", "TestVerdict_OnThreeNodes/a_new_cluster_is_well", "TestVerdict_OnThreeNodes"),
 		shard("fleet-single", "TestSingleNode_ChangesItsAddress", "TestSingleNode_ChangesItsAddress", "TestSingleNode_RestoresABackupWithARetiredKey"),
 		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges/dangerous_changes_are_refused", "TestEtcdData_SurvivesOneLineChanges"),
 		shard("fleet-keys", "TestKeyRotation_OnThreeNodes/encryption_is_not_enabled_in_one_commit", "TestKeyRotation_OnThreeNodes"),

@@ -178,6 +178,7 @@ func TestAPageOfAFleet(t *testing.T) {
 		b.sees(t, "no pause any more", `document.querySelectorAll('.notice.paused').length === 0`)
 		s.KillAPIServer()
 		b.sees(t, "that the picture is old", `document.getElementById('freshness').dataset.state === 'stale' && document.querySelector('.notice.stale').innerText.includes('since')`)
+		b.sees(t, "no outdated verdict", says("#verdict h2", "Unknown"))
 		if cells := read[int](t, b, `document.querySelectorAll('.cell').length`); cells != 9 {
 			t.Errorf("%d cells are left of the last picture", cells)
 		}

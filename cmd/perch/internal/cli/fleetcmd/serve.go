@@ -18,8 +18,8 @@ func newServeCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 		Use:   "serve",
 		Short: "Serve a read-only fleet dashboard on localhost",
 		Long: `Serve a live view of "perch fleet status" on a loopback address. The page shows the
-groups in rollout order, the commit, wait reason and history of each node, rollout
-slots, pauses, rolled-back commits, and API server outages.
+verdict, the Pods, etcd member, backups and certificates of each control-plane node,
+the progress of a rollout, the history of each node, and API server outages.
 
 The page is read-only and loads no external resources. There is no authentication:
 every user on this machine can read it, but it is not reachable from other machines.

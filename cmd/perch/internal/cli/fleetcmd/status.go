@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,8 +36,10 @@ func newStatusCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 	var watch bool
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "status",
-		Short: "Show the progress of the rollout",
-		Long: `Show the nodes of the fleet by group, in rollout order:
+		Short: "Show whether the fleet is well, and the progress of a rollout",
+		Long: `Show a verdict (well, changing, or needs attention) with its worst reason and the
+next command. The verdict does not affect the exit code. The nodes follow by group,
+in rollout order:
 
   TARGET   the latest commit that the node has fetched
   RUNNING  the commit that the node is running
@@ -123,18 +126,18 @@ func renderFrame(ctx context.Context, o *cli.Options, c fleet.Config, out io.Wri
 	return terminal.TruncateToScreen(frame.String(), width, height, "perch fleet status"), err
 }
 
-// printText prints the rollout progress, pauses, blocked commits, problems, nodes and wait reasons.
+// printText prints the verdict, the rollout progress, pauses, blocked commits, problems, nodes and wait reasons.
 func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) error {
 	w := terminal.NewFieldWriter(out, width, "perch fleet status -o json")
 	printField := func(label, value string, color terminal.ColorFunc) {
 		w.PrintColoredField(label, sanitize.Message(value, maxMessageBytes), color)
 	}
-	summaryColor := colors.Yellow
-	if s.Done && len(s.Problems) == 0 {
-		summaryColor = colors.Green
-	}
+	s.printVerdict(printField, colors)
 	printField("Cluster", s.Cluster.String(), terminal.NoColor)
-	printField("Fleet", s.Summary, summaryColor)
+	printField("Fleet", s.Summary, terminal.NoColor)
+	for _, commit := range s.listOlderCommits() {
+		printField("Older", s.DescribeCommit(commit), terminal.NoColor)
+	}
 	if s.Kubernetes != nil {
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
 	}
@@ -168,7 +171,7 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		}
 	}
 	for _, c := range s.Blocked {
-		text := fmt.Sprintf("commit %s by node %s %s ago: %s", sanitize.ShortHash(c.Commit), c.Node, s.formatAge(c.Time), c.Reason)
+		text := fmt.Sprintf("%s by node %s %s ago: %s", s.DescribeCommit(c.Commit), c.Node, s.formatAge(c.Time), c.Reason)
 		color := colors.Red
 		if !c.Until.IsZero() {
 			text += " (the node will retry automatically)"
@@ -184,7 +187,9 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		printField(label, text, color)
 	}
 	for _, problem := range s.Problems {
-		printField("Problem", problem, colors.Red)
+		if problem != s.Verdict.Reason {
+			printField("Problem", problem, colors.Red)
+		}
 	}
 	if s.Nodes == 0 {
 		return w.Err
@@ -196,6 +201,46 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		label = ""
 	}
 	return w.Err
+}
+
+func (s Status) printVerdict(printField func(label, value string, color terminal.ColorFunc), colors terminal.Colorizer) {
+	v := s.Verdict
+	switch v.State {
+	case fleetview.VerdictWell:
+		printField("Verdict", "Well: "+v.Reason, colors.Green)
+		return
+	case fleetview.VerdictChanging:
+		printField("Verdict", "Changing: "+v.Reason, colors.Yellow)
+	default:
+		printField("Verdict", "Needs attention: "+v.Reason, colors.Red)
+	}
+	next := "run `" + v.Command + "`"
+	if v.Node != "" {
+		next += " on " + v.Node
+	}
+	printField("Next", next, terminal.NoColor)
+}
+
+// listOlderCommits returns the first few commits that nodes still run, and whose subjects are known.
+func (s Status) listOlderCommits() (commits []string) {
+	const maxCommits = 3
+	for _, g := range s.Groups {
+		for _, n := range g.Nodes {
+			isOlder := n.Running != s.Commit && s.Subjects[sanitize.ShortHash(n.Running)] != ""
+			if isOlder && len(commits) < maxCommits && !slices.Contains(commits, n.Running) {
+				commits = append(commits, n.Running)
+			}
+		}
+	}
+	return commits
+}
+
+// describeWait returns the WAITING column. For the sake of released agents, a node publishes a failed fetch like a refused commit.
+func describeWait(n fleetview.Node) string {
+	if n.CannotFetch() && n.WaitingFor == lifecycle.WaitingForFix {
+		return "git"
+	}
+	return cli.DisplayName(n.WaitingFor)
 }
 
 // listWarnings returns each warning after the nodes that have it. Both are limited, so that a large fleet's nodes stay in view.
@@ -245,7 +290,7 @@ func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorize
 				formatCell(cli.DisplayName(n.Outcome)),
 				s.formatAge(n.Since),
 				slot,
-				formatCell(cli.DisplayName(n.WaitingFor)),
+				formatCell(describeWait(n)),
 				formatCell(n.AgentVersion),
 			})
 		}

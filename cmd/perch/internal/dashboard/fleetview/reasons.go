@@ -18,6 +18,8 @@ func (v *view) explainWait(m fleet.Member) string {
 	hasErrorMessage := m.Message != "" && m.Outcome != lifecycle.Confirmed
 	hasTargetCommit := m.DesiredCommit != "" && m.DesiredCommit == v.commit
 	switch {
+	case m.WaitingFor == lifecycle.WaitingForFix && !m.Overview.FetchFailingSince.IsZero():
+		return "the agent cannot fetch from Git; run `perch status` on the node for details"
 	case m.WaitingFor == lifecycle.WaitingForFix && hasErrorMessage && !hasTargetCommit:
 		return "cannot apply the latest commit it has fetched: " + m.Message
 	case m.DesiredCommit == "":

@@ -1,9 +1,6 @@
 package fleetview
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -42,12 +39,7 @@ func (v *view) describeRefusals() []string {
 		nodesByReason[m.Message] = append(nodesByReason[m.Message], m.Name)
 	}
 	for i, reason := range reasons {
-		names := nodesByReason[reason]
-		subject := pluralize(len(names), "node") + " " + strings.Join(names[:min(len(names), maxListedNodes)], ", ")
-		if omitted := len(names) - maxListedNodes; omitted > 0 {
-			subject += fmt.Sprintf(" and %d more", omitted)
-		}
-		reasons[i] = subject + " cannot apply the latest commit: " + reason
+		reasons[i] = formatNodes(nodesByReason[reason]) + " cannot apply the latest commit: " + reason
 	}
 	return reasons
 }

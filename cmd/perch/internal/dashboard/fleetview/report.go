@@ -26,6 +26,7 @@ func NewReport(f fleet.Fleet) Report {
 		r.Running += g.Running
 		r.Groups = append(r.Groups, g)
 	}
+	r.Subjects = mergeSubjects(f.Members)
 	r.Kubernetes = findNewestKubernetes(f.Members)
 	r.Kubelets = groupKubelets(f.Kubelets, r.Kubernetes)
 	r.Warnings = mergeWarnings(f.Members)
@@ -37,6 +38,7 @@ func NewReport(f fleet.Fleet) Report {
 	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing) && !slices.ContainsFunc(v.Members, v.hasRegression)
 	r.Problems = v.listProblems(r)
 	r.Summary = v.summarize(r)
+	r.Verdict = v.decideVerdict(r)
 	return r
 }
 
@@ -105,6 +107,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 	if !v.isUpdated(m) && !hasAcquiredSlot {
 		n.Reason = v.explainWait(m)
 	}
+	n.addOverview(m)
 	n.State = v.computeState(n, isRefusing(m))
 	return n
 }

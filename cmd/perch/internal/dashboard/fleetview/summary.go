@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -28,12 +27,15 @@ func (v *view) summarize(r Report) string {
 	case r.Commit == "":
 		return fmt.Sprintf("no commit fetched yet on %s", formatCount(r.Nodes, "node"))
 	}
-	parts := []string{fmt.Sprintf("commit %s: %d of %s updated", sanitize.ShortHash(r.Commit), r.Running, formatCount(r.Nodes, "node"))}
+	parts := []string{fmt.Sprintf("%s: %d of %s updated", r.DescribeCommit(r.Commit), r.Running, formatCount(r.Nodes, "node"))}
 	if r.Newest != "" {
-		parts = append(parts, "commit "+sanitize.ShortHash(r.Newest)+" follows after a barrier")
+		parts = append(parts, r.DescribeCommit(r.Newest)+" follows after a barrier")
 	}
 	if refusals != "" {
 		parts = append(parts, refusals)
+	}
+	if names := newJudge(r).selectNames(Node.CannotFetch); len(names) > 0 {
+		parts = append(parts, formatCount(len(names), "node")+" cannot fetch from Git, which may have newer commits")
 	}
 	parts = append(parts, v.describeSlotHolders()...)
 	if r.Paused != nil {
@@ -100,6 +102,12 @@ func (v *view) listProblems(r Report) []string {
 			problems = append(problems, v.listNodeProblems(n)...)
 		}
 	}
+	j := newJudge(r)
+	for _, finding := range []Verdict{j.findStoppedAgents(), j.findHeldNodes()} {
+		if finding.Reason != "" {
+			problems = append(problems, finding.Reason)
+		}
+	}
 	for _, name := range v.Uncoordinated {
 		problems = append(problems, "node "+name+" is a control plane node, but no agent on it has registered for rollout slots")
 	}
@@ -133,6 +141,15 @@ func (v *view) listNodeProblems(n Node) []string {
 		problems = append(problems, "node "+n.Name+" has not fetched any commit yet")
 	}
 	return problems
+}
+
+// formatNodes names the first few nodes, as in "nodes a, b, c and 2 more".
+func formatNodes(names []string) string {
+	text := pluralize(len(names), "node") + " " + strings.Join(names[:min(len(names), maxListedNodes)], ", ")
+	if omitted := len(names) - maxListedNodes; omitted > 0 {
+		text += fmt.Sprintf(" and %d more", omitted)
+	}
+	return text
 }
 
 // formatCount formats a count with its noun, as in "1 node" or "2 nodes".

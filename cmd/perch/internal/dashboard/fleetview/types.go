@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 // Report is a snapshot of a fleet.
@@ -18,6 +19,7 @@ type Report struct {
 	Time time.Time `json:"time"`
 	// Cluster identifies the cluster that was read.
 	Cluster fleet.Identity `json:"cluster,omitzero"`
+	Verdict Verdict        `json:"verdict"`
 	// Summary describes the rollout in one line.
 	Summary string `json:"summary"`
 	// Commit is the newest target commit of any node. If two commits cannot be ordered, the one that more nodes target
@@ -25,6 +27,8 @@ type Report struct {
 	Commit string `json:"commit,omitempty"`
 	// Newest is the newest commit in Git if a barrier separates it from Commit, and otherwise empty.
 	Newest string `json:"newest,omitempty"`
+	// Subjects holds the subjects of the commits in the report, by abbreviated hash, as far as the nodes have published them.
+	Subjects map[string]string `json:"subjects,omitempty"`
 	// Nodes is the number of nodes in all groups.
 	Nodes int `json:"nodes"`
 	// Running is the number of nodes that run Commit.
@@ -131,6 +135,14 @@ type Node struct {
 	Backups *fleet.Backups `json:"backups,omitempty"`
 	// AgentVersion is the version of perch on the node, if the agent has published it.
 	AgentVersion string `json:"agentVersion,omitempty"`
+	// IsAgentStopped is true if the agent has reported its shutdown. One that is killed cannot.
+	IsAgentStopped bool `json:"agentStopped,omitempty"`
+	// IsHeld is true if an operator holds the node or one of its Pods.
+	IsHeld bool `json:"held,omitempty"`
+	// FetchFailingSince is set while the node cannot fetch from its Git server.
+	FetchFailingSince time.Time `json:"fetchFailingSince,omitzero"`
+	// ControlPlane is nil on a worker, and empty if the agent has not published it.
+	ControlPlane *status.ControlPlane `json:"controlPlane,omitempty"`
 	// History lists the node's recent changes, oldest first.
 	History []fleet.Change `json:"history,omitempty"`
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
 // Warning is a warning that one or more nodes have.
@@ -23,7 +24,7 @@ func mergeWarnings(members []fleet.Member) (merged []Warning) {
 		}
 	}
 	for warning, names := range nodes {
-		slices.Sort(names)
+		slices.SortFunc(names, rule.CompareNames)
 		merged = append(merged, Warning{Warning: warning, Nodes: names})
 	}
 	slices.SortFunc(merged, func(a, b Warning) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Message, b.Message)) })

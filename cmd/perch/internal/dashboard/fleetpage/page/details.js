@@ -1,7 +1,8 @@
 // This module renders the side panel with the state, wait reason and history of one node.
 
 import { el, renderIfChanged, renderCommit, renderTime, formatAgeSuffix, formatDuration, isTime } from './dom.js';
-import { classifyNode, describeKubernetes, getDisplayName, getKind } from './model.js';
+import { classifyNode, describeIdleness, describeKubernetes, describeWait, getDisplayName, getKind } from './model.js';
+import { renderControlPlane } from './controlplane.js';
 
 // showNode renders the panel. match is the result of findNode, and is undefined if the node does not exist.
 export function showNode(panel, match, name, onClose) {
@@ -10,7 +11,7 @@ export function showNode(panel, match, name, onClose) {
     return;
   }
   const { group, node } = match;
-  const ages = [node.since, node.runningSince, node.turn?.since].map(formatAgeSuffix);
+  const ages = [node.since, node.runningSince, node.turn?.since, node.backups?.backup, node.backups?.drill].map(formatAgeSuffix);
   renderIfChanged(panel, JSON.stringify([node, group.name, ages]), () => renderDetails(group, node, onClose));
 }
 
@@ -26,7 +27,9 @@ function renderDetails(group, node, onClose) {
   if (node.why) parts.push(el('p', { class: 'message' }, node.why));
   if (node.message && !(node.why || '').includes(node.message)) parts.push(el('p', { class: 'message' }, node.message));
   for (const pod of node.failing || []) parts.push(el('p', { class: 'message' }, `Pod ${pod.pod} is failing: ${pod.reason}`));
-  parts.push(renderFields(group, node), el('h3', {}, 'History'), renderHistory(node.history));
+  parts.push(renderFields(group, node));
+  if (node.controlPlane) parts.push(el('h3', {}, 'Control plane'), ...renderControlPlane(node));
+  parts.push(el('h3', {}, 'History'), renderHistory(node.history));
   return parts;
 }
 
@@ -37,7 +40,8 @@ function renderFields(group, node) {
     ['Target', renderCommit(node.wanted)],
     ['Kubernetes', describeKubernetes(node.kubernetes)],
     ['Outcome', node.outcome && [getDisplayName(node.outcome), formatAgeSuffix(node.since)]],
-    ['Waiting for', getDisplayName(node.waits)],
+    ['Waiting for', describeWait(node)],
+    ['Not following', describeIdleness(node)],
     ['Rollout slot', node.turn && renderSlot(node.turn)],
     ['Ready', node.ready ? 'yes' : 'no'],
     ['Blocked', node.condemned && renderBlock(node)],

@@ -35,7 +35,16 @@ export function renderIfChanged(element, key, render) {
 
 export const abbreviateCommit = (hash) => (hash ? hash.slice(0, 12) : '');
 
-export const renderCommit = (hash) => (hash ? el('code', { title: hash }, abbreviateCommit(hash)) : el('span', { class: 'faint' }, 'none'));
+// subjects holds the subjects of the commits in the last report, by abbreviated hash.
+let subjects = new Map();
+export const setSubjects = (all = {}) => { subjects = new Map(Object.entries(all)); };
+export const getSubject = (hash) => subjects.get(abbreviateCommit(hash));
+
+export function renderCommit(hash) {
+  if (!hash) return el('span', { class: 'faint' }, 'none');
+  const subject = getSubject(hash);
+  return el('span', {}, el('code', { title: hash }, abbreviateCommit(hash)), subject && [' ', el('q', {}, subject)]);
+}
 
 // The page uses the server's clock. clockOffsetMs is how far that clock is ahead of the browser's.
 let clockOffsetMs = 0;

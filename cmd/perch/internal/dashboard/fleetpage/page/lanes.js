@@ -46,10 +46,10 @@ function createLane(name, onSelect) {
 function updateLane(lane, group, report, index, selectedName) {
   const stage = getStage(group, report);
   lane.item.dataset.stage = stage;
-  lane.badge.textContent = { done: '✓', paused: '‖' }[stage] ?? String(index + 1);
+  lane.badge.textContent = { done: '✓', paused: '‖', impaired: '!' }[stage] ?? String(index + 1);
   const soakRemaining = group.soakedAt ? formatDuration((Date.parse(group.soakedAt) - now()) / 1000) : '';
   const slotHolders = group.nodes.filter((n) => n.turn);
-  const key = JSON.stringify([group.running, group.nodes.length, group.maxUnavailable, group.most, group.soak, group.paused, group.pause, stage, soakRemaining,
+  const key = JSON.stringify([countUpToDate(group), group.nodes.length, group.maxUnavailable, group.most, group.soak, group.paused, group.pause, stage, soakRemaining,
     slotHolders.map((n) => [n.name, n.turn.since, formatAge(n.turn.since)])]);
   renderIfChanged(lane.about, key, () => renderGroupSummary(group, stage, soakRemaining, slotHolders));
   lane.cells.classList.toggle('named', group.nodes.length <= maxNamedNodes);
@@ -98,13 +98,15 @@ function flashCell(cell) {
   setTimeout(() => cell.classList.remove('flash'), flashDurationMs);
 }
 
+const countUpToDate = (group) => countNodesByKind([group]).get('done');
+
 function renderGroupSummary(group, stage, soakRemaining, slotHolders) {
   const settings = [`max unavailable ${group.maxUnavailable}`];
   if (String(group.most) !== group.maxUnavailable) settings[0] += ` (${group.most})`;
   if (group.soak) settings.push(`soak ${formatDuration(parseDuration(group.soak))}`);
   const lines = [
     el('h3', {}, group.name, el('span', { class: 'stage' }, stage === 'soaking' ? `soaking, ${soakRemaining} left` : stage)),
-    el('p', { class: 'count' }, el('b', {}, String(group.running)), ` of ${group.nodes.length} up to date`),
+    el('p', { class: 'count' }, el('b', {}, String(countUpToDate(group))), ` of ${group.nodes.length} up to date`),
     el('p', { class: 'faint' }, settings.join(' · ')),
   ];
   if (group.paused) lines.push(el('p', { class: 'why' }, describePause(group.paused)));
@@ -161,7 +163,7 @@ function findVerticalNeighbor(cells, index, step) {
 }
 
 // progressOrder lists the segments of the progress bar, from completed to most urgent.
-const progressOrder = ['done', 'turn', 'waits', 'behind', 'gone', 'refused', 'condemned', 'degraded'];
+const progressOrder = ['done', 'turn', 'waits', 'behind', 'idle', 'gone', 'refused', 'condemned', 'degraded'];
 
 // showSummary renders the headline, the progress bar and the legend.
 export function showSummary(elements, report) {

@@ -8,6 +8,7 @@ export const kinds = [
   { kind: 'condemned', mark: '✕', label: 'rolled back', hint: 'the commit failed on this node' },
   { kind: 'refused', mark: '=', label: 'refused', hint: 'cannot apply the latest commit, and keeps running its previous revision' },
   { kind: 'gone', mark: '⊘', label: 'not ready', hint: 'the Node is not Ready and counts as unavailable' },
+  { kind: 'idle', mark: '‖', label: 'not following Git', hint: 'is held, cannot fetch, or has a stopped agent' },
   { kind: 'turn', mark: '▸', label: 'changing', hint: 'holds a rollout slot' },
   { kind: 'waits', mark: '‥', label: 'waiting', hint: 'has fetched the commit and is waiting to apply it' },
   { kind: 'behind', mark: '', label: 'not fetched', hint: 'has not fetched the commit yet' },
@@ -26,8 +27,19 @@ export function classifyNode(node) {
   if (!node.ready && !outranksReadiness) return 'gone';
   // A refused commit leaves a node as it was, so that kind must not hide a failing Pod.
   if (node.state === 'refused' && node.failing?.length > 0) return 'degraded';
+  if (['done', 'waits', 'behind'].includes(node.state) && describeIdleness(node)) return 'idle';
   return kindsByName.has(node.state) ? node.state : 'waits';
 }
+
+// describeIdleness returns the reason why a node gets no new commit, or '' if there is none.
+export function describeIdleness(node) {
+  if (node.agentStopped) return 'agent stopped';
+  if (node.fetchFailingSince) return 'cannot fetch';
+  return node.held ? 'held' : '';
+}
+
+// describeWait mirrors the WAITING column of `perch fleet status`.
+export const describeWait = (node) => (node.fetchFailingSince && node.waits === 'fix' ? 'git' : getDisplayName(node.waits));
 
 // describeNode returns the text for a cell's tooltip and accessible label.
 export function describeNode(node) {
@@ -71,7 +83,7 @@ export function findNode(report, name) {
 export function getStage(group, report) {
   if (report.paused || group.paused || group.pause) return 'paused';
   if (group.soakedAt) return 'soaking';
-  if (group.done) return 'done';
+  if (group.done) return group.nodes.every((n) => classifyNode(n) === 'done') ? 'done' : 'impaired';
   if (group.nodes.some((n) => ['degraded', 'condemned', 'refused'].includes(n.state))) return 'stopped';
   if (group.running > 0 || group.nodes.some((n) => n.turn)) return 'progressing';
   return 'pending';

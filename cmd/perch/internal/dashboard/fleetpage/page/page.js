@@ -1,8 +1,10 @@
 // This module polls the page's server and renders the result. If a poll fails, the last known state stays visible.
 
-import { el, renderIfChanged, setServerTime, formatTime, abbreviateCommit, isTime } from './dom.js';
+import { el, renderIfChanged, setServerTime, setSubjects, getSubject, formatTime, abbreviateCommit, isTime } from './dom.js';
 import { describePause, findNode } from './model.js';
 import { showLanes, showSummary } from './lanes.js';
+import { showControlPlane } from './controlplane.js';
+import { getVerdictTitle, showCluster, showVerdict, staleVerdict } from './verdict.js';
 import { showNode } from './details.js';
 import { showOutages } from './outages.js';
 
@@ -53,15 +55,20 @@ function normalizeReport(fleet) {
 }
 
 function render() {
+  setSubjects(report?.subjects);
   showFreshness();
   showNotices();
   if (!report) return;
-  for (const id of ['summary', 'rollout', 'gaps']) $(id).hidden = false;
+  for (const id of ['verdict', 'summary', 'rollout', 'gaps']) $(id).hidden = false;
+  const verdict = disconnectedSince || availability.error ? staleVerdict : report.verdict;
+  showVerdict($('verdict'), verdict);
+  showCluster($('cluster'), report.cluster);
+  showControlPlane($('control-plane'), $('cards'), report);
   showSummary(summaryElements, report);
   showLanes($('lanes'), report, selectedName, selectNode);
   showOutages($('charts'), availability, report);
   if (selectedName) showNode($('node'), findNode(report, selectedName), selectedName, closeNodePanel);
-  document.title = `${report.running}/${report.nodes} · perch fleet`;
+  document.title = `${getVerdictTitle(verdict)} · ${report.running}/${report.nodes} · perch fleet`;
 }
 
 const getOutageStart = () => availability?.gaps.findLast((g) => !g.to)?.from;
@@ -121,14 +128,15 @@ function describeWarning({ nodes, message }) {
 // listFleetNotices returns the notices for pauses, blocked commits and problems.
 function listFleetNotices() {
   const notices = [];
-  if (report.paused) notices.push(['paused', 'All groups are', describePause(report.paused)]);
+  if (report.paused) notices.push(['paused', 'All groups:', describePause(report.paused)]);
   for (const group of report.groups) {
-    if (group.paused) notices.push(['paused', `Group ${group.name} is`, describePause(group.paused)]);
+    if (group.paused) notices.push(['paused', `Group ${group.name}:`, describePause(group.paused)]);
   }
   for (const block of (report.condemned || []).slice(0, maxBlockedNotices)) {
     const time = isTime(block.time) ? ` at ${formatTime(block.time)}` : '';
     const reason = block.reason ? `: ${block.reason}` : '';
-    notices.push([block.retried ? 'paused' : 'bad', `Commit ${abbreviateCommit(block.commit)} is ${block.suspect ? 'held back' : 'blocked'}`, `by node ${block.node}${time}${reason}${describeRetry(block)}`]);
+    const subject = getSubject(block.commit) ? ` (${getSubject(block.commit)})` : '';
+    notices.push([block.retried ? 'paused' : 'bad', `Commit ${abbreviateCommit(block.commit)}${subject} is ${block.suspect ? 'held back' : 'blocked'}`, `by node ${block.node}${time}${reason}${describeRetry(block)}`]);
   }
   for (const problem of (report.problems || []).slice(0, maxVisibleProblems)) notices.push(['problem', 'Problem:', problem]);
   return notices;

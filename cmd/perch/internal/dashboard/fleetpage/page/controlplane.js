@@ -1,0 +1,64 @@
+// This module renders one card for each control-plane node.
+
+import { el, renderIfChanged, renderCommit, formatAge, formatDuration, isTime, now } from './dom.js';
+import { classifyNode, describeIdleness, getKind } from './model.js';
+
+// A fleet with more control-plane nodes shows their details only in the node panel.
+const maxCards = 9;
+// quotaWarningPercent mirrors the agent's warning.
+const quotaWarningPercent = 80;
+
+const podStates = new Map([['Healthy', ['done', '✓', 'ready']], ['Unhealthy', ['degraded', '!', 'unhealthy']]]);
+
+const renderSwatch = (kind, mark) => el('span', { class: 'swatch', 'data-kind': kind, 'aria-hidden': 'true' }, mark);
+const renderFaint = (text) => el('span', { class: 'faint' }, text);
+
+export function showControlPlane(section, list, report) {
+  const nodes = report.groups.flatMap((group) => group.nodes).filter((node) => node.controlPlane);
+  section.hidden = nodes.length === 0 || nodes.length > maxCards;
+  const cards = section.hidden ? [] : nodes.map(renderCard);
+  renderIfChanged(list, cards.map((card) => card.textContent).join(), () => cards);
+}
+
+function renderCard(node) {
+  const { kind, mark, label } = getKind(classifyNode(node));
+  return el('li', { class: 'card', 'data-card': node.name },
+    el('h3', {}, node.name, el('span', { class: 'card-state' }, renderSwatch(kind, mark), kind === 'idle' ? describeIdleness(node) : label)),
+    el('p', { class: 'faint' }, renderCommit(node.running)),
+    renderControlPlane(node));
+}
+
+// renderControlPlane renders a node's Pods, etcd member, backups and certificate. Older agents publish only the backups.
+export function renderControlPlane(node) {
+  const { pods, etcd, certificate } = node.controlPlane;
+  const describeBackup = (field) => node.backups && (isTime(node.backups[field]) ? `${formatAge(node.backups[field])} ago` : 'none yet');
+  const rows = [
+    ['etcd', etcd && renderMember(etcd)],
+    ['Backup', describeBackup('backup')],
+    ['Drill', describeBackup('drill')],
+    ['Certificate', certificate && describeCertificate(certificate)],
+  ];
+  if (!pods) rows.unshift(['Pods', undefined]);
+  return [
+    el('ul', { class: 'pods' }, (pods ?? []).map(renderPod)),
+    el('dl', {}, rows.map(([label, value]) => [el('dt', {}, label), el('dd', {}, value || renderFaint('unknown'))])),
+  ];
+}
+
+function renderPod(pod) {
+  const [kind, mark, label] = podStates.get(pod.health) ?? ['behind', '?', 'unknown'];
+  return el('li', {}, renderSwatch(kind, mark), el('span', {}, pod.name), el('code', {}, pod.version), renderFaint(label));
+}
+
+function renderMember({ name, quotaPercent }) {
+  const member = name ? `member ${name}, ` : '';
+  if (!quotaPercent) return `${member}quota unknown`;
+  const meter = el('meter', { max: 100, high: quotaWarningPercent, optimum: 0, value: quotaPercent, 'aria-hidden': 'true' });
+  return [`${member}${quotaPercent}% of its quota`, meter];
+}
+
+function describeCertificate({ file, notAfter }) {
+  const seconds = (Date.parse(notAfter) - now()) / 1000;
+  const name = el('span', { title: file }, file.replace(/^.*\/(pki|kubernetes)\//, ''));
+  return [name, seconds > 0 ? ` expires in ${formatDuration(seconds)}` : el('b', {}, ' has expired')];
+}

@@ -1,0 +1,26 @@
+// This module renders the verdict with which the page starts, and the name of the cluster.
+
+import { el, renderIfChanged } from './dom.js';
+
+const titles = new Map([['Well', 'Well'], ['Changing', 'Changing'], ['NeedsAttention', 'Needs attention']]);
+const marks = new Map([['Well', '✓'], ['Changing', '▸'], ['NeedsAttention', '!']]);
+
+export const getVerdictTitle = (verdict) => titles.get(verdict.state) ?? 'Unknown';
+
+// staleVerdict replaces the last known one while the cluster cannot be read, because that one may be wrong by now.
+export const staleVerdict = { state: 'Unknown', reason: 'the cluster cannot be read, so everything below may be outdated' };
+
+export function showVerdict(section, verdict) {
+  section.dataset.state = verdict.state;
+  renderIfChanged(section, JSON.stringify(verdict), () => [
+    el('span', { class: 'verdict-mark', 'aria-hidden': 'true' }, marks.get(verdict.state) ?? '?'),
+    el('div', {}, el('h2', {}, getVerdictTitle(verdict)), el('p', { class: 'reason' }, verdict.reason),
+      verdict.command && el('p', { class: 'next' }, 'Next, run ', el('code', {}, verdict.command), verdict.node && ` on ${verdict.node}`)),
+  ]);
+}
+
+export function showCluster(element, cluster = {}) {
+  const path = cluster.paths?.map((dir) => (dir === '.' ? 'repository root' : dir)).join(' and ') || 'unknown path';
+  const text = [cluster.context || cluster.server, path].filter(Boolean).join(' · ');
+  renderIfChanged(element, text, () => text);
+}

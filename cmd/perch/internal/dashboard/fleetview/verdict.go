@@ -1,0 +1,203 @@
+package fleetview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// These are the values of Verdict.State.
+const (
+	VerdictWell           = "Well"
+	VerdictChanging       = "Changing"
+	VerdictNeedsAttention = "NeedsAttention"
+)
+
+// Verdict tells at a glance whether the fleet needs a person.
+type Verdict struct {
+	State string `json:"state"`
+	// Reason is the worst finding.
+	Reason string `json:"reason"`
+	// Command is the next command to run. It is empty if the fleet is well.
+	Command string `json:"command,omitempty"`
+	// Node is the node on which to run Command. It is empty if any machine with a kubeconfig or a clone will do.
+	Node string `json:"node,omitempty"`
+}
+
+// judge derives the verdict from the rest of a report. Each of its findings is the zero Verdict if it does not apply.
+type judge struct {
+	Report
+	// nodes is in rollout order.
+	nodes []Node
+}
+
+func newJudge(r Report) judge {
+	j := judge{Report: r}
+	for _, g := range r.Groups {
+		j.nodes = append(j.nodes, g.Nodes...)
+	}
+	return j
+}
+
+// decideVerdict returns the first finding. Faults of the control plane come first, then whatever keeps commits from arriving, and
+// then a rollout. The remaining warnings can wait for its end.
+func (v *view) decideVerdict(r Report) Verdict {
+	if r.Nodes == 0 {
+		return Verdict{State: VerdictNeedsAttention, Reason: r.Summary, Command: "perch setup"}
+	}
+	j := newJudge(r)
+	isIdle := len(v.listHeldSlots()) == 0 // A change on one node may disturb the Pods of the others for a moment.
+	return cmp.Or(
+		j.findNodes("is degraded", "are degraded", func(n Node) bool { return n.Outcome == lifecycle.Degraded }),
+		j.findUnreadyNodes(),
+		j.findWarning(func(kind state.WarningKind) bool { return kind == state.WarningEndpoint }),
+		j.findNodes("has a failing Pod", "have a failing Pod", func(n Node) bool { return len(n.Failing) > 0 }),
+		j.findWarning(func(kind state.WarningKind) bool { return kind == state.WarningEtcd }),
+		j.findNodes("has a Pod that is not ready", "have a Pod that is not ready", func(n Node) bool { return isIdle && n.hasUnhealthyPod() }),
+
+		j.findBlockedCommit(),
+		j.findStoppedAgents(),
+		j.findNodes("cannot fetch from Git", "cannot fetch from Git", Node.CannotFetch),
+		j.findNodes("cannot apply the latest commit", "cannot apply the latest commit", j.needsFix),
+		j.findNodes("has held its rollout slot for too long", "have held their rollout slots for too long", j.hasOverdueSlot),
+		j.findHeldNodes(),
+		j.findPause(),
+		newNodeFinding(v.Uncoordinated, "has no agent that takes part in rollouts", "have no agent that takes part in rollouts", "perch check"),
+		j.findNodes("has not fetched any commit yet", "have not fetched any commit yet", func(n Node) bool { return n.Target == "" }),
+
+		j.findChange(),
+		// An inconclusive rehearsal is over, and its change has been judged by the health checks.
+		j.findWarning(func(kind state.WarningKind) bool { return kind != state.WarningRehearsal }),
+		v.describeWellFleet(),
+	)
+}
+
+func (j judge) selectNames(matches func(Node) bool) (names []string) {
+	for _, n := range j.nodes {
+		if matches(n) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// findNodes reports the nodes with a condition that `perch status` explains.
+func (j judge) findNodes(singular, plural string, matches func(Node) bool) Verdict {
+	return newNodeFinding(j.selectNames(matches), singular, plural, "perch status")
+}
+
+func newNodeFinding(names []string, singular, plural, command string) Verdict {
+	if len(names) == 0 {
+		return Verdict{}
+	}
+	predicate := plural
+	if len(names) == 1 {
+		predicate = singular
+	}
+	return Verdict{State: VerdictNeedsAttention, Reason: formatNodes(names) + " " + predicate, Command: command, Node: names[0]}
+}
+
+func (j judge) findUnreadyNodes() Verdict {
+	finding := j.findNodes("is not ready", "are not ready", func(n Node) bool { return !n.Ready && !n.isInMaintenance() })
+	if finding.Node != "" {
+		finding.Command = "kubectl describe node " + finding.Node
+		finding.Node = ""
+	}
+	return finding
+}
+
+func (j judge) findStoppedAgents() Verdict {
+	names := j.selectNames(func(n Node) bool { return n.IsAgentStopped && !n.isInMaintenance() })
+	return newNodeFinding(names, "has a stopped agent", "have a stopped agent", "systemctl status perch")
+}
+
+// findHeldNodes does not suggest a release, because somebody may be repairing the node.
+func (j judge) findHeldNodes() Verdict {
+	return j.findNodes("is held by an operator", "are held by an operator", func(n Node) bool { return n.IsHeld && !n.isInMaintenance() })
+}
+
+// needsFix reports whether a node waits for something that no other node will bring about. One that has refused an earlier commit
+// may only have yet to fetch the fix.
+func (j judge) needsFix(n Node) bool {
+	isStuck := slices.Contains([]string{lifecycle.WaitingForFix, lifecycle.CheckVersion, lifecycle.CheckEdits, lifecycle.CheckImages}, n.WaitingFor)
+	isAtBlockedCommit := slices.ContainsFunc(j.Blocked, func(c BlockedCommit) bool { return c.Commit == n.Target && c.Commit != j.Commit })
+	return isStuck && n.Slot == nil && !isAtBlockedCommit
+}
+
+func (j judge) hasOverdueSlot(n Node) bool {
+	return n.Slot != nil && (rule.Slot{Since: n.Slot.Since}).IsOverdue(j.Time)
+}
+
+func (j judge) findWarning(matches func(state.WarningKind) bool) Verdict {
+	for _, w := range j.Warnings {
+		if matches(w.Kind) {
+			return Verdict{State: VerdictNeedsAttention, Reason: "on " + formatNodes(w.Nodes) + ", " + w.Message, Command: "perch status", Node: w.Nodes[0]}
+		}
+	}
+	return Verdict{}
+}
+
+// findBlockedCommit points to the node, because only its status has the output of the failed program.
+func (j judge) findBlockedCommit() Verdict {
+	for _, c := range j.Blocked {
+		if c.Commit == j.Commit && !c.Retried {
+			reason := fmt.Sprintf("%s %s on node %s", j.DescribeCommit(c.Commit), c.Verb(), c.Node)
+			return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: c.Node}
+		}
+	}
+	return Verdict{}
+}
+
+func (j judge) findPause() Verdict {
+	if j.Paused != nil {
+		return Verdict{State: VerdictNeedsAttention, Reason: "rollouts were paused " + j.Paused.String(), Command: "perch fleet resume"}
+	}
+	for _, g := range j.Groups {
+		switch {
+		case g.Paused != nil:
+			return Verdict{State: VerdictNeedsAttention, Reason: "group " + g.Name + " was paused " + g.Paused.String(), Command: "perch fleet resume --group " + g.Name}
+		case g.PausedInFleetFile && g.Running < len(g.Nodes):
+			return Verdict{State: VerdictNeedsAttention, Reason: "the fleet file pauses group " + g.Name, Command: "git grep -n pause: -- '*perch.yaml'"}
+		}
+	}
+	return Verdict{}
+}
+
+func (j judge) findChange() Verdict {
+	if j.Done {
+		return Verdict{}
+	}
+	finding := cmp.Or(
+		j.findNodes("is in maintenance", "are in maintenance", Node.isInMaintenance),
+		j.findNodes("is changing", "are changing", func(n Node) bool { return n.Slot != nil }),
+		j.findNodes("has yet to apply the latest commit", "have yet to apply the latest commit", func(n Node) bool { return n.State != StateDone || n.Newest != "" }),
+	)
+	return Verdict{State: VerdictChanging, Reason: cmp.Or(finding.Reason, j.Summary), Command: "perch fleet status --watch"}
+}
+
+// describeWellFleet names the nodes whose silence proves nothing.
+func (v *view) describeWellFleet() Verdict {
+	reason := "every node is ready, runs the latest commit, and reports no problem"
+	var unwatched []string
+	for _, m := range v.Members {
+		if !m.WatchesPods {
+			unwatched = append(unwatched, m.Name)
+		}
+	}
+	if len(unwatched) > 0 {
+		slices.SortFunc(unwatched, rule.CompareNames)
+		reason += "; no agent watches the Pods of " + formatNodes(unwatched)
+	}
+	return Verdict{State: VerdictWell, Reason: reason}
+}
+
+func (n Node) isInMaintenance() bool { return n.Slot != nil && n.Slot.Maintenance != nil }
+
+func (n Node) hasUnhealthyPod() bool {
+	return n.ControlPlane != nil && slices.ContainsFunc(n.ControlPlane.Pods, func(pod status.StaticPod) bool { return pod.Health == status.Unhealthy })
+}
