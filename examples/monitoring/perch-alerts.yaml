@@ -62,7 +62,7 @@ groups:
         set or something keeps modifying them. Run `perch status` on the node to list them and `perch plan` to see the
         diff. Commit the edits or let perch repair the drift.
   - alert: PerchWarning
-    expr: perch_warnings{kind!="pod"} > 0
+    expr: perch_warnings{kind!~"pod|source"} > 0
     for: 1h
     labels: {severity: warning}
     annotations:

@@ -104,6 +104,7 @@ tests:
   interval: 1m
   input_series:
   - {series: 'perch_warnings{instance="cp-1", job="perch", kind="peers"}', values: '0x5 1x30 0x60'}
+  - {series: 'perch_warnings{instance="cp-1", job="perch", kind="source"}', values: '1x95'} # PerchSyncFails covers this kind.
   promql_expr_test:
   - {expr: 'ALERTS{alertname="PerchWarning", alertstate="firing"}', eval_time: 70m, exp_samples: []}
 - name: "PerchDrift: drift that stays"
