@@ -78,7 +78,7 @@ start_cluster() {
 start_node() {
   local dir=$work/$1 manifest
   mkdir -p "$dir"/{manifests,unit}
-  for manifest in "$recorded/$1"/*.yaml; do
+  for manifest in "$recorded/$1"/kube-*.yaml; do
     sed -E "s,\b6443\b,$port,; s,path: (/etc/kubernetes|/var/lib),path: $work/etc," "$manifest" >"$dir/manifests/${manifest##*/}"
   done
   cp "$KUBECONFIG" "$dir/kubelet.conf"
@@ -127,10 +127,13 @@ has_settled() {
 }
 
 # show_restarts prints the Pods that the kubelets have started in this step, except for the temporary ones of rehearsals.
-show_restarts() { read_step_log | grep -E 'started Pod (etcd|kube-[a-z-]*)-cp-.$' || true; }
+show_restarts() { read_step_log | grep -E 'started Pod kube-[a-z-]*-cp-.$' || true; }
 
 # show_status prints the fleet's status up to the details of each node, and saves it.
-show_status() { run 'perch fleet status' | sed '/^Nodes:/,$d' | tee "$work/status"; }
+show_status() {
+  run 'perch fleet status' | sed '/^Nodes:/,$d' | tee "$work/status"
+  ! grep -q '^Warning' "$work/status" || fail 'a node has a warning'
+}
 
 # expect_one_node fails unless exactly one node has started any Pod in this step, even a temporary one.
 expect_one_node() {
@@ -143,13 +146,13 @@ expect_no_change() {
   [ "$(hash_manifests)" = "$1" ] || fail 'a manifest was changed'
 }
 
-hash_manifests() { cat "$work"/cp-?/manifests/{etcd,kube-*}.yaml | sha256sum; }
+hash_manifests() { cat "$work"/cp-?/manifests/kube-*.yaml | sha256sum; }
 list_flags() { grep -h -e '- --' "$work"/cp-?/manifests/kube-*.yaml; }
 
 cat <<TEXT
 Real:       perch, with one agent for each of three nodes, Git, and the manifests that kubeadm wrote.
 Simulated:  the kubelets, the container runtime, the API server, ssh and systemd. No container runs.
-Left out:   enrollment, everything that needs etcd, leader election, and rehearsals that start an API server.
+Left out:   enrollment, leader election, and etcd, without which no rehearsal starts an API server.
 Shortened:  the output, and the poll interval and soak time, from 30s to 1s.
 TEXT
 mkdir "$work/bin"
