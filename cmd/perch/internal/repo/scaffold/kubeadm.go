@@ -81,7 +81,7 @@ var kubeadmFlags = map[string]map[string]string{
 		"listen-client-urls":             "",
 		"listen-peer-urls":               "",
 		"data-dir":                       "",
-		"listen-metrics-urls":            "",
+		"listen-metrics-urls":            "http://127.0.0.1:2381",
 		"cert-file":                      defaultPKIDir + "etcd/server.crt",
 		"client-cert-auth":               "true",
 		"feature-gates":                  "InitialCorruptCheck=true",
@@ -264,8 +264,10 @@ func findExtraArgs(c corev1.Container, defaults map[string]string, certificatesD
 	}
 	for _, arg := range all {
 		defaultValue, hasDefault := defaults[arg.Name]
-		matchesDefault := count[arg.Name] == 1 && defaultValue == strings.Replace(arg.Value, certificatesDir, defaultPKIDir, 1)
-		isSetByKubeadm := hasDefault && (defaultValue == "" || matchesDefault)
+		value := strings.Replace(strings.Replace(arg.Value, certificatesDir, defaultPKIDir, 1), "//[::1]:", "//127.0.0.1:", 1)
+		matchesDefault := count[arg.Name] == 1 && defaultValue == value
+		listensEverywhere := strings.Contains(value, "//0.0.0.0:") || strings.Contains(value, "//[::]:") // kubeadm never derives such a URL.
+		isSetByKubeadm := hasDefault && !listensEverywhere && (defaultValue == "" || matchesDefault)
 		if isSetByKubeadm || isExcluded(arg.Value) {
 			continue
 		}
