@@ -142,6 +142,7 @@ Exit codes:
 	addCommandGroup(root, "occasional", "Occasional commands:",
 		configcmd.NewConfig(o),
 		repocmd.NewEncryption(o),
+		repocmd.NewNode(o),
 		repocmd.NewPrepareJoin(o),
 		setupcmd.NewRenewCommand(o),
 		repocmd.NewRender(o),

@@ -52,6 +52,8 @@ var printed = map[string]any{
 	"perch init --from":          repocmd.InitFleetResult{},
 	"perch init --pod":           scaffold.StandIn{},
 	"perch init --repair":        unexported("cmd/perch/internal/cli/repocmd.repairResult"),
+	"perch node add":             repocmd.NodeResult{},
+	"perch node remove":          repocmd.NodeResult{},
 	"perch once":                 nodecmd.SyncResult{},
 	"perch plan":                 nodecmd.Preview{},
 	"perch prepare-join":         repocmd.JoinPreparation{},

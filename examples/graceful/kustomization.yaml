@@ -15,22 +15,22 @@ patches:
 # Notice within a second that a component has started, and give it at least as long to start as before.
 - target: {kind: Pod, namespace: kube-system, name: kube-apiserver}
   patch: |
-    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 0}
+    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/periodSeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/failureThreshold, value: 250}
 - target: {kind: Pod, namespace: kube-system, name: kube-controller-manager}
   patch: |
-    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 0}
+    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/periodSeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/failureThreshold, value: 250}
 - target: {kind: Pod, namespace: kube-system, name: kube-scheduler}
   patch: |
-    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 0}
+    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/periodSeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/failureThreshold, value: 250}
 replacements:
 # Use the other etcd members while one restarts. These must be the members of one cluster, each with a server certificate for
-# its address. Once this component is enabled, update the list yourself when a member joins or leaves.
+# its address. perch node add and perch node remove keep the list current.
 - sourceValue: "--etcd-servers=https://192.0.2.11:2379,https://192.0.2.12:2379,https://192.0.2.13:2379"
   targets:
   - select: {kind: Pod, namespace: kube-system, name: kube-apiserver}

@@ -97,6 +97,14 @@ func (c Component) EtcdServers() []string {
 	return endpoints
 }
 
+// InitialClusterEntries returns the entries by which --initial-cluster lists an etcd member.
+func (c Component) InitialClusterEntries() (entries []string) {
+	for _, peerURL := range c.List("initial-advertise-peer-urls") {
+		entries = append(entries, c.Get("name")+"="+peerURL)
+	}
+	return entries
+}
+
 // IsUsedBy reports whether an API server stores its data in the topology's etcd members, rather than in an external etcd.
 func (t Topology) IsUsedBy(server Component) bool {
 	return t.EtcdMembers > 0 && slices.ContainsFunc(server.EtcdServers(), func(endpoint string) bool {

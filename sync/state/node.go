@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
@@ -70,11 +71,28 @@ func (s *Store) Reset() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return s.moveAside(nodeFiles)
+}
+
+// ResetForJoin is like Reset for a node that has lost its control plane, so its holds and the journal of a restore go too. It
+// returns an empty path if there is no such state.
+func (s *Store) ResetForJoin() (string, error) {
+	exists := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(s.dir, name))
+		return err == nil
+	}
+	if !slices.ContainsFunc([]string{holdsFile, restoreFile, stateFile}, exists) {
+		return "", nil
+	}
+	return s.moveAside(append([]string{holdsFile, restoreFile}, nodeFiles...))
+}
+
+func (s *Store) moveAside(names []string) (string, error) {
 	former, err := os.MkdirTemp(s.dir, "former-"+time.Now().UTC().Format("20060102")+"-")
 	if err != nil {
 		return "", fmt.Errorf("reset the state: %w", err)
 	}
-	for _, name := range nodeFiles {
+	for _, name := range names {
 		if err := os.Rename(filepath.Join(s.dir, name), filepath.Join(former, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("reset the state: %w", err)
 		}

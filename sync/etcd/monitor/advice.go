@@ -27,19 +27,19 @@ func Advise(o *state.EtcdObservation) (advice []lifecycle.Advice) {
 	case o.IsOutdated:
 		advice = append(advice, lifecycle.Advice{
 			Problem: "etcd was restored on " + others + " without this node, whose member is still in the old cluster",
-			Fix:     "stop this node's control plane now, because old members can form a second cluster, and rejoin it as docs/disaster.md describes",
+			Fix:     "stop this node's control plane now, because old members can form a second cluster, and rejoin it as docs/nodes.md describes",
 		})
 	case len(o.Foreign) > 0:
 		advice = append(advice, lifecycle.Advice{
 			Problem: "the etcd on " + others + " belongs to another cluster than this node's member",
-			Fix:     "stop the control plane there now, because it serves other data, and rejoin it as docs/disaster.md describes",
+			Fix:     "stop the control plane there now, because it serves other data, and rejoin it as docs/nodes.md describes",
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Lost)) {
 		if time.Since(o.Lost[name]) >= lostMemberDelay {
 			advice = append(advice, lifecycle.Advice{
 				Problem: "the etcd member " + name + " does not respond",
-				Fix:     "restart no other member, and repair that node, or replace it as docs/disaster.md describes",
+				Fix:     "restart no other member, and repair that node, or replace it as docs/nodes.md describes",
 			})
 		}
 	}

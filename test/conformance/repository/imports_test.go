@@ -18,6 +18,7 @@ var floor = map[string]int{
 	"cmd/perch/internal/node/setup":          14,
 	"cmd/perch/internal/node/checks":         13,
 	"cmd/perch/internal/node/systemd":        11,
+	"cmd/perch/internal/node/join":           12,
 	"cmd/perch/internal/node/renewal":        3,
 	"cmd/perch/internal/daemon/commitstatus": 10,
 	"examples":                               15,
@@ -193,6 +194,7 @@ func TestNothingNeedsAnAPIClient(t *testing.T) {
 	shows = append(shows, within+"/internal/node/checks", within+"/internal/node/setup", within+"/internal/cli/setupcmd", within+"/internal/daemon/commitstatus")
 	// A restore releases stale rollout slots after it has brought the API server up.
 	shows = append(shows, within+"/internal/node/restore", within+"/internal/cli/etcdcmd")
+	shows = append(shows, within+"/internal/node/maintenance") // It deletes the Node of a dead member.
 	found := false
 	for _, p := range list(t) {
 		for _, imported := range p.Imports {

@@ -1,24 +1,41 @@
 package etcdcmd
 
 import (
+	"path/filepath"
+
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/maintenance"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 func newRemoveMemberCommand(o *cli.Options) *cobra.Command {
-	return withCluster(o, &cobra.Command{
+	var deletesNode bool
+	cmd := withCluster(o, &cobra.Command{
 		Use:   "remove-member NAME",
 		Short: "Remove a member from the etcd cluster",
 		Long: `Remove the member with this name or ID, and print the remaining steps to replace or
 retire its node. Run it on a node that stays. The command is refused if the other
-members would have no quorum.`,
-		Example: `  perch etcd remove-member cp-3`,
+members would have no quorum.
+
+With --delete-node, it also deletes the Node and its agent's permissions, with
+kubeadm's admin.conf. That is refused while the member responds or the Node is ready.
+Repeat the command to finish an interrupted removal, or to see the steps again.`,
+		Example: `  perch etcd remove-member cp-3 --delete-node`,
 		Args:    cobra.ExactArgs(1),
-	}, func(cmd *cobra.Command, cluster maintenance.Cluster, args []string) error {
-		return cluster.RemoveMember(cmd.Context(), args[0])
+	}, func(cmd *cobra.Command, c config.AgentConfiguration, cluster maintenance.Cluster, args []string) error {
+		if !deletesNode {
+			return cluster.RemoveMember(cmd.Context(), args[0])
+		}
+		// $KUBECONFIG is not used, because it may select another cluster.
+		admin := fleet.Config{IsOperator: true, Kubeconfig: filepath.Join(filepath.Dir(c.Kubelet.KubeconfigPath), "admin.conf"), Version: cli.Version}
+		return cluster.RemoveDeadNode(cmd.Context(), args[0], admin)
 	})
+	cmd.Flags().BoolVar(&deletesNode, "delete-node", false, "also delete the Node of a machine that is down")
+	return cmd
 }
 
 func newDefragCommand(o *cli.Options) *cobra.Command {
@@ -35,17 +52,17 @@ configuration.`,
 		Example: `  perch etcd defrag --dry-run
   perch etcd defrag`,
 		Args: cobra.NoArgs,
-	}, func(cmd *cobra.Command, cluster maintenance.Cluster, _ []string) error {
+	}, func(cmd *cobra.Command, _ config.AgentConfiguration, cluster maintenance.Cluster, _ []string) error {
 		return cluster.Defragment(cmd.Context())
 	})
 }
 
 // withCluster completes a command that maintains the cluster of this node's member.
-func withCluster(o *cli.Options, cmd *cobra.Command, run func(*cobra.Command, maintenance.Cluster, []string) error) *cobra.Command {
+func withCluster(o *cli.Options, cmd *cobra.Command, run func(*cobra.Command, config.AgentConfiguration, maintenance.Cluster, []string) error) *cobra.Command {
 	var flags planFlags
 	flags.addTo(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, manager, err := openManager(o, cmd)
+		c, manager, err := openManager(o, cmd)
 		if err != nil {
 			return err
 		}
@@ -53,7 +70,9 @@ func withCluster(o *cli.Options, cmd *cobra.Command, run func(*cobra.Command, ma
 		if err != nil {
 			return toExitError(err)
 		}
-		return toExitError(run(cmd, maintenance.Cluster{Etcd: manager.Etcd, Member: member, Operator: flags.newOperator(flags.newConsole(cmd))}, args))
+		node, _ := status.Read(c.State.Dir, c.HoldFile) // It only fills in the next steps.
+		node.SetName(c.Node.Name)
+		return toExitError(run(cmd, c, maintenance.Cluster{Node: node, Etcd: manager.Etcd, Member: member, Operator: flags.newOperator(flags.newConsole(cmd))}, args))
 	}
 	return cmd
 }

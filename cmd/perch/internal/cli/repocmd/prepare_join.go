@@ -1,25 +1,26 @@
 package repocmd
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/durable"
-	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
@@ -27,16 +28,11 @@ import (
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
-const (
-	// joinRoleLabel is the label that kubeadm join gives to a control-plane node.
-	joinRoleLabel = "node-role.kubernetes.io/control-plane"
-	// joinManifestDir is the directory to which kubeadm writes its manifests, regardless of the kubelet's settings.
-	joinManifestDir = "/etc/kubernetes/manifests"
-)
+// joinManifestDir is the directory to which kubeadm writes its manifests, regardless of the kubelet's settings.
+const joinManifestDir = "/etc/kubernetes/manifests"
 
-// kubeadmPods lists the static Pods that kubeadm generates. Their names are also its patch targets
-// (cmd/kubeadm/app/util/patches/patches.go).
-var kubeadmPods = []string{controlplane.Etcd, controlplane.APIServer, controlplane.ControllerManager, controlplane.Scheduler}
+// commitHashPattern accepts the hashes that perch prints.
+var commitHashPattern = regexp.MustCompile(`^[0-9a-f]{12,40}$`)
 
 // JoinPreparation is the output of perch prepare-join.
 type JoinPreparation struct {
@@ -48,6 +44,12 @@ type JoinPreparation struct {
 	// Volumes lists the directories that these Pods mount in place of ConfigMaps and Secrets.
 	Volumes  []string `json:"volumes"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Notes names the parts of a copied configuration that may belong to the other node.
+	Notes []string `json:"notes,omitempty"`
+	// Actions describes what was done to the service and to the agent's earlier state.
+	Actions []string `json:"actions,omitempty"`
+
+	address, setupCommand string
 }
 
 type prepareJoinOptions struct {
@@ -56,33 +58,44 @@ type prepareJoinOptions struct {
 	patchDir      string
 	manifestDir   string
 	volumeDir     string
+	configPath    string
+	commit        string
+	members       []string
+	// hasOwnIdentities is true if identityFiles replaces the keys of the agent configuration.
+	hasOwnIdentities bool
 }
 
 // NewPrepareJoin returns the prepare-join command.
-// The command reads a clone, because the agent configuration cannot be completed before the kubelet is set up.
 func NewPrepareJoin(o *cli.Options) *cobra.Command {
 	options := prepareJoinOptions{manifestDir: joinManifestDir, volumeDir: configmap.Root}
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
-		Use:   "prepare-join DIR",
+		Use:   "prepare-join [DIR]",
 		Short: "Prepare this node for kubeadm join --control-plane",
-		Long: `Render this node's control plane from the fleet repository in DIR. Write the ConfigMaps and Secrets that it mounts, and
+		Long: `Render this node's control plane at the commit that the other nodes run. Write the ConfigMaps and Secrets that it mounts, and
 kubeadm patches that replace kubeadm's static Pods with those in the repository. With these patches, kubeadm join starts
-the API server with its encryption configuration and audit policy, and perch later adopts the Pods without a restart.
+the API server with its encryption configuration and audit policy, and perch later adopts the Pods.
 
-Run the command as root on the new node, after you have added the node to the repository, with the commit checked out that
-the other nodes run. It starts nothing, and needs no agent configuration, kubelet or cluster. It refuses an etcd that is not
-configured to join an existing cluster.`,
-		Example: `  git clone https://git.example.com/fleet.git fleet
-  git -C fleet checkout COMMIT
-  perch prepare-join fleet
-  kubeadm join ENDPOINT --token TOKEN --discovery-token-ca-cert-hash HASH \
-    --control-plane --certificate-key KEY --patches /etc/kubernetes/perch/patches`,
-		Args: cobra.ExactArgs(1),
+Run the command as root on the new node, after you have copied /etc/perch from another one. It fetches and verifies --commit
+with that configuration. With DIR, it reads a clone instead, needs no configuration, and verifies no signature.
+
+The command starts nothing, and needs no kubelet or cluster. It disables perch.service until "perch setup", and moves the
+agent's earlier state aside. It refuses a running agent, and an etcd that would not join the existing cluster.`,
+		Example: `  # "perch etcd remove-member" and "perch node add" print this command
+  perch prepare-join --node cp-3 --commit 0123456789ab --members cp-1=https://192.0.2.11:2380,cp-2=https://192.0.2.12:2380
+
+  # Read a clone in which that commit is checked out
+  perch prepare-join fleet`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if (len(args) == 0) == (options.commit == "") {
+				return errors.New("specify either --commit, with the commit that the other nodes run, or the directory of a clone")
+			}
+			options.configPath = o.ConfigPath
+			options.hasOwnIdentities = cmd.Flags().Changed("identity-file")
 			if err := options.complete(); err != nil {
 				return cli.WithExitCode(cli.ExitUsage, err)
 			}
-			result, err := options.run(cmd.Context(), args[0])
+			result, err := options.run(cmd.Context(), strings.Join(args, ""))
 			if err != nil {
 				return cli.WrapFailure(err)
 			}
@@ -91,10 +104,12 @@ configured to join an existing cluster.`,
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&options.node.Name, "node", "", "node `name` (default: the name that the kubelet will use)")
+	flags.StringVar(&options.commit, "commit", "", "`hash` of the commit that the other nodes run")
+	flags.StringSliceVar(&options.members, "members", nil, "the present etcd members as `NAME=URL`, separated by commas (default: the list in the repository)")
 	flags.StringToStringVarP(&options.node.Labels, "label", "l", nil, "node label as `key=value`, in addition to the control-plane role; may be repeated")
 	flags.Var((*sampleVars)(&options.node.Vars), "var", "node variable as `key=value`, for a node that will set it in its agent configuration; may be repeated")
 	flags.StringArrayVar(&options.identityFiles, "identity-file", []string{"/etc/perch/age.txt"}, "age or SSH key `file` that decrypts Secrets; may be repeated")
-	flags.StringVar(&options.patchDir, "patches", "/etc/kubernetes/perch/patches", "`directory` for the kubeadm patches; other files in it are kept")
+	flags.StringVar(&options.patchDir, "patches", join.DefaultPatchDir, "`directory` for the kubeadm patches; other files in it are kept")
 	return cmd
 }
 
@@ -104,22 +119,26 @@ func (o *prepareJoinOptions) complete() (err error) {
 			return fmt.Errorf("determine the node name: %w; specify it with --node", err)
 		}
 	}
-	labels := map[string]string{joinRoleLabel: ""}
-	maps.Copy(labels, o.node.Labels)
-	o.node.Labels = labels
+	o.node.Labels = labels.Merge(labels.Set{join.RoleLabel: ""}, o.node.Labels)
+	if o.commit = strings.ToLower(o.commit); o.commit != "" && !commitHashPattern.MatchString(o.commit) {
+		return errors.New("--commit needs at least 12 digits of the hash that `perch fleet status` shows as running")
+	}
 	if o.patchDir == "" {
 		return errors.New("--patches must not be empty")
 	}
-	return o.node.Validate()
+	return errors.Join(o.node.Validate(), join.ValidateMembers(o.members))
 }
 
 // run writes the volumes before the patches, so that a patch never refers to a missing directory.
 func (o *prepareJoinOptions) run(ctx context.Context, repository string) (JoinPreparation, error) {
 	result := JoinPreparation{Node: o.node.Name, Patches: o.patchDir, Volumes: []string{}}
+	pods, err := o.loadControlPlane(ctx, repository, &result)
 	volumeDir := volumes.New(o.volumeDir, o.identityFiles...)
-	pods, err := o.renderControlPlane(ctx, repository)
 	if err == nil {
-		err = checkJoinSecrets(volumeDir, pods)
+		err = o.checkSecrets(volumeDir, pods)
+	}
+	if err == nil {
+		result.Actions, err = join.ResetAgent(ctx, o.configPath)
 	}
 	if err != nil {
 		return result, fmt.Errorf("%w\nnothing was written; do not run kubeadm join until this command succeeds", err)
@@ -135,124 +154,85 @@ func (o *prepareJoinOptions) run(ctx context.Context, repository string) (JoinPr
 			}
 		}
 	}
-	result.Warnings = joinWarnings(pods)
+	result.address = join.FindAdvertiseAddress(pods)
+	if result.setupCommand = "perch setup --start"; o.commit == "" {
+		result.setupCommand += " --url URL"
+	}
 	return result, writeKubeadmPatches(o.patchDir, pods)
 }
 
-// renderControlPlane returns the manifests of this node that kubeadm would otherwise generate itself.
-func (o *prepareJoinOptions) renderControlPlane(ctx context.Context, repository string) (render.Manifests, error) {
+// loadControlPlane renders a clone or, with the copied configuration, a commit.
+func (o *prepareJoinOptions) loadControlPlane(ctx context.Context, repository string, result *JoinPreparation) (pods render.Manifests, _ error) {
 	// An agent may be running on such a node, and it must be the only writer of the volumes.
 	installed := filepath.Join(o.manifestDir, kubeadmFile(controlplane.APIServer))
 	if _, err := os.Stat(installed); err == nil {
 		return nil, fmt.Errorf("%s exists, so this is already a control-plane node; run `perch setup` to manage it, or `kubeadm reset` to repeat a failed join", installed)
 	}
-	tree, err := openCluster(ctx, repository)
+	if o.commit == "" {
+		tree, err := openCluster(ctx, repository)
+		if err != nil {
+			return nil, err
+		}
+		return o.renderControlPlane(ctx, tree.Files, result)
+	}
+	c, err := join.LoadCopiedConfig(o.configPath, o.node.Name)
 	if err != nil {
 		return nil, err
 	}
-	manifests, err := agent.RenderManifests(ctx, tree.Files, o.node)
+	o.node.Labels = labels.Merge(c.Node.Labels, o.node.Labels)
+	o.node.Vars = nodeselect.Vars(labels.Merge(labels.Set(c.Node.Vars), labels.Set(o.node.Vars)))
+	o.volumeDir = c.State.Volumes
+	if !o.hasOwnIdentities {
+		o.identityFiles = c.Secrets.Identities
+	}
+	result.Notes = join.DescribeCopiedSettings(c)
+	err = join.WithCommit(ctx, c, o.commit, func(tree fs.FS) (err error) {
+		pods, err = o.renderControlPlane(ctx, tree, result)
+		return err
+	})
+	return pods, cmp.Or(err, join.CheckAddress(pods, o.node.Name))
+}
+
+// renderControlPlane returns the manifests of this node that kubeadm would otherwise generate itself, and adds their warnings.
+func (o *prepareJoinOptions) renderControlPlane(ctx context.Context, tree fs.FS, result *JoinPreparation) (render.Manifests, error) {
+	manifests, err := agent.RenderManifests(ctx, tree, o.node)
 	if err != nil {
 		return nil, err
 	}
+	result.Warnings = warnAboutSuperAdmin(manifests)
 	pods := slices.DeleteFunc(manifests, func(m render.Manifest) bool {
 		return m.File != kubeadmFile(m.Name) || !slices.Contains(kubeadmPods, m.Name)
 	})
 	if pods.Of(kubeadmFile(controlplane.APIServer)) == nil {
 		return nil, fmt.Errorf("the repository has no Pod kube-system/kube-apiserver for node %s; add the node to %s, or check --node and --label", o.node.Name, nodeselect.File)
 	}
-	if etcd := pods.Of(kubeadmFile(controlplane.Etcd)); etcd != nil {
-		return pods, checkEtcdJoins(*etcd, o.node.Name)
+	result.Warnings = append(result.Warnings, joinWarnings(pods)...)
+	var warnings []string
+	switch etcd := pods.Of(kubeadmFile(controlplane.Etcd)); {
+	case etcd == nil && len(o.members) > 0:
+		err = fmt.Errorf("the repository has no etcd for node %s; omit --members", o.node.Name)
+	case len(o.members) > 0:
+		warnings, err = join.SetMembers(etcd.Pod, o.members)
+	case etcd != nil:
+		warnings, err = join.CheckMembers(etcd.Pod, o.node.Name, tree)
 	}
-	return pods, nil
+	result.Warnings = append(result.Warnings, warnings...)
+	return pods, err
 }
 
-func kubeadmFile(pod string) string { return render.FileName("kube-system", pod) }
-
-// checkEtcdJoins refuses an etcd that would not join the existing cluster. The patch replaces the flags that kubeadm sets
-// for this purpose, and the manifest of a cluster's first node would bootstrap a second cluster.
-func checkEtcdJoins(manifest render.Manifest, node string) error {
-	member, _ := controlplane.Find(manifest.Pod, controlplane.Etcd)
-	if member.Get("initial-cluster-state") != "existing" {
-		return fmt.Errorf("the etcd of node %s would bootstrap a new cluster; in the repository, set --initial-cluster-state=existing for this node, "+
-			"and list all members in its --initial-cluster", node)
+func (o *prepareJoinOptions) checkSecrets(volumeDir *volumes.Dir, pods render.Manifests) error {
+	hint := ""
+	if o.commit == "" {
+		hint = "\nwith a directory, this command reads the keys from --identity-file, not from the agent configuration"
 	}
-	members := member.List("initial-cluster")
-	isSelf := func(entry string) bool { return strings.HasPrefix(entry, member.Get("name")+"=") }
-	others := slices.DeleteFunc(slices.Clone(members), isSelf)
-	if len(others) == 0 || len(others) == len(members) {
-		return fmt.Errorf("the etcd of node %s has --initial-cluster=%s; in the repository, list all current members and the new member %q",
-			node, member.Get("initial-cluster"), member.Get("name"))
-	}
-	return nil
-}
-
-func checkJoinSecrets(volumeDir *volumes.Dir, pods render.Manifests) error {
 	for _, pod := range pods {
 		for _, volume := range pod.Volumes {
 			if err := volumeDir.CheckDecryptable(volume); err != nil {
-				return fmt.Errorf("this node cannot decrypt a Secret that Pod %s mounts: %w\nthis command reads the keys from --identity-file, not from the agent configuration", pod, err)
+				return fmt.Errorf("this node cannot decrypt a Secret that Pod %s mounts: %w%s", pod, err, hint)
 			}
 		}
 	}
 	return nil
-}
-
-// writeKubeadmPatches writes one patch for each Pod, and removes those of an earlier run for Pods that no longer exist.
-func writeKubeadmPatches(dir string, pods render.Manifests) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("create the patch directory: %w", err)
-	}
-	for _, name := range kubeadmPods {
-		// kubeadm parses the name as target[suffix][+patchtype].extension.
-		path := filepath.Join(dir, name+"-perch+json.yaml")
-		pod := pods.Of(kubeadmFile(name))
-		if pod == nil {
-			if err := durable.Remove(path); err != nil {
-				return err
-			}
-			continue
-		}
-		patch, err := json.MarshalIndent([]map[string]any{
-			{"op": "replace", "path": "/metadata", "value": pod.Pod.ObjectMeta},
-			{"op": "replace", "path": "/spec", "value": pod.Pod.Spec},
-		}, "", "  ")
-		if err != nil {
-			return fmt.Errorf("encode the patch for Pod %s: %w", pod, err)
-		}
-		// kubeadm parses every patch as YAML, which treats some characters differently from JSON.
-		if err := durable.WriteFile(path, append(strictyaml.FromJSON(patch), '\n')); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// joinWarnings reports the Pods that will not match the repository after the join.
-func joinWarnings(pods render.Manifests) []string {
-	var warnings []string
-	for _, name := range kubeadmPods {
-		pod := pods.Of(kubeadmFile(name))
-		switch {
-		case pod == nil && name == controlplane.Etcd: // The cluster uses an external etcd.
-		case pod == nil:
-			warnings = append(warnings, fmt.Sprintf("the repository has no Pod kube-system/%s for this node, so kubeadm generates one that perch does not manage", name))
-		case !isCanonical(*pod):
-			warnings = append(warnings, fmt.Sprintf("kubeadm normalizes Pod %s, for example by adding `resources: {}` or by writing 0.5 as 500m, "+
-				"so perch has to restart it once after the join", pod))
-		}
-	}
-	return warnings
-}
-
-// isCanonical reports whether a manifest keeps its digest when it is decoded into the Pod type and encoded again, as
-// kubeadm does (cmd/kubeadm/app/util/staticpod/utils.go, PatchStaticPod).
-func isCanonical(manifest render.Manifest) bool {
-	data, err := json.Marshal(manifest.Pod)
-	if err != nil {
-		return false
-	}
-	written, err := render.Parse(manifest.File, data)
-	return err == nil && written.Digest == manifest.Digest
 }
 
 func (p JoinPreparation) printText(out io.Writer) error {
@@ -264,6 +244,16 @@ func (p JoinPreparation) printText(out io.Writer) error {
 	for _, warning := range p.Warnings {
 		w.Printf("Warning: %s\n", warning)
 	}
-	w.Printf("The patches are in %s.\nPass this directory to `kubeadm join --control-plane` with --patches, and then run `perch setup`.\n", p.Patches)
+	for _, note := range p.Notes {
+		w.Printf("Note: %s\n", note)
+	}
+	for _, action := range p.Actions {
+		w.Printf("%s\n", action)
+	}
+	flags := "--patches " + quoteShellWord(p.Patches) + " --node-name " + p.Node
+	if p.address != "" { // kubeadm issues the certificates for this address, and would take that of the default route.
+		flags += " --apiserver-advertise-address " + p.address
+	}
+	w.Printf("Add these flags to the join command for a control-plane node, and then start perch:\n\n  kubeadm join … %s\n  %s\n", flags, p.setupCommand)
 	return w.Err
 }

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -46,7 +47,7 @@ func newJoinFixture(t *testing.T) *joinFixture {
 	}
 	f.Write("encryption/encryption.sops.yaml", readJoinFile(t, joinSOPSTestdata+"encrypted/encryption.yaml"))
 	f.Write("pods/kustomization.yaml", "resources: [etcd.yaml, kube-apiserver.yaml, kube-controller-manager.yaml, kube-scheduler.yaml]\ncomponents: [../audit, ../encryption]\n")
-	f.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays:\n- path: pods\n  nodeSelector: {matchLabels: {"+joinRoleLabel+": \"\"}}\n")
+	f.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays:\n- path: pods\n  nodeSelector: {matchLabels: {"+join.RoleLabel+": \"\"}}\n")
 	f.options = prepareJoinOptions{
 		identityFiles: []string{copyJoinKey(t, "age.txt")},
 		patchDir:      filepath.Join(f.root, "patches"),

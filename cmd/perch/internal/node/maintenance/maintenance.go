@@ -5,6 +5,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 // Cluster is the etcd cluster of this node's member. Its methods return a *control.ConflictError if they refuse.
@@ -12,4 +13,6 @@ type Cluster struct {
 	Etcd     *etcd.Client
 	Member   render.Manifest
 	Operator operator.Operator
+	// Node is the stored status of this node.
+	Node status.Node
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -79,5 +81,27 @@ func TestAdviseOnUnhealthyCluster_NamesTheNextCommand(t *testing.T) {
 	status.HasQuorum = false
 	if advice := adviseOnUnhealthyCluster(status); !strings.Contains(advice, "--from-member") {
 		t.Errorf("advice without a quorum = %q", advice)
+	}
+}
+
+func TestCheckIsDead_ProtectsEveryOtherMachine(t *testing.T) {
+	status := newStatus("a", "b", "down")
+	status.Members[1].PeerURLs = []string{"https://192.0.2.12:2380"}
+	running, down := status.Members[1], status.Members[2]
+	for name, c := range map[string]struct {
+		member etcd.MemberStatus
+		node   rule.Node
+		want   string
+	}{
+		"a dead node":                   {member: down},
+		"the rest of an earlier run":    {node: rule.Node{IsControlPlane: true}},
+		"a member that responds":        {member: running, want: "still responds"},
+		"a kubelet that runs":           {member: down, node: rule.Node{Ready: true}, want: "still ready"},
+		"a worker":                      {want: "neither"},
+		"the machine of another member": {node: rule.Node{IsControlPlane: true, Addresses: []string{"192.0.2.12"}}, want: "has the etcd member b"},
+	} {
+		if err := checkIsDead(status, c.member, &fleet.Member{Node: c.node}); (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("%s: error = %v, want %q", name, err, c.want)
+		}
 	}
 }

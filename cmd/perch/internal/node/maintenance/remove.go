@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,24 @@ func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	c.printRemoval(target, remaining)
+	if isConfirmed, err := c.Operator.Approve("Remove the member? It can return only with empty data."); !isConfirmed {
+		return err
+	}
+	if err := c.removeMember(ctx, target); err != nil {
+		return err
+	}
+	name = cmp.Or(target.Name, "NODE") // A member that has never started has no name.
+	c.Operator.Reportf(`Removed %s. What is left to do:
+  1. If its machine still runs, run "systemctl disable --now perch" and "kubeadm reset" there.
+  2. Run "perch etcd remove-member %s --delete-node". Until then, its Node stops rollouts.`, cmp.Or(target.Name, target.ID), name)
+	if err := c.printJoinSteps(ctx, name); err != nil { // The removal has succeeded, and the second step prints them too.
+		c.Operator.PrintField("Warning", err.Error())
+	}
+	return nil
+}
+
+func (c Cluster) printRemoval(target etcd.MemberStatus, remaining []string) {
 	condition := "is running, and will exit"
 	if target.Error != "" {
 		condition = "does not respond"
@@ -32,10 +51,10 @@ func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 	if len(remaining) == 2 {
 		c.Operator.PrintField("Warning", "with two members, the loss of either one costs the quorum; add a third one soon")
 	}
-	if isConfirmed, err := c.Operator.Approve("Remove the member? It can return only with empty data."); !isConfirmed {
-		return err
-	}
-	err = c.Operator.Await(ctx, removalTimeout, func() error {
+}
+
+func (c Cluster) removeMember(ctx context.Context, target etcd.MemberStatus) error {
+	err := c.Operator.Await(ctx, removalTimeout, func() error {
 		// The cluster may have changed while the operator read the plan.
 		if _, _, err := c.planRemoval(ctx, target.ID); err != nil {
 			return operator.Permanent(err)
@@ -52,11 +71,6 @@ func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("remove member %s: %w; see `perch etcd status` for whether it is still listed", target.Name, err)
 	}
-	c.Operator.Reportf(`Removed %s. What is left to do:
-  1. If its machine still runs, run "systemctl disable --now perch" and "kubeadm reset" there.
-  2. Delete its Node with kubectl. That frees its rollout slot.
-  3. To replace it, join a machine with empty data as docs/disaster.md describes.
-     To retire it, remove it from the fleet file, the load balancer and any --etcd-servers.`, target.Name)
 	return nil
 }
 

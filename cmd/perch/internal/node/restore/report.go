@@ -121,7 +121,7 @@ func (r *Runner) printNextSteps(steps []string) {
 	}
 	steps = append(steps, "Restart the kubelet on every worker, and any controller that misbehaves. They have cached the data from before.")
 	if len(j.LeftOut) > 0 && !j.IsUndo {
-		steps = append(steps, "Keep "+joinNames(j.LeftOut, " and ")+" off. Delete their Nodes, and add them again with empty data as docs/disaster.md describes.")
+		steps = append(steps, "Keep "+joinNames(j.LeftOut, " and ")+" off. Delete their Nodes, and add them again with empty data as docs/nodes.md describes.")
 	}
 	for _, m := range j.Members {
 		if !j.IsUndo && slices.Contains(r.listConfirmedOff(), m.Name) {

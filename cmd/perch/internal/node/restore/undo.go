@@ -262,7 +262,7 @@ func (r *Runner) freezeKeptCluster(ctx context.Context) error {
 }
 
 // replaceMemberAdvice is the way back for a member that has missed an undo.
-const replaceMemberAdvice = "remove its member on another node, and add it again with empty data as docs/disaster.md describes"
+const replaceMemberAdvice = "remove its member on another node, and add it again with empty data as docs/nodes.md describes"
 
 // findOlderData returns the newest subdirectory with data that was kept before j.Original, or an empty string.
 func findOlderData(j state.Restore) string {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -75,8 +74,7 @@ func (r *Repository) updateComponents(ctx context.Context, existing fs.FS) error
 		}
 		current := componentGenerators[dir](after.listPods())
 		data, err := fs.ReadFile(r.tree, path.Join(dir, kustomizationFile))
-		// Earlier releases referred to another page of the manual.
-		text := strings.Replace(normalizeText(data), "see graceful-upgrades.md", "see upgrade.md", 1)
+		text := releasedPhrases.Replace(normalizeText(data))
 		if isUnedited := err == nil && slices.Contains(generated, text); isUnedited && current != generated[0] {
 			r.putComponent(ctx, dir, current, after)
 		}

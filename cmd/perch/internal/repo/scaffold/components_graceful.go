@@ -161,7 +161,7 @@ func formatEtcdServers(servers sharedComponent, topology controlplane.Topology) 
 	}
 	return fmt.Sprintf(`replacements:
 # Use the other etcd members while one restarts. These must be the members of one cluster, each with a server certificate for
-# its address. Once this component is enabled, update the list yourself when a member joins or leaves.
+# its address. perch node add and perch node remove keep the list current.
 - sourceValue: %s
   targets:
   - select: {kind: Pod, namespace: %s, name: %s}

@@ -69,5 +69,6 @@ func (s sharedComponent) formatStartupProbe() string {
 	set := func(field string, value int32) string {
 		return fmt.Sprintf("    - {op: add, path: /spec/containers/%d/startupProbe/%s, value: %d}\n", s.container, field, value)
 	}
-	return set("initialDelaySeconds", 0) + set("periodSeconds", 1) + set("failureThreshold", patienceSeconds)
+	// kubeadm join would drop a delay of 0, and the new node would restart its Pods to get it back.
+	return set("initialDelaySeconds", 1) + set("periodSeconds", 1) + set("failureThreshold", patienceSeconds)
 }

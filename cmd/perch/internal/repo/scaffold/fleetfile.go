@@ -60,7 +60,7 @@ func (f fleetEditor) openCollection(parent *kyaml.Node, key string, kind kyaml.K
 func (f fleetEditor) checkUnshared(field string, nodes ...*kyaml.Node) error {
 	for _, node := range nodes {
 		if node.Anchor != "" || node.Kind == kyaml.AliasNode || findKey(node, "<<") >= 0 {
-			return fmt.Errorf("%s line %d: %s: init cannot edit YAML anchors and aliases; write the values out, and run init again", f.name, node.Line, field)
+			return fmt.Errorf("%s line %d: %s: perch cannot edit YAML anchors and aliases; write the values out, and run the command again", f.name, node.Line, field)
 		}
 	}
 	return nil

@@ -368,7 +368,7 @@ func TestImport_FlowStyleAndAnchorsInFleetFile(t *testing.T) {
 	files := map[string]string{"a.yaml": podWith("    args: [\"--y=a, b: #c\"]\n")}
 
 	f.write("perch.yaml", header+"nodes: [{name: a, vars: &shared {\"y\": 2}}, {name: b, vars: *shared}]\n")
-	f.wantRefusal("a", files, "perch.yaml line 4: vars: init cannot edit YAML anchors")
+	f.wantRefusal("a", files, "perch.yaml line 4: vars: perch cannot edit YAML anchors")
 
 	f.write("perch.yaml", header+"nodes: [{name: a, vars: {\"y\": 2}}, {name: b, vars: {\"y\": 2}}]\n")
 	if r := f.adopt("a", files); !slices.Equal(r.ReplacingVariables, []string{"aX", "y"}) {

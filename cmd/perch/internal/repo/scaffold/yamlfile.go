@@ -72,7 +72,7 @@ func (f *yamlFile) encode(root *kyaml.Node) ([]byte, error) {
 		return f.original, nil
 	}
 	if f.hasMoreDocuments {
-		return nil, fmt.Errorf("%s has more than one YAML document, so init cannot edit it; keep one document in the file, and run init again", f.name)
+		return nil, fmt.Errorf("%s has more than one YAML document, so perch cannot edit it; keep one document in the file, and run the command again", f.name)
 	}
 	missing := findMissingComments(f.comments, text)
 	if hasOwnLayout := f.unedited != normalizeText(f.original); hasOwnLayout || len(missing) > 0 {

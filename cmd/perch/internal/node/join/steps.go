@@ -1,0 +1,48 @@
+// Package join prepares a machine for kubeadm join --control-plane: it checks the agent configuration that was copied from another
+// node, fetches the commit that the other nodes run, and keeps the agent from starting too early.
+package join
+
+import (
+	"fmt"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// DefaultPatchDir is where perch prepare-join writes its patches for kubeadm.
+const DefaultPatchDir = "/etc/kubernetes/perch/patches"
+
+// Steps describes the commands that join one node.
+type Steps struct {
+	// Survivor is a node of the cluster, and Node is the new one.
+	Survivor, Node string
+	Commit         string
+	// Members lists the present etcd members as NAME=URL. It is empty if Git has that list.
+	Members []string
+}
+
+// String returns each command after the name of the node that runs it. The commands need root.
+func (s Steps) String() string {
+	node := quote(s.Node)
+	prepare := "perch prepare-join --node " + node + " --commit " + s.Commit
+	if len(s.Members) > 0 {
+		prepare += " --members " + quote(strings.Join(s.Members, ","))
+	}
+	return fmt.Sprintf(`  %[1]s# kubeadm init phase upload-certs --upload-certs
+  %[1]s# kubeadm token create --print-join-command --certificate-key KEY
+  %[1]s# scp -rp /etc/perch %[2]s:/etc/
+  %[2]s# %[3]s
+  %[2]s# kubeadm join … --patches %[4]s
+  %[2]s# perch setup --start
+
+The first of these prints KEY, and the second prints the start of the join command.`, quote(s.Survivor), node, prepare, DefaultPatchDir)
+}
+
+// quote makes one shell word of a text. etcd does not restrict the names of its members.
+func quote(text string) string {
+	word, err := syntax.Quote(text, syntax.LangBash)
+	if err != nil {
+		return "''"
+	}
+	return word
+}

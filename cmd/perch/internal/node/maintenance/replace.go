@@ -1,0 +1,136 @@
+package maintenance
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/fleet"
+)
+
+// RemoveDeadNode removes an etcd member that does not respond, and deletes its Node. It may be repeated.
+func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Config) error {
+	plan, err := c.planDeletion(ctx, name, admin)
+	if err != nil {
+		return err
+	}
+	if plan.member.ID != "" {
+		c.printRemoval(plan.member, plan.remaining)
+	}
+	if plan.hasNode {
+		c.Operator.PrintField("Deletes", "Node "+plan.name+", which is not ready, and its agent's permissions")
+	}
+	if plan.member.ID == "" && !plan.hasNode {
+		c.Operator.Reportf("The cluster has neither an etcd member nor a Node named %s.", plan.name)
+		return c.printJoinSteps(ctx, plan.name)
+	}
+	if isConfirmed, err := c.Operator.Approve("Remove the node? It can return only with empty data."); !isConfirmed {
+		return err
+	}
+	if plan, err = c.planDeletion(ctx, name, admin); err != nil { // The node may have returned while the operator read the plan.
+		return err
+	}
+	if plan.member.ID != "" {
+		if err := c.removeMember(ctx, plan.member); err != nil {
+			return err
+		}
+	}
+	if err := c.Operator.Await(ctx, removalTimeout, func() error { return fleet.DeleteNode(ctx, admin, plan.name) }); err != nil {
+		return fmt.Errorf("%[1]s is no etcd member any longer, but deleting its Node failed: %[2]w; run this command again for %[1]s", plan.name, err)
+	}
+	c.Operator.Reportf("Removed %s.", plan.name)
+	if !plan.hasNode {
+		c.Operator.Reportf("No Node has that name. If its Node has another one, run this command for that name too.")
+	}
+	return c.printJoinSteps(ctx, plan.name)
+}
+
+// deletion is what is left to remove of a node.
+type deletion struct {
+	name string
+	// member has no ID if it has already been removed.
+	member    etcd.MemberStatus
+	remaining []string
+	hasNode   bool
+}
+
+func (c Cluster) planDeletion(ctx context.Context, name string, admin fleet.Config) (plan deletion, err error) {
+	status, err := c.Etcd.Status(ctx, c.Member.Pod)
+	if err != nil {
+		return plan, err
+	}
+	if slices.ContainsFunc(status.Members, func(m etcd.MemberStatus) bool { return m.Name == name || m.ID == name }) {
+		if plan.member, plan.remaining, err = selectRemoval(status, name); err != nil {
+			return plan, err
+		}
+	}
+	plan.name = cmp.Or(plan.member.Name, name)
+	var node *fleet.Member
+	// A load balancer may still send a request to the dead node.
+	err = c.Operator.Await(ctx, removalTimeout, func() (err error) {
+		node, err = fleet.FindNode(ctx, admin, plan.name)
+		return err
+	})
+	if err != nil {
+		return plan, fmt.Errorf("read Node %s with %s: %w; nothing was changed, and without --delete-node, the command needs no API server", plan.name, admin.Kubeconfig, err)
+	}
+	plan.hasNode = node != nil
+	return plan, checkIsDead(status, plan.member, node)
+}
+
+// checkIsDead refuses to delete a machine that still runs, since its kubelet would register again, or one that is not the member's.
+func checkIsDead(status etcd.ClusterStatus, member etcd.MemberStatus, node *fleet.Member) error {
+	switch {
+	case member.ID != "" && member.Error == "":
+		return operator.Refuse("the member %s still responds; to remove a running node, run this command without --delete-node first", member.Name)
+	case node == nil:
+		return nil
+	case node.Ready:
+		return operator.Refuse("Node %s is still ready; shut it down or run `kubeadm reset` there, and try again after a minute", node.Name)
+	case member.ID == "" && !node.IsControlPlane:
+		return operator.Refuse("%s is neither an etcd member nor a control-plane node", node.Name)
+	}
+	isAtNode := func(address string) bool {
+		u, err := url.Parse(address)
+		return err == nil && slices.Contains(node.Addresses, u.Hostname())
+	}
+	for _, other := range status.Members {
+		if other.ID != member.ID && slices.ContainsFunc(other.PeerURLs, isAtNode) {
+			return operator.Refuse("Node %s has the etcd member %s; remove that first", node.Name, cmp.Or(other.Name, other.ID))
+		}
+	}
+	return nil
+}
+
+// printJoinSteps prints the commands that bring a node back with the commit that this one runs.
+func (c Cluster) printJoinSteps(ctx context.Context, name string) error {
+	status, err := c.Etcd.Status(ctx, c.Member.Pod)
+	if err != nil {
+		return fmt.Errorf("list the remaining members: %w; to see the next steps, run this command again with --delete-node", err)
+	}
+	steps := join.Steps{Survivor: c.Node.Name, Node: name, Commit: "COMMIT"}
+	if c.Node.Confirmed != nil && c.Node.Confirmed.Commit != "" {
+		steps.Commit = c.Node.Confirmed.Commit
+	}
+	for _, m := range status.Members {
+		for _, peerURL := range m.PeerURLs {
+			if m.Name != "" && m.Name != name { // One without a name is left from a failed join.
+				steps.Members = append(steps.Members, m.Name+"="+peerURL)
+			}
+		}
+	}
+	slices.Sort(steps.Members)
+	c.Operator.Reportf("\nTo replace it under the same name and address, install kubeadm and perch on a clean machine, and run:\n\n%s", steps)
+	c.Operator.Reportf("With another name or address, run `perch node add NAME --ip ADDRESS --replaces %[1]s` in a clone instead.\n"+
+		"If the node will not return, run `perch node remove %[1]s` there.", name)
+	hasDrift := c.Node.LastSync != nil && len(c.Node.LastSync.Drift) > 0
+	if hasDrift || c.Node.Held != nil || c.Node.InProgress != nil {
+		c.Operator.PrintField("Warning", "this node is held, changing or edited, so that commit may not be what the cluster runs; check `perch status` first")
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+package scaffold
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+)
+
+// These are the variables that Import gives to every kubeadm node.
+const (
+	addressKey     = "ip"
+	membersKey     = "etcdInitialCluster"
+	memberStateKey = "etcdInitialClusterState"
+)
+
+// NodeChange adds a control-plane node that has yet to join, removes a node, or does both.
+type NodeChange struct {
+	// Added has no name if no node is added. Its variables replace those that it would inherit.
+	Added   nodeselect.Node
+	Address string
+	Removed string
+}
+
+// NodeEdit is the result of a NodeChange.
+type NodeEdit struct {
+	// Files holds the new content of the edited files.
+	Files map[string][]byte
+	// Survivor is a control-plane node that stays. RemovesMember is true if the removed node has an etcd member.
+	Survivor      string
+	RemovesMember bool
+	// Notes describes the effect on other nodes, and what remains to be edited by hand.
+	Notes []string
+}
+
+// nodeEditor carries out a NodeChange.
+type nodeEditor struct {
+	Repository
+	NodeChange
+	before renderedFleet
+	// survivors lists the control-plane nodes that stay, and models those from which the new node inherits.
+	survivors, models []nodeselect.Node
+	notes             []string
+}
+
+// EditNodes returns the edits for a change, and writes nothing. Each error is a reason to refuse the change.
+func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, error) {
+	e := &nodeEditor{Repository: newRepository(tree, nodeselect.Node{}), NodeChange: change}
+	for _, step := range []func(context.Context) error{e.selectNodes, e.editNodeEntries, e.editMemberLists} {
+		if err := step(ctx); err != nil {
+			return NodeEdit{}, err
+		}
+	}
+	if err := e.updateComponents(ctx, tree); err != nil {
+		return NodeEdit{}, err
+	}
+	if err := e.editEtcdServers(ctx); err != nil {
+		return NodeEdit{}, err
+	}
+	if err := e.checkOtherNodes(ctx); err != nil {
+		return NodeEdit{}, err
+	}
+	maps.DeleteFunc(e.tree.files, func(name string, data []byte) bool {
+		original, _ := fs.ReadFile(tree, name) // A missing file differs.
+		return bytes.Equal(original, data)
+	})
+	_, removesMember := findMember(e.before[change.Removed])
+	return NodeEdit{Files: e.tree.files, Survivor: e.survivors[0].Name, RemovesMember: removesMember, Notes: e.notes}, nil
+}
+
+func (e *nodeEditor) selectNodes(ctx context.Context) error {
+	fleet, err := readFleet(e.tree)
+	if err != nil {
+		return err
+	}
+	if len(fleet.Nodes) == 0 {
+		return fmt.Errorf("%s has no list of nodes; if an earlier release has generated the repository, run `perch init --convert` first", nodeselect.File)
+	}
+	if e.before, err = e.renderFleet(ctx); err != nil {
+		return err
+	}
+	for _, node := range fleet.Nodes {
+		set, isRendered := e.before[node.Name]
+		_, _, hasServer := controlplane.FindAmong(RunningPods(set), controlplane.APIServer)
+		switch {
+		case !isRendered:
+			return fmt.Errorf("node %s does not render with the variables in %s; `perch validate` shows why", node.Name, nodeselect.File)
+		case node.Name == e.Removed:
+			e.models = []nodeselect.Node{node}
+		case node.Name == e.Added.Name:
+			return fmt.Errorf("%s already lists node %s; to give it another address, add --replaces %[2]s", nodeselect.File, node.Name)
+		case e.Address != "" && (node.Vars[addressKey] == e.Address || slices.Contains(newNodeIdentity(node.Name, set).addresses, e.Address)):
+			return fmt.Errorf("node %s already has the address %s", node.Name, e.Address)
+		case hasServer:
+			e.survivors = append(e.survivors, node)
+		}
+	}
+	switch {
+	case e.Removed != "" && e.models == nil:
+		return fmt.Errorf("%s does not list node %s", nodeselect.File, e.Removed)
+	case len(e.survivors) == 0:
+		return fmt.Errorf("%s must list a control-plane node that stays; to replace the last one, restore a backup as docs/disaster.md describes", nodeselect.File)
+	case e.Removed == "":
+		e.models = e.survivors
+	}
+	return nil
+}
+
+// inherit completes the new node with the labels and variables that all its models share.
+func (e *nodeEditor) inherit() error {
+	labels := maps.Clone(e.models[0].Labels)
+	vars := nodeselect.Vars{}
+	var missing []string
+	for _, model := range e.models {
+		maps.DeleteFunc(labels, func(key, value string) bool {
+			other, exists := model.Labels[key]
+			return !exists || other != value || value == model.Name
+		})
+		identity := newNodeIdentity(model.Name, e.before[model.Name])
+		for key, value := range model.Vars {
+			_, isGiven := e.Added.Vars[key]
+			isComputed := key == addressKey || key == membersKey || key == memberStateKey
+			differs := slices.ContainsFunc(e.models, func(other nodeselect.Node) bool { return other.Vars[key] != value })
+			if !isGiven && !isComputed && (differs || identity.isOwnValue("", value)) {
+				addOnce(&missing, "--var "+key+"=VALUE")
+			}
+			vars[key] = value
+		}
+	}
+	if slices.Sort(missing); len(missing) > 0 {
+		return fmt.Errorf("some variables depend on the node; add %s", strings.Join(missing, " "))
+	}
+	maps.Copy(vars, e.Added.Vars)
+	vars[addressKey] = e.Address
+	e.Added.Vars = vars
+	e.Added.Labels = labels
+	return nil
+}
+
+// renderAdded renders the new node with the edits so far, and checks that it does not get the address of another one.
+func (e *nodeEditor) renderAdded(ctx context.Context) (render.Manifests, error) {
+	fleet, err := readFleet(e.tree)
+	if err != nil {
+		return nil, err
+	}
+	set, err := renderOverlays(ctx, e.tree, selectOverlays(fleet, e.Added), e.Added)
+	if err != nil {
+		return nil, err
+	}
+	if _, _, hasServer := controlplane.FindAmong(RunningPods(set), controlplane.APIServer); !hasServer {
+		return nil, fmt.Errorf("node %s would get no API server, because the control-plane nodes share no overlay with one; edit %s by hand", e.Added.Name, nodeselect.File)
+	}
+	if address := newNodeIdentity(e.Added.Name, set).address; address != "" && address != e.Address {
+		return nil, fmt.Errorf("node %s would get the address %s; the manifests must take it from ${node.%s}", e.Added.Name, address, addressKey)
+	}
+	return set, nil
+}
+
+// checkOtherNodes returns an error if the Pods of another node change in more than --etcd-servers.
+func (e *nodeEditor) checkOtherNodes(ctx context.Context) error {
+	after, err := e.renderFleet(ctx)
+	if err != nil {
+		return err
+	}
+	isAlike := func(a, b render.Manifest) bool {
+		return bytes.Equal(withoutEtcdServers(a.Data), withoutEtcdServers(b.Data))
+	}
+	fleet, err := readFleet(e.tree)
+	for _, node := range fleet.Nodes {
+		switch before := e.before[node.Name]; {
+		case node.Name == e.Added.Name:
+		case !slices.EqualFunc(before, after[node.Name], isAlike):
+			return fmt.Errorf("the edit would also change the Pods of node %s; edit %s by hand", node.Name, nodeselect.File)
+		case before.Digest() != after[node.Name].Digest():
+			addOnce(&e.notes, "--etcd-servers changes, so the commit restarts the other API servers, one at a time and within their maintenance windows")
+		}
+	}
+	if len(fleet.Overrides) > 0 {
+		e.notes = append(e.notes, "the commit expires the overrides that name the repository's content")
+	}
+	return err
+}

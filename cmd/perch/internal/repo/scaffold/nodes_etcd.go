@@ -1,0 +1,122 @@
+package scaffold
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+)
+
+// etcdServersPattern matches the flag with its value. It does not match the field path of a replacement, which has no URL.
+var etcdServersPattern = regexp.MustCompile(etcdServersPrefix + `https?://[^\s"']*[0-9]`)
+
+func withoutEtcdServers(text []byte) []byte { return etcdServersPattern.ReplaceAll(text, nil) }
+
+func findMember(set render.Manifests) (controlplane.Component, bool) {
+	_, member, found := controlplane.FindAmong(RunningPods(set), controlplane.Etcd)
+	return member, found
+}
+
+// editMemberLists lets the new node's etcd join the members of all nodes before it. Their own lists stay, because etcd ignores the
+// flag once it has data, and an edit would restart it.
+func (e *nodeEditor) editMemberLists(ctx context.Context) error {
+	if e.Added.Name == "" {
+		return nil
+	}
+	set, err := e.renderAdded(ctx)
+	member, hasMember := findMember(set)
+	if err != nil || !hasMember {
+		return err
+	}
+	for _, peerURL := range member.List("initial-advertise-peer-urls") {
+		if u, err := url.Parse(peerURL); err != nil || strings.Contains(u.Hostname(), ":") != strings.HasPrefix(u.Host, "[") {
+			return fmt.Errorf("etcd would get the invalid URL %s; use an address of the same IP family as the other nodes", peerURL)
+		}
+	}
+	var entries []string
+	for _, node := range e.survivors {
+		other, _ := findMember(e.before[node.Name])
+		entries = append(entries, other.InitialClusterEntries()...)
+	}
+	list := strings.Join(append(entries, member.InitialClusterEntries()...), ",")
+	state := "--initial-cluster-state=existing"
+	if inherited := e.Added.Vars[memberStateKey]; inherited == "new" || inherited == "existing" { // The flag itself is in the manifest.
+		state = "existing"
+	}
+	err = e.editFleet(func(f fleetEditor) error {
+		return errors.Join(f.setVariable(e.Added.Name, membersKey, list, ""), f.setVariable(e.Added.Name, memberStateKey, state, ""))
+	})
+	if err != nil {
+		return err
+	}
+	set, err = e.renderAdded(ctx)
+	if member, _ = findMember(set); err == nil && (member.Get("initial-cluster") != list || member.Get("initial-cluster-state") != "existing") {
+		return fmt.Errorf("etcd's manifest must have --initial-cluster=${node.%s} and ${node.%s}, as perch init writes it", membersKey, memberStateKey)
+	}
+	return err
+}
+
+// editEtcdServers updates each --etcd-servers that lists a member by its address, and notes the other files with such addresses.
+// It adds the flag nowhere, because that would restart an API server that may be the only one.
+func (e *nodeEditor) editEtcdServers(ctx context.Context) error {
+	after, err := e.renderFleet(ctx)
+	if err != nil {
+		return err
+	}
+	listURLs := func(nodes renderedFleet) []string { return controlplane.InferTopology(nodes.listPods()).EtcdURLs }
+	added := listURLs(renderedFleet{"": after[e.Added.Name]})
+	removed := listURLs(renderedFleet{"": e.before[e.Removed]})
+	var members []string
+	for _, set := range e.before {
+		members = append(members, listURLs(renderedFleet{"": set})...)
+	}
+	files, err := e.readOverlayFiles()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		e.putFile(name, etcdServersPattern.ReplaceAllFunc(files[name], func(flag []byte) []byte {
+			servers := strings.Split(string(flag[len(etcdServersPrefix):]), ",")
+			if !slices.ContainsFunc(servers, func(server string) bool { return slices.Contains(members, server) }) {
+				return flag
+			}
+			servers = slices.DeleteFunc(servers, func(server string) bool { return slices.Contains(removed, server) && !slices.Contains(added, server) })
+			for _, server := range added {
+				addOnce(&servers, server)
+			}
+			return []byte(etcdServersPrefix + strings.Join(servers, ","))
+		}))
+		if name != nodeselect.File && e.namesModel(string(withoutEtcdServers(files[name]))) {
+			e.notes = append(e.notes, name+" has the address of a control-plane node; edit it by hand")
+		}
+	}
+	return err
+}
+
+// readOverlayFiles returns the fleet file, and the files in the directories of all overlays and of the graceful component.
+func (e *nodeEditor) readOverlayFiles() (map[string][]byte, error) {
+	fleet, err := readFleet(e.tree)
+	overlays := []string{GracefulDir}
+	for _, entry := range fleet.Overlays {
+		overlays = append(overlays, entry.Path)
+	}
+	files := map[string][]byte{}
+	for _, dir := range append(readSources(e.tree, overlays...).directories, nodeselect.File) {
+		visitFiles(e.tree, dir, func(name string, data []byte) {
+			if path.Ext(name) != ".md" {
+				files[name] = data
+			}
+		})
+	}
+	return files, err
+}
+
+func (e *nodeEditor) namesModel(text string) bool {
+	return slices.ContainsFunc(e.models, func(model nodeselect.Node) bool { return newNodeIdentity("", e.before[model.Name]).isMentionedIn(text) })
+}

@@ -1,0 +1,90 @@
+package scaffold
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+
+	"github.com/perch-gitops/perch/nodeselect"
+)
+
+// editNodeEntries edits the list of nodes, and the names in overlays, rollout groups and maintenance windows.
+func (e *nodeEditor) editNodeEntries(context.Context) error {
+	return e.editFleet(func(f fleetEditor) error {
+		if removed := f.findListItem("nodes", "name", e.Removed); removed != nil {
+			removeListItem(f.root, "nodes", removed)
+		}
+		rollout := findValue(f.root, "rollout")
+		for _, list := range []struct {
+			parent *kyaml.Node
+			key    string
+		}{{f.root, "overlays"}, {rollout, "groups"}, {f.root, "windows"}} {
+			for _, entry := range listItems(list.parent, list.key) {
+				isUnused, err := e.editNodeNames(f, list.key, entry)
+				if err != nil {
+					return err
+				}
+				if isUnused { // Without any name, its selector would match other nodes.
+					removeListItem(list.parent, list.key, entry)
+				}
+			}
+		}
+		if at := findKey(f.root, "rollout"); at >= 0 && len(rollout.Content) == 0 {
+			f.root.Content = slices.Delete(f.root.Content, at, at+2)
+		}
+		if e.Added.Name == "" {
+			return nil
+		}
+		return e.addNodeEntry(f)
+	})
+}
+
+func removeListItem(parent *kyaml.Node, key string, item *kyaml.Node) {
+	*parent = *withListItems(parent, key, slices.DeleteFunc(listItems(parent, key), func(other *kyaml.Node) bool { return other == item }))
+}
+
+// editNodeNames lets an entry match the new node if it matches all its models, and reports whether the entry has lost its last name.
+func (e *nodeEditor) editNodeNames(f fleetEditor, list string, entry *kyaml.Node) (isUnused bool, err error) {
+	names := findValue(entry, "nodeNames")
+	if names == nil {
+		return false, f.checkUnshared(list, entry)
+	}
+	if err := f.checkUnshared("nodeNames", append([]*kyaml.Node{entry, names}, names.Content...)...); err != nil || len(names.Content) == 0 {
+		return false, err
+	}
+	matches := func(node nodeselect.Node) bool {
+		return slices.ContainsFunc(names.Content, func(pattern *kyaml.Node) bool {
+			isMatch, _ := path.Match(pattern.Value, node.Name) // The fleet file is valid.
+			return isMatch
+		})
+	}
+	unmatched := len(slices.DeleteFunc(slices.Clone(e.models), matches))
+	names.Content = slices.DeleteFunc(names.Content, func(name *kyaml.Node) bool { return name.Value == e.Removed })
+	switch {
+	case e.Added.Name == "" || matches(e.Added):
+	case unmatched == 0:
+		names.Content = append(names.Content, newStringNode(e.Added.Name))
+	case unmatched < len(e.models):
+		e.notes = append(e.notes, fmt.Sprintf("%s line %d: this entry of %s names only some control-plane nodes; add %s if it belongs there", f.name, names.Line, list, e.Added.Name))
+	}
+	return len(names.Content) == 0, nil
+}
+
+func (e *nodeEditor) addNodeEntry(f fleetEditor) error {
+	if err := e.inherit(); err != nil {
+		return err
+	}
+	if err := f.addNode(e.Added.Name, e.Added.Labels); err != nil {
+		return err
+	}
+	for _, key := range append([]string{addressKey}, slices.Sorted(maps.Keys(e.Added.Vars))...) {
+		if err := f.setVariable(e.Added.Name, key, e.Added.Vars[key], ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
