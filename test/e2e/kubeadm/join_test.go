@@ -17,7 +17,7 @@ import (
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-// joiningName is the name of the new node in docs/operations.md.
+// joiningName is the name of the new node in docs/nodes.md.
 const joiningName = "cp-3"
 
 // joinSecondNode adds a blank machine to the control plane by the documented procedure. The kubelet gets its credential
@@ -32,12 +32,12 @@ func (u *upgraded) joinSecondNode() {
 		"https://git.example.com/fleet.git", u.git.Dir,
 		"ENDPOINT", u.n.Member().Endpoint, "TOKEN", credentials.Token, "HASH", credentials.CACertHash, "KEY", credentials.CertificateKey,
 	)
-	const heading = "Join a control-plane node"
-	blocks := u.blocks("sh", "operations.md", heading, 3)
+	const heading = "Join from a clone"
+	blocks := u.blocks("sh", "nodes.md", heading, 3)
 	first := u.containers()
 	observers := []*observer{u.observe(u.n), u.observe(joining.n)}
 
-	u.addToFleetFile(examples.Replace(u.blocks("yaml", "operations.md", heading, 1)[0]))
+	u.addToFleetFile(examples.Replace(u.blocks("yaml", "nodes.md", heading, 1)[0]))
 	u.appendToFile(".sops.yaml", "  - "+joining.installKey("other.txt")+"\n")
 	u.sops("updatekeys", "--yes", encryptionFile)
 	commit := u.git.CommitAll("Add " + joiningName)

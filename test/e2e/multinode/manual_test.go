@@ -27,15 +27,16 @@ type disaster struct {
 
 var shell = regexp.MustCompile("(?s)```sh\n(.*?)```")
 
-// page returns the blocks of commands below a heading of docs/disaster.md, which has to have so many. What stands before them has none.
+// page returns the blocks of commands below a heading of docs/disaster.md or docs/nodes.md, which has to have so many. What stands before them has none.
 func (d *disaster) page(heading string, blocks int) []string {
 	d.t.Helper()
 	text, err := os.ReadFile("../../../docs/disaster.md")
-	if err != nil {
+	nodes, nodesErr := os.ReadFile("../../../docs/nodes.md")
+	if err := errors.Join(err, nodesErr); err != nil {
 		d.t.Fatal(err)
 	}
 	var found []string
-	for part := range strings.SplitSeq("\n"+string(text), "\n## ") {
+	for part := range strings.SplitSeq("\n"+string(text)+string(nodes), "\n## ") {
 		if title, _, _ := strings.Cut(part, "\n"); title != heading {
 			continue
 		}
@@ -44,7 +45,7 @@ func (d *disaster) page(heading string, blocks int) []string {
 		}
 	}
 	if len(found) != blocks {
-		d.t.Fatalf("docs/disaster.md has %d blocks of commands below %q, want %d", len(found), heading, blocks)
+		d.t.Fatalf("the manual has %d blocks of commands below %q, want %d", len(found), heading, blocks)
 	}
 	return found
 }
@@ -52,7 +53,7 @@ func (d *disaster) page(heading string, blocks int) []string {
 // do runs a block of the page on some nodes at the same time. Where it names the node that comes and goes, about is meant.
 func (d *disaster) do(ctx context.Context, about *cluster.Member, block string, on ...*cluster.Member) {
 	d.t.Helper()
-	d.tools = strings.Join(regexp.MustCompile(`(?m)^ *export .*\n`).FindAllString(d.page("Add a node", 3)[0], -1), "")
+	d.tools = strings.Join(regexp.MustCompile(`(?m)^ *export .*\n`).FindAllString(d.page("Join without kubeadm", 3)[0], -1), "")
 	failed := make([]error, len(on))
 	var all sync.WaitGroup
 	for i, m := range on {
@@ -168,7 +169,7 @@ func (d *disaster) adds(ctx context.Context, m *cluster.Member, members ...*clus
 	if d.git.Git("status", "--porcelain") != "" { // else its overlay says so since it joined the last time
 		d.commit = d.git.Push(m.Name + " joins the others")
 	}
-	blocks := d.page("Add a node", 3)
+	blocks := d.page("Join without kubeadm", 3)
 	d.do(ctx, m, blocks[0], d.Nodes[0])
 	d.do(ctx, m, blocks[1], m)
 	d.do(ctx, m, blocks[2], d.Nodes[0])

@@ -47,16 +47,21 @@ var toured = map[string]map[string]string{
 		"Restart a Pod":                    "TestOperationsAsTheyAreWritten",
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
 
-		"Join a control-plane node": "TestAnUpgradeAndAJoinAsTheyAreWritten", // which needs two kubeadms, and so is in test/e2e/kubeadm
-		"Reboot a node":             "TestMaintenance_OnThreeNodes",
-		"Plain kubeadm":             "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
+		"Change a node's name or address": "TestSingleNode_ChangesItsAddress",
+		"Reboot a node":                   "TestMaintenance_OnThreeNodes",
+		"Plain kubeadm":                   "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
+	},
+	"docs/nodes.md": {
+		"A node is dead":    "TestNodes_ReplacesTheFirstNode",
+		"Add a node":        "TestNodes_GrowsFromOneToThree",
+		"Remove a node":     "TestDisasterRecoveryAsItIsWritten",
+		"Join from a clone": "TestAnUpgradeAndAJoinAsTheyAreWritten",
 	},
 	"docs/upgrade.md":  {"Upgrade by hand": "TestAnUpgradeAndAJoinAsTheyAreWritten"},
 	"docs/rollouts.md": {"Set up": "TestEnroll_RunsAsDocumented", "Steer a rollout": "TestSteeringARolloutAsItIsWritten"}, // which needs an API server, and so is in test/integration/fleetcommands
 	"docs/disaster.md": { // which needs three nodes, and so is in test/e2e/multinode
 		"Move etcd's data":      "TestEtcdData_SurvivesOneLineChanges",
 		"Quorum is lost":        "TestDisasterRecoveryAsItIsWritten",
-		"Remove a node":         "TestDisasterRecoveryAsItIsWritten",
 		"etcd is full":          "TestRecovery_OnThreeNodes",
 		"All machines are lost": "TestRestore_OneNode",
 	},
