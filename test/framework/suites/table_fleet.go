@@ -45,6 +45,8 @@ func fleetShards() []Shard {
 		inUseShard("fleet-webhook-outage", outage+"/the_backend_is_down", outage),
 		shard("fleet-repair", "TestRepair_SurvivesOnThreeNodes/the_API_servers_stop", "TestRepair_SurvivesOnThreeNodes"),
 		shard("fleet-verdict", "TestVerdict_OnThreeNodes/a_new_cluster_is_well", "TestVerdict_OnThreeNodes"),
+		shard("fleet-replace", "TestNodes_ReplacesTheFirstNode/a_running_node_is_not_deleted", "TestNodes_ReplacesTheFirstNode"),
+		shard("fleet-grow", "TestNodes_GrowsFromOneToThree/one_push_adds_both_nodes", "TestNodes_GrowsFromOneToThree"),
 		shard("fleet-single", "TestSingleNode_ChangesItsAddress", "TestSingleNode_ChangesItsAddress", "TestSingleNode_RestoresABackupWithARetiredKey"),
 		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges/dangerous_changes_are_refused", "TestEtcdData_SurvivesOneLineChanges"),
 		shard("fleet-keys", "TestKeyRotation_OnThreeNodes/encryption_is_not_enabled_in_one_commit", "TestKeyRotation_OnThreeNodes"),
