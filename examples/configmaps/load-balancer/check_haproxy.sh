@@ -1,4 +1,3 @@
 #!/bin/sh
-# curl exits with 7 if nothing listens on the port. Any other failure may lie with the API servers.
-curl -sk --max-time 2 https://localhost:8443/livez -o /dev/null
-[ $? != 7 ]
+# Looks for a listener (state 0A) on haproxy's port. A request could also fail because the API servers or the node are busy.
+exec grep -qs ":$(printf %04X 8443) 0*:0000 0A" /proc/net/tcp /proc/net/tcp6

@@ -15,6 +15,8 @@ spec:
   containers:
   - name: haproxy
     image: docker.io/library/haproxy:3.0
+    resources:
+      requests: {cpu: 100m} # Without a request, a busy node leaves the container almost no CPU time.
     readinessProbe:
       tcpSocket: {host: 127.0.0.1, port: 8443}
     volumeMounts: [{name: config, mountPath: /usr/local/etc/haproxy}]

@@ -10,6 +10,8 @@ spec:
   containers:
   - name: keepalived
     image: docker.io/osixia/keepalived:2.0.20
+    resources:
+      requests: {cpu: 100m} # Without a request, a busy node leaves the container almost no CPU time.
     securityContext:
       capabilities: {add: [NET_ADMIN, NET_BROADCAST, NET_RAW]}
     volumeMounts:

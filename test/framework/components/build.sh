@@ -135,7 +135,7 @@ if [ "${1:-}" = addons ]; then
   LD_LIBRARY_PATH=$(printf '%s:' "$debian"/{usr/,}lib/*-linux-gnu)$debian/usr/lib
   export LD_LIBRARY_PATH
   make_root "$out/haproxy" "$debian/usr/sbin/haproxy"
-  make_root "$out/keepalived" "$debian/usr/sbin/keepalived" /bin/sh "$(command -v curl)"
+  make_root "$out/keepalived" "$debian/usr/sbin/keepalived" /bin/sh "$(command -v curl)" "$(command -v grep)"
   make_root "$out/kube-proxy" "$cache/kube-proxy/bin/kube-proxy" "$debian/usr/sbin/nft"
   cp /etc/protocols "$out/kube-proxy/etc/" # nft looks up the names of protocols.
   make_root "$out/coredns" "$cache/coredns/bin/coredns"
