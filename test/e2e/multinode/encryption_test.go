@@ -66,7 +66,10 @@ func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*clust
 	blocks := readAdoptionCommands(t)
 	c := &keyCluster{adoption: a}
 	c.environment = fmt.Sprintf("export PATH=$PATH:%s:%s SOPS_AGE_KEY_FILE=%s\n", filepath.Dir(sopsProgram), filepath.Dir(kubectl), key)
-	c.runOnLaptop(ctx, ".", strings.Replace(blocks[0], strings.Join(cluster.Names[:], " "), strings.Join(cluster.Names[:len(nodes)], " "), 1))
+	for _, absent := range cluster.Names[len(nodes):] {
+		blocks[0] = strings.NewReplacer(" --from "+absent+".tar", "", " "+absent, "").Replace(blocks[0])
+	}
+	c.runOnLaptop(ctx, ".", blocks[0])
 	for _, m := range nodes {
 		c.runOnNode(ctx, m, "install -m 600 "+key+" /etc/perch/age.txt\n"+
 			"printf '%s\\n' 'apiVersion: perch/v1alpha1' 'kind: AgentConfiguration' 'health: {soak: 3s}' 'source: {schedule: \"@every 5s\"}' > /etc/perch/perch.yaml")
