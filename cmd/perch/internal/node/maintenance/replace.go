@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"time"
 	"cmp"
 	"context"
 	"fmt"
@@ -12,6 +13,10 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
 )
+
+// apiTimeout limits the attempts to read or delete a Node. API servers that list the dead member in --etcd-servers have a connection
+// to it for each resource, and a request can hang on each of them.
+const apiTimeout = 3 * time.Minute
 
 // RemoveDeadNode removes an etcd member that does not respond, and deletes its Node. It may be repeated.
 func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Config) error {
@@ -40,7 +45,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 			return err
 		}
 	}
-	if err := c.Operator.Await(ctx, removalTimeout, func() error { return fleet.DeleteNode(ctx, admin, plan.name) }); err != nil {
+	if err := c.Operator.Await(ctx, apiTimeout, func() error { return fleet.DeleteNode(ctx, admin, plan.name) }); err != nil {
 		return fmt.Errorf("%[1]s is no etcd member any longer, but deleting its Node failed: %[2]w; run this command again for %[1]s", plan.name, err)
 	}
 	c.Operator.Reportf("Removed %s.", plan.name)
@@ -72,7 +77,7 @@ func (c Cluster) planDeletion(ctx context.Context, name string, admin fleet.Conf
 	plan.name = cmp.Or(plan.member.Name, name)
 	var node *fleet.Member
 	// A load balancer may still send a request to the dead node.
-	err = c.Operator.Await(ctx, removalTimeout, func() (err error) {
+	err = c.Operator.Await(ctx, apiTimeout, func() (err error) {
 		node, err = fleet.FindNode(ctx, admin, plan.name)
 		return err
 	})
