@@ -1,18 +1,24 @@
 package etcdcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/restore"
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func newRestoreCommand(o *cli.Options) *cobra.Command {
@@ -77,6 +83,7 @@ Kubernetes only below --allow-path, which --yes does not imply.`,
 			log := newLogger(o, cmd)
 			loader := &machineLoader{configPath: o.ConfigPath, log: log}
 			defer loader.close()
+			defer noteAgent(o, cmd)()
 			runner := &restore.Runner{Load: loader.load, Version: cli.Version, Operator: flags.newOperator(console), Log: log}
 			return toExitError(runner.Run(cmd.Context(), request))
 		},
@@ -96,6 +103,25 @@ Kubernetes only below --allow-path, which --yes does not imply.`,
 		cmd.MarkFlagsMutuallyExclusive("from-member", "undo", "cancel-undo", other)
 	}
 	return cmd
+}
+
+// resumeTimeout limits the wait for an agent that a restore has suspended.
+const resumeTimeout = 15 * time.Second
+
+// noteAgent returns a function that waits until an agent that listens now does so again. The commands that follow a restore need it.
+func noteAgent(o *cli.Options, cmd *cobra.Command) (awaitAgent func()) {
+	c, err := config.Load(o.ConfigPath)
+	client := api.NewClient(c.Socket)
+	if err != nil || !client.IsListening(cmd.Context()) {
+		return func() {}
+	}
+	return func() {
+		ctx, cancel := context.WithTimeout(cmd.Context(), resumeTimeout)
+		defer cancel()
+		for ctx.Err() == nil && state.CheckNoRestore(c.State.Dir) == nil && !client.IsListening(ctx) {
+			wait.Sleep(ctx, 100*time.Millisecond)
+		}
+	}
 }
 
 // listCommandLine returns the words of a command that has the same effect as the running one.
