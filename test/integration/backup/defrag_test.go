@@ -44,6 +44,7 @@ func TestDefrag_RecoversAFullDatabase(t *testing.T) {
 			t.Errorf("etcd rejects writes, or the command has failed: %v\n%s", err, &out)
 		}
 		r.run("etcd defrag --yes", 0)
+		r.run("etcd defrag --yes --all", 0, "Defragmenting cp-1")
 	})
 	t.Run("the alarm stays if the data is in use", func(*testing.T) {
 		// Small values leave few free pages behind, so a defragmentation gains almost nothing.

@@ -39,7 +39,8 @@ Repeat the command to finish an interrupted removal, or to see the steps again.`
 }
 
 func newDefragCommand(o *cli.Options) *cobra.Command {
-	return withCluster(o, &cobra.Command{
+	var all bool
+	cmd := withCluster(o, &cobra.Command{
 		Use:   "defrag",
 		Short: "Defragment etcd, and recover a full database",
 		Long: `Give the unused space of each member's database back, one member at a time and the
@@ -53,8 +54,11 @@ configuration.`,
   perch etcd defrag`,
 		Args: cobra.NoArgs,
 	}, func(cmd *cobra.Command, _ config.AgentConfiguration, cluster maintenance.Cluster, _ []string) error {
+		cluster.DefragmentsAll = all
 		return cluster.Defragment(cmd.Context())
 	})
+	cmd.Flags().BoolVar(&all, "all", false, "include members with little unused space, to erase old values")
+	return cmd
 }
 
 // withCluster completes a command that maintains the cluster of this node's member.

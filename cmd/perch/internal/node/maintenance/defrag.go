@@ -36,7 +36,7 @@ func (c Cluster) Defragment(ctx context.Context) error {
 		return operator.Refuse("%v; a member serves nothing while it is defragmented, so all others must be healthy; %s", err, adviseOnUnhealthyCluster(status))
 	}
 	isFull := len(status.Alarms) > 0
-	if !isFull && findNext(status, nil) == nil {
+	if !isFull && c.findNext(status, nil) == nil {
 		c.Operator.Reportf("No member has more than %d%% of its database unused. Nothing was changed.", minUnusedPercent)
 		return nil
 	}
@@ -107,10 +107,10 @@ func adviseOnUnhealthyCluster(status etcd.ClusterStatus) string {
 }
 
 // findNext returns the member to defragment next, or nil.
-func findNext(status etcd.ClusterStatus, done []string) (next *etcd.MemberStatus) {
+func (c Cluster) findNext(status etcd.ClusterStatus, done []string) (next *etcd.MemberStatus) {
 	for _, m := range status.Members {
 		isWorthwhile := m.SizeBytes-m.InUseBytes > m.SizeBytes/100*minUnusedPercent
-		isNeeded := isWorthwhile || (len(status.Alarms) > 0 && isNearQuota(m))
+		isNeeded := c.DefragmentsAll || isWorthwhile || (len(status.Alarms) > 0 && isNearQuota(m))
 		if isNeeded && !slices.Contains(done, m.ID) && (next == nil || next.IsLeader) {
 			next = &m
 		}
@@ -155,7 +155,7 @@ func (c Cluster) awaitTurn(ctx context.Context, done []string) (status etcd.Clus
 		if status, err = c.readHealthyStatus(ctx); err != nil {
 			return err
 		}
-		if next = findNext(status, done); next == nil {
+		if next = c.findNext(status, done); next == nil {
 			return nil
 		}
 		isStreaming, err := c.Etcd.IsStreamingSnapshot(ctx, c.Member.Pod, *next)

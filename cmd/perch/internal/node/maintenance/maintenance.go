@@ -15,4 +15,6 @@ type Cluster struct {
 	Operator operator.Operator
 	// Node is the stored status of this node.
 	Node status.Node
+	// DefragmentsAll includes the members with little unused space, which may still hold deleted values.
+	DefragmentsAll bool
 }

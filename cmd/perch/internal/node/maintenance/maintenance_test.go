@@ -52,7 +52,7 @@ func TestFindNext_TakesTheLeaderLast(t *testing.T) {
 		status.Members[leader].IsLeader = true
 		status.Members[3].InUseBytes = 950
 		var done []string
-		for next := findNext(status, done); next != nil; next = findNext(status, done) {
+		for next := (Cluster{}).findNext(status, done); next != nil; next = (Cluster{}).findNext(status, done) {
 			done = append(done, next.ID)
 		}
 		if len(done) != 3 || done[2] != status.Members[leader].ID || slices.Contains(done, "id-compact") {
