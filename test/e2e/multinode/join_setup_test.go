@@ -11,6 +11,9 @@ import (
 	"strings"
 	"time"
 
+	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+	"sigs.k8s.io/kustomize/kyaml/yaml/merge2"
+
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
@@ -94,4 +97,14 @@ func (c *keyCluster) runKubeadmJoin(ctx context.Context, m *cluster.Member, comm
 	c.Say("%s", c.runOnNode(ctx, m, fmt.Sprintf(`mkdir -p %[1]s
 printf '#!/bin/sh\ncase "$*" in *"start kubelet") touch %[1]s/requested ;; esac\n' > %[1]s/systemctl; chmod +x %[1]s/systemctl
 PATH=%[1]s:$PATH %[2]s --cri-socket=%[3]s --skip-phases=preflight`, dir, command, m.CRIEndpoint)))
+}
+
+// configureAgent merges settings into the configuration that perch setup has written, and restarts the agent.
+func (c *keyCluster) configureAgent(ctx context.Context, m *cluster.Member, settings string) {
+	c.t.Helper()
+	merged, err := merge2.MergeStrings(settings, c.runOnNode(ctx, m, "cat /etc/perch/perch.yaml"), false, kyaml.MergeOptions{})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.runOnNode(ctx, m, "cat > /etc/perch/perch.yaml <<'END'\n"+merged+"END\nperch config check; systemctl restart perch")
 }

@@ -66,10 +66,10 @@ func (c *keyCluster) requireSignaturesAndCopies(ctx context.Context) string {
 	c.runInClone(ctx, `ssh-keygen -q -t ed25519 -N '' -C '' -f ~/key
 git config gpg.format ssh; git config user.signingKey ~/key; git config commit.gpgSign true; git commit -q --allow-empty -m Sign; git push -q`)
 	for _, m := range c.Nodes {
-		c.runOnNode(ctx, m, fmt.Sprintf(`cd /etc/perch; echo "ada@example.com $(cat %[1]s.pub)" > allowed_signers
-sed -i 's|schedule:|verify: {mode: required, allowedSigners: /etc/perch/allowed_signers}, &|' perch.yaml
-echo "backup: {recipients: [$(cat %[1]s.pub)], destinations: [{directory: %[2]s}]}" >> perch.yaml
-perch config check; systemctl restart perch`, key, backups))
+		publicKey := strings.TrimSpace(c.runOnNode(ctx, m, "cat "+key+".pub"))
+		c.runOnNode(ctx, m, "echo ada@example.com "+publicKey+" > /etc/perch/allowed_signers")
+		c.configureAgent(ctx, m, fmt.Sprintf(`source: {verify: {mode: required, allowedSigners: /etc/perch/allowed_signers}}
+backup: {recipients: [%s], destinations: [{directory: %s}]}`, publicKey, backups))
 	}
 	return backups
 }

@@ -28,7 +28,7 @@ func TestRepair_SurvivesOnThreeNodes(t *testing.T) {
 	a := newAdoption(ctx, t)
 	c := adoptWithKey(ctx, t, a, a.Nodes[:])
 	for _, m := range c.Nodes {
-		c.runOnNode(ctx, m, "echo '{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}' > "+auditPolicy)
+		c.runOnNode(ctx, m, "echo 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None}]' > "+auditPolicy)
 	}
 	c.runInClone(ctx, `sed -i 's|^    - kube-apiserver$|&\n    - --audit-log-path=-\n    - --audit-policy-file=`+auditPolicy+
 		`\n    - --shutdown-watch-termination-grace-period=2s|' base/kube-apiserver.yaml; git commit -qam 'Audit requests'; git push -q; perch fleet wait`)

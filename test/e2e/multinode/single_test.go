@@ -76,7 +76,7 @@ func TestSingleNode_ChangesItsAddress(t *testing.T) {
 func TestSingleNode_RestoresABackupWithARetiredKey(t *testing.T) {
 	ctx := limit(t, 15*time.Minute)
 	c, m := newSingleNode(ctx, t)
-	c.runOnNode(ctx, m, "sed -i 's/soak: 3s/&, deadline: 90s/' /etc/perch/perch.yaml; systemctl restart perch")
+	c.configureAgent(ctx, m, "{health: {deadline: 90s}, kubelet: {restart: [sh, -c, '"+m.KubeletRestart()+"']}}")
 	c.runInClone(ctx, `sed -i 's/^    - kube-apiserver$/&\n    - --shutdown-watch-termination-grace-period=2s/' base/kube-apiserver.yaml
 git commit -qam 'Shorten API server shutdown'; kubectl create secret generic old --from-literal=password=hunter2`)
 	backup := regexp.MustCompile(`Saved (\S+)`).FindStringSubmatch(c.runOnNode(ctx, m, "perch etcd backup"))[1]

@@ -52,7 +52,7 @@ kubelet:
 runtime: {endpoint: %q}
 health: {%s}
 state: {dir: %q, volumes: %q}
-`, a.Source, a.Schedule, m.Name, m.KubeletConfig, m.KubeadmFlags, m.kubeletRestart(), m.CRIEndpoint, a.Health, m.stateDir(), m.VolumesDir())
+`, a.Source, a.Schedule, m.Name, m.KubeletConfig, m.KubeadmFlags, m.KubeletRestart(), m.CRIEndpoint, a.Health, m.stateDir(), m.VolumesDir())
 	if a.Kubernetes != "" {
 		config += "kubernetes: {" + a.Kubernetes + "}\n"
 	}
@@ -63,8 +63,8 @@ state: {dir: %q, volumes: %q}
 	return path, os.WriteFile(path, []byte(config+a.More), 0o600)
 }
 
-// kubeletRestart is a command that does what systemctl restart kubelet does where systemd runs it: it asks the one who runs it here.
-func (m *Member) kubeletRestart() string {
+// KubeletRestart is a command that does what systemctl restart kubelet does where systemd runs it: it asks the one who runs it here.
+func (m *Member) KubeletRestart() string {
 	return fmt.Sprintf("touch %[1]s; while [ -e %[1]s ]; do sleep 0.1; done", m.please())
 }
 

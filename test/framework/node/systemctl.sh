@@ -18,6 +18,10 @@ start() {
 	fi
 }
 
+list_starts() {
+	grep -s 'agent started' "$dir/perch.log" || true
+}
+
 stop() {
 	if is_active; then kill "$(cat "$dir/pid")"; fi
 	while is_active; do sleep 0.05; done
@@ -47,7 +51,10 @@ start) start ;;
 stop) stop ;;
 restart)
 	stop
+	starts=$(list_starts)
 	start
+	# The unit has Type=notify, so systemctl returns once the agent listens.
+	while is_active && [ "$(list_starts)" = "$starts" ] && [ $SECONDS -lt 30 ]; do sleep 0.1; done
 	;;
 reload) kill -HUP "$(cat "$dir/pid")" ;;
 *)
