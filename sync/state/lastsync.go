@@ -118,7 +118,7 @@ func (s *Store) SaveLastSync(last LastSync) error {
 	err := durable.WriteJSONNoSync(filepath.Join(s.dir, lastSyncFile), last)
 	var unsaved []byte
 	if err != nil {
-		unsaved, _ = json.Marshal(last) // The write has returned the same error.
+		unsaved, _ = json.Marshal(last) //nolint:errchkjson // The write has returned the same error.
 	}
 	s.unsavedLastSync.Store(&unsaved)
 	return err
