@@ -89,19 +89,17 @@ func (k *maintenanceKeeper) prepare(ctx context.Context, pending *maintenanceReq
 	if err := pending.CheckHolds(holds); err != nil {
 		return maintenance, err
 	}
-	switch previous := holds.Maintenance; {
-	case previous != nil && previous.Reason == pending.Reason:
-		maintenance = *previous
-		maintenance.Problem = ""
+	// A node that has not recovered may need another reboot to do so. It keeps its slot, and the Pods that have to return.
+	if previous := holds.Maintenance; previous != nil && (previous.HasSlot || previous.Reason == pending.Reason) {
+		maintenance.HasSlot = previous.HasSlot
 		maintenance.HealthyFiles = slices.Clone(previous.HealthyFiles)
-	case previous != nil && previous.HasSlot:
-		return maintenance, errors.New("the maintenance is waiting because this node has not recovered from the last one: " + previous.Problem)
+		if previous.Reason == pending.Reason {
+			maintenance.Operator = previous.Operator
+			maintenance.Since = previous.Since
+		}
 	}
 	options := rollout.Options{Fleet: rollout.NoFleet{}, Caller: k.newCaller(pending.IsAlone)}
 	if k.fleet.isEnabled() && !pending.IsAlone {
-		if k.fleet.status().Place == nil {
-			return maintenance, errors.New("the maintenance is waiting for a usable commit, which defines this node's rollout group; see `perch status`")
-		}
 		options.Fleet = maintenanceSlots{link: k.fleet, maintenance: &maintenance}
 	}
 	ctx, cancel := k.requests.withCancel(ctx)
@@ -135,7 +133,7 @@ func (s maintenanceSlots) AcquireSlot(ctx context.Context, _ state.Revision, isC
 // checkRecovery ends the maintenance of a released node that has recovered, if a check is due.
 func (k *maintenanceKeeper) checkRecovery(ctx context.Context) {
 	holds := k.store.Holds()
-	if holds.Maintenance == nil || holds.Node != nil {
+	if !holds.IsRecovering() {
 		k.releasedAt, k.nextCheck = time.Time{}, time.Time{}
 		return
 	}
@@ -167,7 +165,7 @@ func (k *maintenanceKeeper) checkRecovery(ctx context.Context) {
 func (k *maintenanceKeeper) recordRecovery(maintenance state.Maintenance, hasRecovered bool) {
 	err := state.UpdateHolds(k.store.Dir(), func(h *state.Holds) {
 		switch {
-		case h.Node != nil: // An operator has held the node again, and may be about to stop it.
+		case !h.IsRecovering(): // An operator has held the node again, and may be about to stop it.
 		case hasRecovered:
 			h.Maintenance = nil
 			k.log.Info("this node has recovered from its maintenance")

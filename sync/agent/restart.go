@@ -101,9 +101,7 @@ func (a *Agent) restartOnRequest(ctx context.Context, req *request, requested st
 func (a *Agent) runRestart(ctx context.Context, req *request, restart rollout.Restart, isAlone bool) Result {
 	isAutomatic := restart.Trigger.Kind != state.TriggerRestart
 	options := a.restartOptions(req, isAlone, isAutomatic)
-	isRepeated := a.Store.State().InProgress != nil
-	needsFleetFile := isAutomatic || (options.Fleet.HasSlots() && !isRepeated)
-	if needsFleetFile && a.record.place == nil {
+	if isAutomatic && a.record.place == nil {
 		return a.delayRestart(restart.Pods, state.Wait{Reason: "the restart is waiting for a usable commit, which defines this node's rollout group and " +
 			"maintenance windows; run `perch restart --alone` to proceed anyway"})
 	}

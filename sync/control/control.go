@@ -142,13 +142,14 @@ func (n Node) Release(pod string) (CommandResult, error) {
 	case holds.Node == nil:
 		return CommandResult{}, &ConflictError{"this node is not held"}
 	}
-	result, err := n.updateHolds(func(h *state.Holds) { h.Node = nil }, message)
+	result, err := n.updateHolds((*state.Holds).ReleaseNode, message)
 	if err != nil {
 		return result, err
 	}
-	if remaining := result.Holds.Node; remaining != nil {
+	if remaining := result.Holds.Node; remaining != nil && remaining.File != "" {
 		return result, &ConflictError{fmt.Sprintf("the node is still %s; remove %s", remaining, remaining.File)}
 	}
+	result.Message += DescribeKeptRollback(result.Holds)
 	return result, nil
 }
 

@@ -19,9 +19,10 @@ func (n Node) NewMaintenanceRequest(reason string, isAlone bool) MaintenanceRequ
 	return MaintenanceRequest{Reason: sanitize.Text(reason, maxReasonBytes), Operator: n.Operator, IsAlone: isAlone}
 }
 
-// CheckHolds refuses a node that is held for another reason, because the end of the maintenance would lift that hold.
+// CheckHolds refuses a node that is held for another reason, because the end of the maintenance would lift that hold. A rollback
+// outlasts a maintenance, so only one that has interrupted the maintenance refuses it.
 func (r MaintenanceRequest) CheckHolds(holds state.Holds) error {
-	if holds.Node == nil || holds.IsHeldForMaintenance(r.Reason) {
+	if holds.Node == nil || holds.IsHeldForMaintenance(r.Reason) || holds.IsRecovering() || (holds.Maintenance == nil && holds.Node.IsRollback()) {
 		return nil
 	}
 	return &ConflictError{fmt.Sprintf("nothing was changed: this node is already %s; %s", holds.Node, holds.Node.ReleaseHint())}
@@ -31,10 +32,20 @@ func (r MaintenanceRequest) CheckHolds(holds state.Holds) error {
 func (n Node) HoldForMaintenance(request MaintenanceRequest, maintenance state.Maintenance) (CommandResult, error) {
 	var conflict error
 	result, err := n.updateHolds(func(h *state.Holds) {
-		if conflict = request.CheckHolds(*h); conflict == nil {
-			h.Maintenance = &maintenance
-			h.Node = &state.Hold{Reason: maintenance.Reason, Operator: maintenance.Operator, Since: maintenance.Since, IsMaintenance: true, KeepsStandIns: true}
+		if conflict = request.CheckHolds(*h); conflict != nil {
+			return
 		}
+		hold := state.Hold{Reason: maintenance.Reason, Operator: maintenance.Operator, Since: maintenance.Since, IsMaintenance: true, KeepsStandIns: true}
+		if h.IsHeldForMaintenance(request.Reason) {
+			h.ReleaseNode()
+		}
+		if maintenance.Rollback = h.Node; h.Node != nil {
+			hold.Revision = h.Node.Revision
+			hold.RequestedRevision = h.Node.RequestedRevision
+			hold.Overrides = h.Node.Overrides
+		}
+		h.Maintenance = &maintenance
+		h.Node = &hold
 	}, "held for maintenance: you can stop or reboot this node now; run `perch release --wait` afterward")
 	if conflict != nil {
 		return CommandResult{}, conflict
@@ -47,16 +58,25 @@ func (n Node) ReleaseMaintenance(reason string) (CommandResult, error) {
 	reason = sanitize.Text(reason, maxReasonBytes)
 	result, err := n.updateHolds(func(h *state.Holds) {
 		if h.IsHeldForMaintenance(reason) {
-			h.Node = nil
+			h.ReleaseNode()
 		}
 	}, releasedFromMaintenance)
-	if remaining := result.Holds.Node; err == nil && remaining != nil {
+	if remaining := result.Holds.Node; err == nil && remaining != nil && !result.Holds.IsRecovering() {
 		return CommandResult{}, &ConflictError{fmt.Sprintf("the node stays %s; %s", remaining, remaining.ReleaseHint())}
 	}
 	if result.Holds.Maintenance == nil {
 		result.Message = "this node is neither held nor in maintenance"
 	}
+	result.Message += DescribeKeptRollback(result.Holds)
 	return result, err
+}
+
+// DescribeKeptRollback completes the message of a release that has left the hold of a rollback in place.
+func DescribeKeptRollback(holds state.Holds) string {
+	if holds.Node == nil {
+		return ""
+	}
+	return "; the node stays rolled back, " + holds.Node.String()
 }
 
 const releasedFromMaintenance = "released: the maintenance ends once the Pods are healthy again"

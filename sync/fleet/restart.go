@@ -10,15 +10,17 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // AcquireForRestart acquires a rollout slot for a restart of the node's Pods, or for its maintenance. An operator's pause applies only if
 // honorsPause is true. If no slot is acquired, it returns a *rule.RetryAfterError, or the cause of ctx.
 func (c *Cluster) AcquireForRestart(ctx context.Context, node status.Node, restartsEtcd, honorsPause bool) error {
-	want := rule.Request{Node: c.config.Node, Place: *node.Place, ChangesEtcd: restartsEtcd}
+	want := rule.Request{Node: c.config.Node, ChangesEtcd: restartsEtcd}
 	addMaintenance(&want, node)
 	timeoutCtx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -58,6 +60,11 @@ func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want 
 	if err != nil {
 		return err
 	}
+	if node.Place != nil {
+		want.Place = *node.Place
+	} else if want.Place.Group, err = client.getPublishedGroup(ctx, want); err != nil {
+		return err
+	}
 	// The rule reports a missing Node.
 	if err := c.patchNode(ctx, client, c.buildMetadata(node, c.currentBlock(node))); err != nil && !hasStatusCode(err, http.StatusNotFound) {
 		return err
@@ -80,6 +87,20 @@ func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want 
 	}
 	c.config.Log.WithField("group", want.Place.Group.Name).Info("acquired rollout slot for " + strings.Replace(want.RestartSubject(), "the ", "a ", 1))
 	return nil
+}
+
+// getPublishedGroup returns the group that this node has last published. An agent that has started without Git knows no other.
+func (c *apiClient) getPublishedGroup(ctx context.Context, want rule.Request) (nodeselect.Group, error) {
+	var own corev1.Node
+	if err := c.get(ctx, nodePath(want.Node), &own); err != nil && !hasStatusCode(err, http.StatusNotFound) {
+		return nodeselect.Group{}, err
+	}
+	name, limit := own.Labels[LabelGroup], parseMember(&own).Place.MaxUnavailable
+	if name == "" || limit == "" {
+		reason := want.RestartSubject() + " is waiting for a usable commit, which defines this node's rollout group; see `perch status`"
+		return nodeselect.Group{}, &rule.RetryAfterError{After: initialBackoff, Reason: reason}
+	}
+	return nodeselect.Group{Name: name, MaxUnavailable: new(intstr.Parse(limit))}, nil
 }
 
 // decideRestart reads what rule.DecideRestart needs, and calls it. Restarts are rare, so nothing is cached.

@@ -49,6 +49,28 @@ type Maintenance struct {
 	HealthyFiles []string `json:"healthy,omitempty"`
 	// Problem explains why a released node has not recovered yet.
 	Problem string `json:"problem,omitempty"`
+	// Rollback is the hold of an earlier `perch rollback`, which returns when the node is released.
+	Rollback *Hold `json:"rollback,omitempty"`
+}
+
+// IsRecovering reports whether the node is released from a maintenance that has not ended yet, and nobody has held it since.
+func (h Holds) IsRecovering() bool {
+	if h.Maintenance == nil || h.Node == nil {
+		return h.Maintenance != nil
+	}
+	earlier := h.Maintenance.Rollback
+	return earlier != nil && h.Node.IsRollback() && h.Node.Since.Equal(earlier.Since) && h.Node.Reason == earlier.Reason
+}
+
+// ReleaseNode lifts the hold on the node. The end of a maintenance never ends a rollback from before it.
+func (h *Holds) ReleaseNode() {
+	switch {
+	case h.IsRecovering():
+	case h.Maintenance != nil && h.Node.IsMaintenance:
+		h.Node = h.Maintenance.Rollback
+	default:
+		h.Node = nil
+	}
 }
 
 // IsHeldForMaintenance reports whether the node has no other hold than that of a maintenance with the given reason.
@@ -76,6 +98,9 @@ type Hold struct {
 	// File is the path of the file that causes the hold. It is empty if a command has set the hold.
 	File string `json:"file,omitempty"`
 }
+
+// IsRollback reports whether `perch rollback` has set the hold.
+func (h Hold) IsRollback() bool { return h.Revision != "" && h.File == "" && !h.IsMaintenance }
 
 // maxReasonBytes limits the length of a reason that is read from a hold file.
 const maxReasonBytes = 200
@@ -215,6 +240,9 @@ func (h Hold) String() string {
 func (h Hold) ReleaseHint() string {
 	if h.File != "" {
 		return "remove that file to continue"
+	}
+	if h.IsRollback() {
+		return "fix or revert the commit in Git, then run `perch release` to continue"
 	}
 	return "run `perch release` to continue"
 }

@@ -83,6 +83,45 @@ func playReboots(t *testing.T, l *lab, seed uint64) (broken, story string) {
 	return r.broken(), r.told()
 }
 
+func TestFleet_RebootsInAnIncident(t *testing.T) {
+	playSeeds(t, []uint64{0, 1}, "-simulate.reboots", playIncidentReboots)
+}
+
+// playIncidentReboots reboots nodes whose agents have started without Git, one of which has not recovered from its last maintenance.
+func playIncidentReboots(t *testing.T, l *lab, seed uint64) (broken, story string) {
+	begin := start{nodes: 3, found: true, runs: "7", keen: true, groups: []string{oneGroup, canaryFirst}[seed%2]}
+	begin.content = content{"etcd": "7", "kube-apiserver": "7", "web": "7"}
+	r := &reboots{world: newWorld(t, l, begin, true)}
+	defer r.end()
+	r.arrive(r.newest)
+	time.Sleep(2 * time.Minute) // The agents spread their first reports.
+	r.git.SetDown(true)
+	for _, n := range r.nodes {
+		n.stop()
+		n.start()
+	}
+	time.Sleep(time.Minute)
+	ctx, cancel := context.WithTimeout(r.ctx, maxRebootsDuration)
+	defer cancel()
+	first := r.nodes[0]
+	if _, err := first.process.agent.Requests.AwaitMaintenance(ctx, first.steer().NewMaintenanceRequest("new kernel", false), first.ask, func(string) {}); err != nil {
+		return "maintenance: no slot without Git: " + err.Error(), r.told()
+	}
+	first.stopKubelet(true)
+	first.operate(first.steer().ReleaseMaintenance("new kernel"))
+	time.Sleep(time.Minute)
+	for _, n := range r.nodes {
+		if !r.holdForMaintenance(ctx, n) {
+			r.fault("maintenance: node %s never gets its turn", n.name)
+			break
+		}
+		r.powerCycle(n, time.Minute)
+		r.releaseFromMaintenance(ctx, n)
+	}
+	r.checkNothingRemains()
+	return r.broken(), r.told()
+}
+
 // operateReboot does what the playbook does, after a command that an impatient operator may have interrupted.
 func (r *reboots) operateReboot(ctx context.Context, n *simNode, random *rand.Rand) {
 	isHeld := false

@@ -109,7 +109,7 @@ func runRelease(o *cli.Options, cmd *cobra.Command, op operation, timeout time.D
 		if result.Holds, err = awaitRecovery(ctx, c, &waitPrinter{out: cmd.ErrOrStderr()}); err != nil {
 			return err
 		}
-		result.Message = "released: the node has recovered from its maintenance"
+		result.Message = "released: the node has recovered from its maintenance" + control.DescribeKeptRollback(result.Holds)
 		result.Agent = true
 	}
 	return cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText))
@@ -120,10 +120,10 @@ func awaitRecovery(ctx context.Context, c config.AgentConfiguration, waits *wait
 	for seenAt := time.Now(); wait.Sleep(ctx, restartPollInterval); {
 		holds := state.ReadHolds(c.State.Dir, c.HoldFile)
 		switch {
-		case holds.Node != nil:
-			return holds, cli.WithExitCode(cli.ExitRefused, fmt.Errorf("the node is %s", holds.Node))
-		case holds.Maintenance == nil:
+		case holds.Maintenance == nil && (holds.Node == nil || holds.Node.IsRollback()):
 			return holds, nil
+		case !holds.IsRecovering():
+			return holds, cli.WithExitCode(cli.ExitRefused, fmt.Errorf("the node is %s", holds.Node))
 		}
 		waits.print(holds.Maintenance.Problem)
 		if api.NewClient(c.Socket).IsListening(ctx) {
@@ -146,7 +146,7 @@ func (v statusView) printMaintenance() {
 	if m.HasSlot {
 		text += ", with a rollout slot"
 	}
-	if v.Held == nil {
+	if (state.Holds{Node: v.Held, Maintenance: m}).IsRecovering() {
 		text += "; released, and waiting for the node to recover: " + cmp.Or(m.Problem, "its health check has not finished")
 	}
 	v.PrintColoredField("Maintenance", text, v.colors.Yellow)
