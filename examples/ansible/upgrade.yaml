@@ -63,7 +63,7 @@
   gather_facts: false
   order: sorted
   serial: "{{ maintenance_workers_at_once | default(1) }}"
-  any_errors_fatal: true
+  strategy: host_pinned # A worker with a slot must not wait for one without.
   tags: finish
   tasks: *maintain
 

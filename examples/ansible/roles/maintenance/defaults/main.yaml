@@ -19,7 +19,7 @@ maintenance_renew_certificates: true
 maintenance_kubeadm_patches: ""
 maintenance_ignored_preflight_errors: []
 
-# You can replace these task files. The first installs maintenance_package, which is kubeadm or kubelet, and starts nothing.
+# You can replace these task files. The first installs maintenance_package, which is kubeadm, kubelet or kubectl, and starts nothing.
 maintenance_install_tasks: install_package.yaml
 maintenance_restart_kubelet_tasks: restart_kubelet.yaml
 maintenance_reboot_tasks: reboot_machine.yaml

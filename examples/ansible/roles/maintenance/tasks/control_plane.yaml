@@ -7,7 +7,8 @@
 
 # No node is held yet, so the commits can still arrive.
 - name: Wait until perch has confirmed the target version without emulation
-  ansible.builtin.command: perch status --output=json
+  ansible.builtin.command:
+    argv: ["{{ maintenance_perch_program }}", status, --output=json]
   register: maintenance_status
   until: >-
     maintenance_status.stdout != ''
@@ -20,9 +21,14 @@
   check_mode: false
   when: maintenance_is_control_plane and maintenance_has_perch
 
-# A node's turn comes only after these steps, so an earlier run that has reached one has finished them.
+# kubeadm records the version before its last phases. So an earlier run has finished these steps only if a node has also had its turn.
 - name: Run kubeadm for the cluster
-  when: groups.maintenance_unfinished is not defined and maintenance_control_plane_hosts | intersect(groups.maintenance_done | default([])) == []
+  when: >-
+    (kubeadm_config.data.ClusterConfiguration | from_yaml).kubernetesVersion != maintenance_version
+    or (groups.maintenance_unfinished is not defined and maintenance_control_plane_hosts | intersect(groups.maintenance_done | default([])) == [])
+  vars:
+    kubeadm_config: "{{ (hostvars[maintenance_control_plane_hosts[0]].maintenance_objects.stdout | from_json)['items']
+      | selectattr('metadata.name', 'eq', 'kubeadm-config') | first }}"
   block:
     - name: Upgrade the add-ons, the RBAC rules and kubeadm's configuration
       ansible.builtin.command:

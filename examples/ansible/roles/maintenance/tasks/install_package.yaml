@@ -17,5 +17,5 @@
 - name: Install the package with dnf
   ansible.builtin.dnf:
     name: "{{ maintenance_package }}-{{ maintenance_version[1:] }}"
-    disable_excludes: kubernetes
+    disable_excludes: all # The repository may have any name.
   when: ansible_facts.pkg_mgr != 'apt'

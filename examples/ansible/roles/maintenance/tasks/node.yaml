@@ -1,3 +1,21 @@
+# Ansible ignores any_errors_fatal for the workers, because they proceed independently of each other.
+- name: Stop if an earlier node has failed
+  ansible.builtin.assert:
+    that: groups.maintenance_started | default([]) | difference(groups.maintenance_finished | default([]) + ansible_play_batch) | length == 0
+    fail_msg: This node was left alone, because an earlier one has failed.
+    quiet: true
+
+- name: Remember that the node has started
+  ansible.builtin.group_by:
+    key: maintenance_started
+  changed_when: false
+
+# A disruption budget may first have to recover from the previous node.
+- name: Try the drain before a reboot takes a slot
+  ansible.builtin.import_tasks: check_drain.yaml
+  vars: {maintenance_drain_timeout_flag: "{{ maintenance_timeout_flag }}"}
+  when: maintenance_action == 'reboot' and 'maintenance_unfinished' not in group_names
+
 - name: Take a turn
   ansible.builtin.import_tasks: hold.yaml
 
@@ -25,9 +43,10 @@
         argv: "{{ ['kubeadm', 'upgrade', 'node', '--skip-phases=control-plane'] + maintenance_kubeadm_flags }}"
       changed_when: true
 
-    - name: Install the kubelet
+    - name: Install the kubelet and kubectl
       ansible.builtin.include_tasks: "{{ maintenance_install_tasks }}"
-      vars: {maintenance_package: kubelet}
+      loop: [kubelet, kubectl]
+      loop_control: {loop_var: maintenance_package}
 
 # The drain may have taken long.
 - name: Check the cluster again
@@ -58,7 +77,7 @@
 
 - name: Release the node, and wait for its Pods and its etcd member
   ansible.builtin.command:
-    argv: [perch, release, --reason, "{{ maintenance_reason }}", --wait, "{{ maintenance_timeout_flag }}"]
+    argv: ["{{ maintenance_perch_program }}", release, --reason, "{{ maintenance_reason }}", --wait, "{{ maintenance_timeout_flag }}"]
   changed_when: true
   when: maintenance_has_perch
 
@@ -84,3 +103,8 @@
   delegate_to: "{{ maintenance_kubectl_host }}"
   changed_when: true
   when: maintenance_node.metadata.annotations[maintenance_annotation] | default('') == maintenance_reason
+
+- name: Remember that the node has finished
+  ansible.builtin.group_by:
+    key: maintenance_finished
+  changed_when: false

@@ -7,11 +7,16 @@
     argv: "{{ ['kubeadm', 'upgrade', 'node', 'phase', 'preflight'] + maintenance_preflight_flags }}"
   changed_when: false
 
-- name: Check that the node can be drained
+# An objection, such as a CoreDNS that kubeadm cannot migrate, must come while the upgrade can still be called off.
+- name: Run kubeadm's preflight checks of the cluster
   ansible.builtin.command:
-    argv: "{{ maintenance_drain + ['--dry-run=server', '--timeout=1m'] }}"
-  delegate_to: "{{ maintenance_kubectl_host }}"
+    argv: "{{ ['kubeadm', 'upgrade', 'apply', 'phase', 'preflight', maintenance_version, '--yes'] + maintenance_preflight_flags }}"
   changed_when: false
+  when: inventory_hostname == maintenance_control_plane_hosts[0]
+
+- name: Try the drain
+  ansible.builtin.import_tasks: check_drain.yaml
+  vars: {maintenance_drain_timeout_flag: --timeout=1m}
 
 # Without perch, kubeadm renews them in its phase control-plane.
 - name: Renew the certificates

@@ -1,5 +1,6 @@
 # The annotation marks a Node that a playbook has cordoned.
 maintenance_annotation: perch/cordoned
+maintenance_perch_program: "{{ maintenance_perch.stdout_lines | first }}"
 maintenance_kubectl: [kubectl, --kubeconfig, "{{ maintenance_kubeconfig }}"]
 maintenance_control_plane_hosts: "{{ groups.all | map('extract', hostvars) | selectattr('maintenance_is_control_plane', 'defined')
   | selectattr('maintenance_is_control_plane') | map(attribute='inventory_hostname') | list }}"

@@ -7,4 +7,5 @@ perch_has_repository: "{{ perch_repository_url | length > 0 }}"
 perch_has_new_package: "{{ (perch_install is changed or perch_install is skipped) if perch_has_repository else (perch_download is changed) }}"
 perch_config_path: /etc/perch/perch.yaml
 perch_current_config: "{{ perch_config_file.content | b64decode | from_yaml }}"
-perch_merged_config: "{{ perch_current_config | combine(perch_config, recursive=true) }}"
+# to_json decrypts !vault values, which to_nice_yaml of ansible-core 2.20 would write encrypted.
+perch_merged_config: "{{ perch_current_config | combine(perch_config | to_json | from_json, recursive=true) }}"
