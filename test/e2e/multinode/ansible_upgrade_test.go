@@ -77,7 +77,7 @@ apiServer:
 
 // writeProbePatches gives kubeadm the startup probes of the graceful component.
 func writeProbePatches(dir string) error {
-	const patch = "spec: {containers: [{name: %s, startupProbe: {initialDelaySeconds: 0, periodSeconds: 1, failureThreshold: 250}}]}"
+	const patch = "spec: {containers: [{name: %s, startupProbe: {initialDelaySeconds: 1, periodSeconds: 1, failureThreshold: 250}}]}"
 	err := os.MkdirAll(dir, 0o700)
 	for _, name := range cluster.Components[1:] {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name+".yaml"), fmt.Appendf(nil, patch, name), 0o600))

@@ -135,7 +135,7 @@ func (f testFleet) startupProbe(node, name string) probeTiming {
 
 func TestGracefulComponent_ProbesEverySecond(t *testing.T) {
 	kubeadm := probeTiming{delaySeconds: 10, periodSeconds: 10, maxFailures: 24}
-	fast := probeTiming{periodSeconds: 1, maxFailures: 250}
+	fast := probeTiming{delaySeconds: 1, periodSeconds: 1, maxFailures: 250}
 	want := func(f testFleet, node, component string, timing probeTiming) {
 		f.Helper()
 		if got := f.startupProbe(node, component); got != timing {
@@ -147,7 +147,7 @@ func TestGracefulComponent_ProbesEverySecond(t *testing.T) {
 		f.extend(baseFile, enableGraceful)
 		want(f, "cp-2", controlplane.APIServer, fast)
 		want(f, "cp-2", controlplane.ControllerManager, fast)
-		want(f, "cp-2", controlplane.Scheduler, probeTiming{periodSeconds: 1, maxFailures: 610})
+		want(f, "cp-2", controlplane.Scheduler, probeTiming{delaySeconds: 1, periodSeconds: 1, maxFailures: 610})
 		want(f, "cp-2", controlplane.Etcd, kubeadm)
 	})
 	t.Run("a probe that differs on one node is kept, and the other settings still apply", func(t *testing.T) {
