@@ -12,9 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
-	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // AcquireForRestart acquires a rollout slot for a restart of the node's Pods, or for its maintenance. An operator's pause applies only if

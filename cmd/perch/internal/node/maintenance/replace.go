@@ -1,12 +1,12 @@
 package maintenance
 
 import (
-	"time"
 	"cmp"
 	"context"
 	"fmt"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
