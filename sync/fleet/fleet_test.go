@@ -141,7 +141,7 @@ func TestAServerThatFails(t *testing.T) {
 				return strings.Contains(all, `"reason":"e-99"`) && strings.Contains(all, `"perch/outcome":"Confirmed"`)
 			})
 			all := strings.Join(server.got(), "\n")
-			if !strings.Contains(all, `"perch/outcome":"Confirmed"`) || strings.Contains(all, `"reason":"e-83"`) || !strings.Contains(all, `"reason":"e-84"`) {
+			if !strings.Contains(all, `"perch/outcome":"Confirmed"`) || strings.Contains(all, `"reason":"e-67"`) || !strings.Contains(all, `"reason":"e-68"`) {
 				t.Errorf("not the newest is told:\n%s", all)
 			}
 			warned := strings.Count(s.log.text(), "level=warning")
