@@ -33,6 +33,7 @@ type surveyedNode struct {
 }
 
 // runSurveyedNode runs a test with a fake clock, on a node that has confirmed an API server with some keys.
+// The name becomes part of a path in YAML, so it must have no comma or brace.
 func runSurveyedNode(t *testing.T, name, keys string, test func(*testing.T, *surveyedNode)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
@@ -118,7 +119,7 @@ func TestRollout_DropsAKeyOnlyAfterASurvey(t *testing.T) {
 		n.objects["/registry/masterleases/192.0.2.11"] = `{"apiVersion": "v1", "kind": "Endpoints"}`
 		n.mustApply(n.newRevision("new", "--v=1"), lifecycle.Confirmed)
 	})
-	runSurveyedNode(t, "without etcd, the commit yields to a newer one or to the printed override", "new-old", func(_ *testing.T, n *surveyedNode) {
+	runSurveyedNode(t, "a commit without etcd yields to a newer one or to the printed override", "new-old", func(_ *testing.T, n *surveyedNode) {
 		n.etcdErr = errors.New("connection refused")
 		next := n.newRevision("new", "--v=1")
 		override := guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, next.ContentID)
@@ -131,7 +132,7 @@ func TestRollout_DropsAKeyOnlyAfterASurvey(t *testing.T) {
 
 func TestRollout_KeepsKeysInAnOperatorsRollback(t *testing.T) {
 	for keys, overrides := range map[string][]nodeselect.Override{"new-old": nil, "old": {guard.DropKeysOverride}} {
-		runSurveyedNode(t, fmt.Sprint("with the overrides ", overrides), "old", func(t *testing.T, n *surveyedNode) {
+		runSurveyedNode(t, "it ends with the keys "+keys, "old", func(t *testing.T, n *surveyedNode) {
 			first := n.Store.State().Confirmed.Digest
 			n.mustApply(n.newRevision("new-old", "--v=2"), lifecycle.Confirmed)
 			n.etcdErr = errors.New("connection refused")

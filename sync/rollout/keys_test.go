@@ -98,6 +98,8 @@ func wantText(t *testing.T, got, want string) {
 func TestRollout_KeyReachesEveryAPIServerFirst(t *testing.T) {
 	t.Run("each step of a rotation waits for the other node", func(t *testing.T) {
 		m := newKeyedMachine(t, "old")
+		m.Storage = &surveyedNode{} // No object needs the old key.
+		m.rebuild()
 		other := newKeyedMachine(t, "old")
 		m.joinCluster(other.publish)
 		m.applyKeys("old-new", lifecycle.Confirmed)

@@ -167,7 +167,7 @@ func TestRollout_WarnsAboutAnInconclusiveRehearsal(t *testing.T) {
 				m.mustApply(next, lifecycle.Confirmed)
 				want := []state.Warning{{
 					Kind:    state.WarningRehearsal,
-					Message: "the rehearsal of Pod kube-system/web in revision " + next.Short() + " was inconclusive: " + reason,
+					Message: "the rehearsal of Pod kube-system/web was inconclusive: in revision " + next.Short() + ", " + reason,
 				}}
 				if got := m.Warnings(t.Context(), next); !slices.Equal(got, want) {
 					t.Errorf("warnings = %v, want %v", got, want)
