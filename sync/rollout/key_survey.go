@@ -69,7 +69,7 @@ func isSurveyOverridden(next state.Revision) bool {
 	return slices.Contains(listOverriddenChecks(next), rehearsal.CheckStoredObjects) || slices.Contains(next.Overrides, guard.RehearsalOverride(next.ContentID))
 }
 
-// startSurvey returns the survey that an earlier sync has begun for the same change, or a new one.
+// startSurvey returns the survey that an earlier sync started for the same change, or a new one.
 func (pf *preflight) startSurvey(p *plan, next render.Manifest) *keySurvey {
 	writers := pf.listWritingAPIServers(p)
 	subject := next.Digest

@@ -116,7 +116,7 @@ func (j judge) findStoppedAgents() Verdict {
 	return newNodeFinding(names, "has a stopped agent", "have a stopped agent", "systemctl status perch")
 }
 
-// findHeldNodes does not suggest a release, because somebody may be repairing the node.
+// findHeldNodes does not suggest a release, because an operator may be repairing the node.
 func (j judge) findHeldNodes() Verdict {
 	return j.findNodes("is held by an operator", "are held by an operator", func(n Node) bool { return n.IsHeld && !n.isInMaintenance() })
 }
