@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"net"
@@ -159,7 +160,9 @@ func TestThatAPodHasEndedIsNotConcludedFromAListOfWhatShouldRun(t *testing.T) {
 		before(w, r)
 	})
 	n := newTestNode(t, nil, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}}, Config{KubeletAPI: api})
-	ended, err := n.ReplaceAndAwaitTermination(t.Context(), wanted(t, "")[0], func() error { replaced.Store(true); return nil })
+	ctx, cancel := context.WithTimeout(t.Context(), 2*CleanupDelay)
+	defer cancel()
+	ended, err := n.ReplaceAndAwaitTermination(ctx, wanted(t, "")[0], func() error { replaced.Store(true); return nil })
 	if ended || err != nil || !replaced.Load() {
 		t.Errorf("ended %v, %v, written %v", ended, err, replaced.Load())
 	}

@@ -126,6 +126,9 @@ type runtime struct {
 	logPath    string                   // of every container
 	removed    []string                 // containers
 	images     criv1.ImageServiceServer // nil: it has none
+
+	// listSandboxes replaces the field sandboxes if they change during a test.
+	listSandboxes func() []*criv1.PodSandbox
 }
 
 func (r *runtime) ListPodSandbox(ctx context.Context, _ *criv1.ListPodSandboxRequest) (*criv1.ListPodSandboxResponse, error) {
@@ -135,6 +138,9 @@ func (r *runtime) ListPodSandbox(ctx context.Context, _ *criv1.ListPodSandboxReq
 		}
 		<-ctx.Done()
 		return nil, ctx.Err()
+	}
+	if r.listSandboxes != nil {
+		return &criv1.ListPodSandboxResponse{Items: r.listSandboxes()}, nil
 	}
 	return &criv1.ListPodSandboxResponse{Items: r.sandboxes}, nil
 }

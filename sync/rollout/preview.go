@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
@@ -20,6 +24,8 @@ type Preview struct {
 	InPlace    render.Manifests
 	// InPlaceBlockers holds, by file name, why a Pod would be replaced although only its images change.
 	InPlaceBlockers map[string]error
+	// ReplacementDelay is the time between the end of a Pod and the start of its replacement.
+	ReplacementDelay time.Duration
 
 	VolumeDrift []mounts.Drift
 	Warnings    []state.Warning
@@ -39,6 +45,10 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, leaveDrift b
 	p := r.planner.planChange(next, o)
 	preview := Preview{Changes: r.volumes.Attach(p.changes), InPlace: p.inPlace, Warnings: append(r.Warnings(ctx, next), r.images.Warnings()...)}
 	preview.InPlaceBlockers = r.updater.findInPlaceBlockers(ctx, p)
+	text, _ := r.node.KubeletVersion(ctx) // An unknown version fails to parse.
+	if v, err := version.ParseMajorMinor(text); err == nil && v.LessThan(version.MajorMinor(1, 37)) {
+		preview.ReplacementDelay = health.CleanupDelay
+	}
 	preview.VolumeDrift = r.volumes.PreviewDrift(o.LeaveDrift)
 	preview.Outcome, preview.Err = r.checkReplaceable(next, o)
 	for _, check := range r.preflight.preflightChecks() {

@@ -52,15 +52,23 @@ func (d Downtime) String() string {
 	return text
 }
 
+func (d *Downtime) addDelay(seconds int64) {
+	d.Seconds += seconds
+	if d.SuggestedFlag != "" {
+		d.ReducedSeconds += seconds
+	}
+}
+
 // EstimateDowntimes returns the downtimes that the changes cause. The estimate is based on the old manifest, which
 // determines how the Pod shuts down. The suggested flag is based on the new manifest. It assumes that the node can update
 // Pods in place.
 func EstimateDowntimes(changes []manifestdir.Change) []Downtime {
-	return EstimateNodeDowntimes(changes, nil)
+	return EstimateNodeDowntimes(changes, nil, 0)
 }
 
-// EstimateNodeDowntimes is like EstimateDowntimes, for a node that cannot update the files in inPlaceBlockers in place.
-func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[string]error) []Downtime {
+// EstimateNodeDowntimes is like EstimateDowntimes, for a node that cannot update the files in inPlaceBlockers in place, and
+// that starts a replacement only after a delay.
+func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[string]error, replacementDelay time.Duration) []Downtime {
 	var downtimes []Downtime
 	for _, change := range changes {
 		if !isRestart(change) {
@@ -81,6 +89,9 @@ func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[str
 					d.SuggestedFlag = flag
 					d.ReducedSeconds = seconds
 				}
+			}
+			if !isInPlace {
+				d.addDelay(int64(replacementDelay.Seconds()))
 			}
 			downtimes = append(downtimes, d)
 		}

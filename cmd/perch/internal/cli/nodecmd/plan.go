@@ -152,7 +152,7 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 		}
 		p.Changes = append(p.Changes, description)
 	}
-	p.Downtimes = explain.EstimateNodeDowntimes(planned.Changes, planned.InPlaceBlockers)
+	p.Downtimes = explain.EstimateNodeDowntimes(planned.Changes, planned.InPlaceBlockers, planned.ReplacementDelay)
 	return p
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -24,9 +25,11 @@ func TestPreview_ShowsDowntimeOfReplacement(t *testing.T) {
 	const downtime = "Downtime: etcd (and every API server that depends on it) is down for up to "
 	for name, test := range map[string]struct {
 		blockers map[string]error
+		delay    time.Duration
 		want     string
 	}{
-		"in place": {want: "to stop: 0.\n" + downtime + "7 s"},
+		"older kubelet": {blockers: map[string]error{"etcd.yaml": errors.New("no sandbox")}, delay: 2 * time.Second, want: downtime + "43 s"},
+		"in place":      {delay: 2 * time.Second, want: "to stop: 0.\n" + downtime + "7 s"},
 		"replaced": {
 			blockers: map[string]error{"etcd.yaml": errors.New("pod kube-system/etcd: container etcd has not been created yet")},
 			want:     "Pod kube-system/etcd cannot be updated in place and is replaced: container etcd has not been created yet.\n" + downtime + "41 s",
@@ -34,7 +37,7 @@ func TestPreview_ShowsDowntimeOfReplacement(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder
-			preview := newPreview("cp-1", state.Revision{}, rollout.Preview{Changes: changes, InPlaceBlockers: test.blockers})
+			preview := newPreview("cp-1", state.Revision{}, rollout.Preview{Changes: changes, InPlaceBlockers: test.blockers, ReplacementDelay: test.delay})
 			if err := preview.printText(0, &out); err != nil {
 				t.Fatal(err)
 			}
