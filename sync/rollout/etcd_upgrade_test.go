@@ -230,3 +230,38 @@ func TestRollback_ByAnOperatorKeepsAnEtcdThatHasMigratedItsData(t *testing.T) {
 	}
 	n.wantEtcd(etcd37, "--new", goodProbe)
 }
+
+func TestRollback_RestoresAnEtcdThatCrashesDuringTheLastSoak(t *testing.T) {
+	for name, restartsAgent := range map[string]bool{"etcd crashes": false, "the agent stops first": true} {
+		t.Run(name, func(t *testing.T) {
+			n := newEtcdNode(t)
+			withWeb := func(r state.Revision) state.Revision {
+				r.Manifests = append(r.Manifests, revision("", "web=web:1").Manifests...)
+				r.Digest = r.Manifests.Digest()
+				return r
+			}
+			n.mustApply(withWeb(n.revision("c2", etcd36, "--old", goodProbe)), lifecycle.Confirmed)
+			ctx, stopAgent := context.WithCancel(t.Context())
+			defer stopAgent()
+			n.judge = func(_ context.Context, want health.DesiredState) error { // Other members keep the data at the old version.
+				if want.SkipsSoak || image(n.read("etcd.yaml")) == etcd36 {
+					return nil
+				}
+				if restartsAgent {
+					stopAgent()
+				}
+				return &health.UnhealthyError{Reason: "etcd has restarted"}
+			}
+			outcome, err := n.Apply(ctx, withWeb(n.revision("c3", etcd37, "--old", goodProbe)))
+			if restartsAgent {
+				n.stop()
+				n.start()
+				outcome, err = n.Resume(t.Context())
+			}
+			if outcome != lifecycle.RolledBack {
+				t.Errorf("got %s, %v, want a rollback", outcome, err)
+			}
+			n.wantEtcd(etcd36, "--old", goodProbe)
+		})
+	}
+}

@@ -69,13 +69,13 @@ type waveCheck struct {
 	skipsSoak bool
 }
 
-// waitForWave returns nil once all settled Pods are healthy, so that the next change may be applied. After the last
-// change it only verifies etcd upgrades, because the whole set is checked next.
+// waitForWave returns nil once all settled Pods are healthy, so that the next change may be applied. It omits a
+// check of the whole set after the last change, because that follows anyway.
 func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error {
 	pending := check.pending
 	set := findSettledPods(c.in.set, pending, check.wave, check.changed)
 	if len(pending) == 0 && len(set) == len(c.in.set) {
-		return c.verifyEtcdUpgrades(ctx)
+		return nil
 	}
 	want := health.DesiredState{Running: set, Removed: findDisplacedPods(pending), SkipsSoak: check.skipsSoak}
 	if c.in.IsRollingBack() {
@@ -85,7 +85,7 @@ func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error 
 	if ctx.Err() == nil && c.in.IsRollingBack() {
 		return nil // Only the health of the whole set counts for a rollback, and that set is not in place yet.
 	}
-	if err == nil && !c.in.IsRollingBack() {
+	if err == nil && !c.in.IsRollingBack() && !check.skipsSoak { // An etcd may still crash during its soak.
 		return c.ledger.PinHealthyEtcd(c.in.Change, set)
 	}
 	i := slices.IndexFunc(pending, c.in.IsLeftoverRepair)
@@ -135,8 +135,8 @@ func (c *healthChecker) isUnhealthy(ctx context.Context, pod *render.Manifest) b
 	return err == nil && unhealthy[pod.File] != ""
 }
 
-// verifyEtcdUpgrades checks each upgraded etcd separately, before the whole set is checked. A healthy etcd must not be
-// rolled back because of another Pod.
+// verifyEtcdUpgrades soaks each upgraded etcd separately when a change is resumed after its last write. A healthy etcd must
+// not be rolled back because another Pod has not survived the interruption.
 func (c *healthChecker) verifyEtcdUpgrades(ctx context.Context) error {
 	if c.in.IsRollingBack() {
 		return nil

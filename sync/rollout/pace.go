@@ -31,13 +31,14 @@ func canRestartTogether(written, next manifestdir.Change) bool {
 
 // needsSoak reports whether a Pod must stay healthy for the soak time before the change continues, rather than only become
 // healthy. Such a soak protects the next Pod from a needless restart. The clients of an API server gain nothing from it,
-// because they exit if that server fails. An etcd always soaks, because a rollback may keep it once it counts as healthy.
+// because they exit if that server fails. An etcd soaks before any other write, because a rollback keeps it from then on.
+// After the last write, one soak covers all Pods.
 func needsSoak(written manifestdir.Change, pending []manifestdir.Change) bool {
 	switch {
-	case isEtcdChange(written):
-		return true
 	case len(pending) == 0:
 		return false
+	case isEtcdChange(written):
+		return true
 	default:
 		return !isAPIServerStop(written) || !replacesOnlyAPIClient(pending[0])
 	}

@@ -92,9 +92,9 @@ func TestRollout_WaitsBetweenWritesOnlyWhereThatProtectsAPod(t *testing.T) {
 			want: "etcd soak(1) scheduler check(4) soak(5)",
 		},
 		{
-			name: "etcd soaks even if it is the last Pod",
+			name: "one soak covers all Pods if etcd is the last",
 			pods: []pacedPod{changed("etcd")},
-			want: "etcd soak(1) soak(5)",
+			want: "etcd check(1) soak(5)",
 		},
 		{
 			name: "the API server soaks before another Pod",
