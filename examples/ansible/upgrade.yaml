@@ -76,3 +76,19 @@
   any_errors_fatal: true
   tags: finish
   tasks: *maintain
+
+- name: Load the renewed certificates
+  hosts: all
+  become: true
+  gather_facts: false
+  order: sorted
+  serial: 1
+  any_errors_fatal: true
+  tags: finish
+  tasks:
+    - name: Restart the Pods that still need it, unless a node has failed
+      ansible.builtin.import_role: {name: maintenance, tasks_from: certificates}
+      vars: {maintenance_action: upgrade}
+      when:
+        - maintenance_is_control_plane and maintenance_has_perch
+        - groups.maintenance_started | default([]) | difference(groups.maintenance_finished | default([])) | length == 0

@@ -132,12 +132,13 @@ func (c *certificateWatch) warn() {
 		if c.restartsAutomatically(outdated.Pod) {
 			continue
 		}
-		remedy := "restart it"
+		advice := lifecycle.Advice{Problem: fmt.Sprintf("Pod %s started with an older version of %s", outdated.Pod, strings.Join(outdated.Files, ", ")), Fix: "restart it"}
+		var restartPod string
 		if c.rollout.OwnsPod(outdated.Pod) {
-			remedy = "run `perch restart --pod " + outdated.Pod + "`, or set certificates.restart in the agent configuration"
+			restartPod = outdated.Pod
+			advice.Fix = "run `perch restart --pod " + outdated.Pod + "`, or set certificates.restart in the agent configuration"
 		}
-		problem := fmt.Sprintf("Pod %s started with an older version of %s", outdated.Pod, strings.Join(outdated.Files, ", "))
-		warnings = append(warnings, state.NewWarnings(state.WarningCertificates, lifecycle.Advice{Problem: problem, Fix: remedy})...)
+		warnings = append(warnings, state.Warning{Kind: state.WarningCertificates, Message: advice.String(), Fix: advice.Fix, RestartPod: restartPod})
 	}
 	c.warnings.replace(warnings)
 }

@@ -99,6 +99,7 @@ func (n Node) holdNode(reason string, keepsStandIns bool) (CommandResult, error)
 		hold.Revision = previous.Revision
 		hold.Overrides = previous.Overrides
 		hold.KeepsStandIns = keepsStandIns
+		hold.IsManual = previous.Revision != ""
 		h.Node = &hold
 	}, "held: no new changes will start on this node until you run `perch release`; a change in progress will still finish or roll back")
 	if err != nil {

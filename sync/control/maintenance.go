@@ -12,6 +12,8 @@ type MaintenanceRequest struct {
 	Reason, Operator string
 	// IsAlone waives the rollout slot, the other API servers, and the quorum of a cluster with two members.
 	IsAlone bool
+	// KeepsPods prepares the Pods to outlive an upgrade of the kubelet.
+	KeepsPods bool
 }
 
 // NewMaintenanceRequest returns the request of this node's operator.
@@ -46,11 +48,18 @@ func (n Node) HoldForMaintenance(request MaintenanceRequest, maintenance state.M
 		}
 		h.Maintenance = &maintenance
 		h.Node = &hold
-	}, "held for maintenance: you can stop or reboot this node now; run `perch release --wait` afterward")
+	}, describeMaintenance(maintenance))
 	if conflict != nil {
 		return CommandResult{}, conflict
 	}
 	return result, err
+}
+
+func describeMaintenance(maintenance state.Maintenance) string {
+	if maintenance.KeepsPods {
+		return "held for maintenance: you can upgrade and restart the kubelet now; run `perch release --wait` afterward"
+	}
+	return "held for maintenance: you can stop or reboot this node now; run `perch release --wait` afterward"
 }
 
 // ReleaseMaintenance is like Release, but lifts only the hold of a maintenance with the given reason.

@@ -59,3 +59,16 @@ func TestMaintenance_StopsAtALaterRollback(t *testing.T) {
 	_, err = n.ReleaseMaintenance("kernel")
 	refused(t, err, "fix or revert the commit")
 }
+
+func TestMaintenance_RefusesARolledBackNodeThatIsHeldAgain(t *testing.T) {
+	n, revisions := site(t)
+	confirmed := revisions[len(revisions)-1].Digest
+	if err := state.UpdateHolds(n.Dir, func(h *state.Holds) { h.Node = &state.Hold{Reason: "harmful", Revision: confirmed} }); err != nil {
+		t.Fatal(err)
+	}
+	if result, err := n.Hold("", ""); err != nil || result.Holds.Node.Revision != confirmed {
+		t.Fatalf("got %v and %#v, want a hold that keeps the revision", err, result.Holds.Node)
+	}
+	_, err := holdForMaintenance(n, "kernel")
+	refused(t, err, "already held")
+}

@@ -69,6 +69,16 @@ func (e *Client) TryLock(ctx context.Context, pod *corev1.Pod, fallbacks []Membe
 	return ErrNoLeader
 }
 
+// RenewLock restarts the time of the restart lock, whichever node holds it, and reports whether that has succeeded.
+func (e *Client) RenewLock(ctx context.Context, pod *corev1.Pod) bool {
+	a, err := e.locateMember(pod)
+	if err != nil {
+		return false
+	}
+	exists, err := e.renewLease(ctx, a, lockLeaseID)
+	return exists && err == nil
+}
+
 // Register announces, for RegistrationTTL, that the agent of a member acquires the restart lock before every stop.
 func (e *Client) Register(ctx context.Context, pod *corev1.Pod, memberID uint64) error {
 	a, err := e.locateMember(pod)
@@ -76,6 +86,13 @@ func (e *Client) Register(ctx context.Context, pod *corev1.Pod, memberID uint64)
 		return err
 	}
 	id := registrationID(memberID)
+	if exists, err := e.renewLease(ctx, a, id); exists || err != nil {
+		return err
+	}
+	return e.grantLease(ctx, a, id, RegistrationTTL)
+}
+
+func (e *Client) renewLease(ctx context.Context, a localMember, id int64) (exists bool, err error) {
 	var renewed *etcdserverpb.LeaseKeepAliveResponse
 	err = e.callLeases(ctx, a, func(ctx context.Context, leases etcdserverpb.LeaseClient) error {
 		stream, err := leases.LeaseKeepAlive(ctx)
@@ -88,10 +105,7 @@ func (e *Client) Register(ctx context.Context, pod *corev1.Pod, memberID uint64)
 		renewed, err = stream.Recv()
 		return err
 	})
-	if err != nil || renewed.TTL > 0 {
-		return err
-	}
-	return e.grantLease(ctx, a, id, RegistrationTTL)
+	return renewed.GetTTL() > 0, err
 }
 
 // Unregister removes the registration of a member.

@@ -26,6 +26,30 @@ type registration struct {
 // Lock acquires the restart lock before this node stops its etcd member or, if stopsEtcd is false, its API server. It
 // returns the errors of etcd.Client.TryLock, or ErrLockNotNeeded.
 func (t *Tracker) Lock(ctx context.Context, installed []*corev1.Pod, stopsEtcd bool) error {
+	requestedAt := time.Now()
+	err := t.tryLock(ctx, installed, stopsEtcd)
+	if err == nil {
+		t.lockedUntil = requestedAt.Add(etcd.LockDuration)
+	}
+	return err
+}
+
+// RenewLock extends the restart lock if this node still holds it, and reports whether it has.
+func (t *Tracker) RenewLock(ctx context.Context, installed []*corev1.Pod) bool {
+	requestedAt := time.Now()
+	member := findPod(installed, controlplane.Etcd)
+	if member == nil || !requestedAt.Before(t.lockedUntil) {
+		return false
+	}
+	// After a late response, the renewed lock may be that of another node.
+	if !t.config.Etcd.RenewLock(ctx, member) || !time.Now().Before(t.lockedUntil) {
+		return false
+	}
+	t.lockedUntil = requestedAt.Add(etcd.LockDuration)
+	return true
+}
+
+func (t *Tracker) tryLock(ctx context.Context, installed []*corev1.Pod, stopsEtcd bool) error {
 	member := findPod(installed, controlplane.Etcd)
 	isOnlyMember := len(t.record.Membership.Members) == 1
 	if t.config.Etcd == nil || member == nil || isOnlyMember {

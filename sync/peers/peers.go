@@ -78,7 +78,9 @@ type Tracker struct {
 	soleCheckedAt time.Time
 
 	registration registration
-	etcdRank     atomic.Int64
+	// lockedUntil is the earliest time at which this node's restart lock expires.
+	lockedUntil time.Time
+	etcdRank    atomic.Int64
 }
 
 // New returns a Tracker that continues from the observations in its file.

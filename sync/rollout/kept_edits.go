@@ -163,10 +163,24 @@ func (k keptEdits) warnings() (warnings []state.Warning) {
 		if reason == edits.ReasonPushed {
 			advice.Fix = "the edit stays until a commit that changes the Pod is confirmed, or until you run `perch sync --repair-drift`"
 		}
-		if edit.Stamp.UID != "" {
-			advice.Fix = "delete metadata.uid from the file, or the kubelet ignores all changes but those of images; " + advice.Fix
-		}
 		warnings = append(warnings, state.NewWarnings(state.WarningEdit, advice)...)
+	}
+	return warnings
+}
+
+// uidWarnings returns a warning for each edited manifest that still has a UID, whether perch keeps the edit or not.
+func (k keptEdits) uidWarnings() (warnings []state.Warning) {
+	scan, err := k.dir.Scan()
+	if err != nil {
+		return nil // The sync reports the error.
+	}
+	for _, m := range scan.Pods() {
+		if m.Stamp.UID != "" && m.Stamp.Digest != m.Digest {
+			warnings = append(warnings, state.NewWarnings(state.WarningEdit, lifecycle.Advice{
+				Problem: fmt.Sprintf("the kubelet ignores the edit of Pod %s, apart from new images, because its manifest has a UID", m),
+				Fix:     "delete metadata.uid from " + m.File + ", which restarts the Pod",
+			})...)
+		}
 	}
 	return warnings
 }

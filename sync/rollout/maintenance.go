@@ -32,7 +32,8 @@ const (
 var twoMembers = nodeselect.Override{Guard: nodeselect.EtcdQuorum, Of: "2 members"}
 
 // PrepareMaintenance returns nil once the node may stop: it holds a slot, the other members and API servers are healthy, and it does not
-// lead etcd. It completes the maintenance before it requests the slot. A *PreflightError makes the maintenance wait, or refuses it.
+// lead etcd, unless that Pod is kept. It completes the maintenance before it requests the slot.
+// A *PreflightError makes the maintenance wait, or refuses it.
 func (r *Rollout) PrepareMaintenance(ctx context.Context, maintenance *state.Maintenance, o Options) error {
 	defer r.waiter.useCaller(o.Caller)()
 	if change := r.store.State().InProgress; change != nil {
@@ -64,9 +65,23 @@ func (r *Rollout) PrepareMaintenance(ctx context.Context, maintenance *state.Mai
 			maintenance.HealthyFiles = append(maintenance.HealthyFiles, m.File)
 		}
 	}
+	if maintenance.KeepsPods {
+		// etcd drops the writes that arrive during a transfer, and a leader that keeps running needs none.
+		if err := r.passMaintenanceGate(ctx, stops, true); err != nil {
+			return err
+		}
+		maintenance.UnkeptPods = r.keepPods(ctx, scan.Pods())
+		stops = slices.DeleteFunc(stops, func(stop stopgate.Stop) bool { return !stop.StopsEtcd() || maintenance.UnkeptPods[stop.Name] == "" })
+	}
+	return r.passMaintenanceGate(ctx, stops, false)
+}
+
+func (r *Rollout) passMaintenanceGate(ctx context.Context, stops []stopgate.Stop, keepsLeadership bool) error {
 	gateCtx, cancel := context.WithTimeoutCause(ctx, maintenanceGateTimeout, errors.New("another node is not ready"))
 	defer cancel()
 	for _, stop := range stops {
+		stop.KeepsLeadership = keepsLeadership
+		stop.RenewsLock = true
 		if err := r.preflight.gate.Wait(gateCtx, stop); err != nil {
 			return newMaintenanceWaitError(lifecycle.CheckPeers, "%v", err)
 		}

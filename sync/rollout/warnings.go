@@ -18,6 +18,7 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, r.skew.skewWarnings()...)
 	warnings = append(warnings, r.repairer.Warnings(next)...)
 	warnings = append(warnings, r.edits.warnings()...)
+	warnings = append(warnings, r.edits.uidWarnings()...)
 	return warnings
 }
 

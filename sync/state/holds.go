@@ -47,6 +47,10 @@ type Maintenance struct {
 	IsControlPlane bool `json:"controlPlane,omitempty"`
 	// HealthyFiles lists the manifests whose Pods were healthy before.
 	HealthyFiles []string `json:"healthy,omitempty"`
+	// KeepsPods is true if only the kubelet is replaced, and the Pods are to keep running.
+	KeepsPods bool `json:"keepsPods,omitempty"`
+	// UnkeptPods holds, by namespace/name, why a new kubelet may restart a Pod nevertheless.
+	UnkeptPods map[string]string `json:"unkeptPods,omitempty"`
 	// Problem explains why a released node has not recovered yet.
 	Problem string `json:"problem,omitempty"`
 	// Rollback is the hold of an earlier `perch rollback`, which returns when the node is released.
@@ -95,12 +99,16 @@ type Hold struct {
 	KeepsStandIns bool `json:"keepsStandIns,omitempty"`
 	// IsMaintenance is true for the hold of `perch hold --slot`. A later hold or rollback replaces it.
 	IsMaintenance bool `json:"maintenance,omitempty"`
+	// IsManual is true if `perch hold` has replaced the hold of a rollback, so that an operator may be working on the node.
+	IsManual bool `json:"manual,omitempty"`
 	// File is the path of the file that causes the hold. It is empty if a command has set the hold.
 	File string `json:"file,omitempty"`
 }
 
 // IsRollback reports whether `perch rollback` has set the hold.
-func (h Hold) IsRollback() bool { return h.Revision != "" && h.File == "" && !h.IsMaintenance }
+func (h Hold) IsRollback() bool {
+	return h.Revision != "" && h.File == "" && !h.IsMaintenance && !h.IsManual
+}
 
 // maxReasonBytes limits the length of a reason that is read from a hold file.
 const maxReasonBytes = 200
@@ -241,7 +249,7 @@ func (h Hold) ReleaseHint() string {
 	if h.File != "" {
 		return "remove that file to continue"
 	}
-	if h.IsRollback() {
+	if h.IsRollback() || h.IsManual {
 		return "fix or revert the commit in Git, then run `perch release` to continue"
 	}
 	return "run `perch release` to continue"

@@ -14,6 +14,8 @@ type Warning struct {
 	Message string `json:"message"`
 	// Fix is the remedy at the end of Message, or empty.
 	Fix string `json:"fix,omitempty"`
+	// RestartPod is the namespace/name of a Pod if the remedy is `perch restart`.
+	RestartPod string `json:"restartPod,omitempty"`
 }
 
 // NewWarnings returns a warning of one kind for each advice.

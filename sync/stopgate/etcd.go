@@ -78,7 +78,7 @@ func (g Gate) waitForQuorum(ctx context.Context, stop Stop) (waited bool, err er
 // transferLeadership moves the leadership away from a member, and reports whether it made an attempt. A failure does not
 // prevent the stop, because the remaining members can still elect a leader.
 func (g Gate) transferLeadership(ctx context.Context, stop Stop) bool {
-	if !g.checksEtcd(stop) || g.Etcd.TransferLeadership == nil {
+	if !g.checksEtcd(stop) || g.Etcd.TransferLeadership == nil || stop.KeepsLeadership {
 		return false
 	}
 	successor, err := g.Etcd.TransferLeadership(ctx, stop.Old, stop.Next)

@@ -65,6 +65,10 @@ type Stop struct {
 	Overrides []nodeselect.Override
 	// HasSlot is true if the node holds a rollout slot.
 	HasSlot bool
+	// KeepsLeadership is true if the etcd member is expected to keep running after all.
+	KeepsLeadership bool
+	// RenewsLock is true if the node may extend its own restart lock, instead of waiting for it to expire.
+	RenewsLock bool
 	// IsAlone reports whether an operator has requested that the node not wait for its peers. It may be nil, and its result
 	// may change during a wait.
 	IsAlone func() bool
@@ -130,7 +134,10 @@ func (w *waiter) try(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	lockErr := g.Peers.Lock(ctx, pods, w.stop.StopsEtcd())
+	var lockErr error
+	if !w.stop.RenewsLock || !g.Peers.RenewLock(ctx, pods) {
+		lockErr = g.Peers.Lock(ctx, pods, w.stop.StopsEtcd())
+	}
 	if w.shouldRetryLock(lockErr) {
 		g.ReportProgress("waiting because " + lockErr.Error())
 		g.Sleep(ctx, lockPollInterval)

@@ -208,3 +208,16 @@ func TestGate_UsesTheRestartLock(t *testing.T) {
 		c.wantOpenAfter(2, stopgate.Stop{Old: c.apiServer, HasSlot: true}, etcd.LockDuration)
 	})
 }
+
+func TestGate_RenewsOnlyItsOwnLock(t *testing.T) {
+	runCluster(t, "a repeated stop does not wait, and the next node waits longer", func(_ *testing.T, c *cluster) {
+		const pause = 3 * time.Second
+		c.register(0, 1, 2)
+		stop := stopgate.Stop{Old: c.member, HasSlot: true, RenewsLock: true}
+		c.wantOpenAfter(0, stop, 0)
+		time.Sleep(pause)
+		c.wantOpenAfter(0, stop, pause)
+		c.wantOpenAfter(1, stop, pause+etcd.LockDuration)
+		c.wantOpenAfter(0, stop, time.Since(c.start)+etcd.LockDuration)
+	})
+}

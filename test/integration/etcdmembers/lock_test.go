@@ -21,6 +21,9 @@ func TestRestartLock(t *testing.T) {
 	revision := first.status(t).Header.Revision
 
 	t.Run("only one of three concurrent requests gets the lock, which then expires", func(t *testing.T) {
+		if client.RenewLock(t.Context(), first.pod()) {
+			t.Error("a lock that does not exist was renewed")
+		}
 		errs := make([]error, len(c.members))
 		var requests sync.WaitGroup
 		for i, m := range c.members {
@@ -35,6 +38,9 @@ func TestRestartLock(t *testing.T) {
 		}
 		if lockedOut != 2 {
 			t.Fatalf("results = %v, want ErrLocked twice", errs)
+		}
+		if !client.RenewLock(t.Context(), first.pod()) {
+			t.Error("the lock was not renewed")
 		}
 		eventually(t, "the lock expires", func() error { return client.TryLock(t.Context(), first.pod(), nil) })
 	})

@@ -37,7 +37,12 @@ waits until no change is in progress, the node has a rollout slot, and the other
 etcd members and API servers are healthy. It then hands over etcd's leadership. You
 can run it on all nodes at once, and repeat it with the same --reason to check the
 cluster again. It exits with code 4 if it is refused or stops waiting, and then
-leaves nothing behind.
+leaves no hold behind.
+
+Add --keep-pods before you upgrade the kubelet, but not before a reboot. It writes
+the UID of each healthy Pod into its manifest, so that the new kubelet does not
+restart the Pod, and it warns about the other Pods. An etcd that is kept also keeps
+its leadership.
 
 Before you edit a manifest manually, check its first line. If perch has updated
 the running Pod in place, delete metadata.uid first; otherwise the kubelet
@@ -63,6 +68,8 @@ configuration; its content does not matter. Both methods require root.`,
 				return errors.New("--timeout must not be negative")
 			case takesSlot:
 				return runMaintenanceHold(o, cmd, request, timeout)
+			case request.KeepPods:
+				return errors.New("--keep-pods requires --slot")
 			case request.Alone || cmd.Flags().Changed("timeout"):
 				return errors.New("--alone and --timeout require --slot")
 			}
@@ -78,6 +85,7 @@ configuration; its content does not matter. Both methods require root.`,
 	cmd.Flags().StringVar(&request.Reason, "reason", "", "`reason` for the hold, shown in the node's status")
 	cmd.Flags().BoolVar(&takesSlot, "slot", false, "wait until the cluster can spare this node, and keep a rollout slot until it is back")
 	cmd.Flags().BoolVar(&request.Alone, "alone", false, "with --slot, do without a slot and the other API servers, and accept that an etcd with two members stops")
+	cmd.Flags().BoolVar(&request.KeepPods, "keep-pods", false, "with --slot, let the running Pods outlive an upgrade of the kubelet")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "with --slot, give up after this `duration` (default no limit)")
 	cmd.MarkFlagsMutuallyExclusive("slot", "pod")
 	return cmd

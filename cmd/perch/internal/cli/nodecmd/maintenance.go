@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -59,6 +61,11 @@ func runMaintenanceHold(o *cli.Options, cmd *cobra.Command, request api.Request,
 	result, err := requestMaintenance(ctx, api.NewClient(c.Socket), request, waits)
 	switch {
 	case err == nil:
+		if m := result.Holds.Maintenance; m != nil {
+			for _, pod := range slices.Sorted(maps.Keys(m.UnkeptPods)) {
+				waits.print(fmt.Sprintf("warning: a new kubelet may restart Pod %s: %s", pod, m.UnkeptPods[pod]))
+			}
+		}
 		output := OperationResult{Response: api.Response{CommandResult: result}, Agent: true}
 		return cli.WrapFailure(o.Print(cmd.OutOrStdout(), output, output.printText))
 	case errors.Is(err, api.ErrRefused):

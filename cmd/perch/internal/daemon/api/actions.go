@@ -20,6 +20,7 @@ type Request struct {
 	To        string                `json:"to,omitempty"`
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	Alone     bool                  `json:"alone,omitempty"`
+	KeepPods  bool                  `json:"keepPods,omitempty"`
 }
 
 // operatorHeader carries the operator's name. It is a header rather than a Request field because older agents reject

@@ -33,6 +33,7 @@ func (h handler) serveMaintenance(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	request := node.NewMaintenanceRequest(body.Reason, body.Alone)
+	request.KeepsPods = body.KeepPods
 	before := state.ReadHolds(node.Dir, node.HoldFile)
 	var result control.CommandResult
 	err := request.CheckHolds(before) // The agent may be busy for minutes.

@@ -15,6 +15,8 @@ maintenance_manifest_dir: /etc/kubernetes/manifests
 maintenance_kubeconfig: /etc/kubernetes/admin.conf
 
 maintenance_renew_certificates: true
+# Whether the static Pods outlive the upgrade of their kubelet. This requires perch 0.7.0 or later.
+maintenance_keep_pods: true
 # The directory of your kubeadm patches on each node. Without it, kubeadm drops them from the kubelet's configuration.
 maintenance_kubeadm_patches: ""
 maintenance_ignored_preflight_errors: []
