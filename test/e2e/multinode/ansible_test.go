@@ -35,6 +35,8 @@ pipelining = true
 type ansible struct {
 	*world
 	dir string
+	// moreArgs are passed to every playbook.
+	moreArgs []string
 }
 
 // newAnsible writes the inventory. A node has perch if it has an agent.
@@ -101,6 +103,7 @@ func (a *ansible) serveRestarts(ctx context.Context, restart func(*cluster.Membe
 // play runs a playbook. Canceling ctx kills it with its tasks.
 func (a *ansible) play(ctx context.Context, playbook string, args ...string) (string, error) {
 	command := exec.CommandContext(ctx, "ansible-playbook", append([]string{"-i", filepath.Join(a.dir, "inventory.json"), playbook}, args...)...) //nolint:gosec // The arguments are the test's.
+	command.Args = append(command.Args, a.moreArgs...)
 	command.Dir = "../../../examples/ansible"
 	command.Env = append(os.Environ(), "LC_ALL=C.UTF-8", "ANSIBLE_CONFIG="+filepath.Join(a.dir, "ansible.cfg"), "ANSIBLE_HOME="+filepath.Join(a.dir, "home"))
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

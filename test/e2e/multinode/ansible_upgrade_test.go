@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/test/framework/clients"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -24,9 +25,7 @@ import (
 func TestPlaybook_UpgradesWithPerch(t *testing.T) {
 	ctx := limit(t, 45*time.Minute)
 	w := startKubeadmCluster(ctx, t)
-	w.git = &cluster.Repository{Repo: gittest.New(t)}
-	w.git.URL, _ = w.git.Serve(w.Switch.IP)
-	w.run("adopt", func(*testing.T) { w.adoptKubeadmCluster(ctx) })
+	w.adoptKubeadmCluster(ctx)
 	a := w.newAnsible(ctx)
 	w.run("it stops before kubeadm installs kube-proxy", func(t *testing.T) {
 		a.editKubeadmConfig(ctx, "proxy: {disabled: true}", "proxy: {disabled: false}")
@@ -35,19 +34,43 @@ func TestPlaybook_UpgradesWithPerch(t *testing.T) {
 		}
 		a.editKubeadmConfig(ctx, "proxy: {disabled: false}", "proxy: {disabled: true}")
 	})
-	w.run("upgrade", func(t *testing.T) {
-		var total time.Duration
-		result := w.observeClients(ctx, func() {
-			started := time.Now()
-			a.mergeUpgradeSteps(ctx, a.prepareUpgrade(ctx))
-			total = time.Since(started)
-		})
-		if len(result.Failed) > 0 {
-			t.Errorf("%d requests failed during perch's steps, want none", len(result.Failed))
-		}
-		w.Say("the whole upgrade took %.0f s", (total + a.finishUpgrade(ctx)).Seconds())
-		w.wantNoBlame(t)
+	w.run("upgrade", func(*testing.T) { a.measureUpgrade(ctx) })
+}
+
+// TestPlaybook_UpgradesWithoutEmulation restarts each Pod once, as kubeadm does.
+func TestPlaybook_UpgradesWithoutEmulation(t *testing.T) {
+	ctx := limit(t, 35*time.Minute)
+	w := startKubeadmCluster(ctx, t)
+	w.adoptKubeadmCluster(ctx)
+	a := w.newAnsible(ctx)
+	w.run("upgrade", func(*testing.T) { a.measureUpgrade(ctx, "--no-emulation") })
+}
+
+// measureUpgrade passes the flags to perch upgrade.
+func (a *ansible) measureUpgrade(ctx context.Context, flags ...string) {
+	a.t.Helper()
+	var stepsTime time.Duration
+	steps := a.observeClients(ctx, func() {
+		started := time.Now()
+		a.mergeUpgradeSteps(ctx, append(a.prepareUpgrade(ctx), flags...))
+		stepsTime = time.Since(started)
 	})
+	for _, m := range a.Nodes {
+		snapshots, err := filepath.Glob(filepath.Join(m.Agent().State, "etcd", "*"))
+		if err != nil || len(snapshots) < 2 {
+			a.t.Errorf("%s has the snapshots %q, %v; want one from before the upgrade of etcd, and one from before the final step", m.Name, snapshots, err)
+		}
+	}
+	before := a.describeContainers(ctx)
+	finishTime, finish := a.finishUpgrade(ctx)
+	a.Say("the whole upgrade took %.0f s", (stepsTime + finishTime).Seconds())
+	if len(steps.Failed)+len(finish.Failed) > 0 {
+		a.t.Errorf("%d requests failed during perch's steps, and %d afterward, want none", len(steps.Failed), len(finish.Failed))
+	}
+	if after := a.describeContainers(ctx); after != before {
+		a.t.Errorf("the new kubelets run:\n%s\nwant:\n%s", after, before)
+	}
+	a.wantNoBlame(a.t)
 }
 
 // TestPlaybook_UpgradesWithoutPerch measures the baseline, in which kubeadm upgrades the static Pods too.
@@ -61,7 +84,10 @@ func TestPlaybook_UpgradesWithoutPerch(t *testing.T) {
 		a.prepareUpgrade(ctx)
 		took = time.Since(started)
 	})
-	w.run("finish", func(*testing.T) { w.Say("the whole upgrade took %.0f s", (took + a.finishUpgrade(ctx)).Seconds()) })
+	w.run("finish", func(*testing.T) {
+		finishTime, _ := a.finishUpgrade(ctx)
+		w.Say("the whole upgrade took %.0f s", (took + finishTime).Seconds())
+	})
 }
 
 // gracefulKubeadmSettings gives kubeadm the flags of the graceful component. The nodes have no network for the add-ons.
@@ -92,7 +118,17 @@ func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{Kubeadm: true, Kubelet: node.OldKubelet, HAProxy: string(balancer)})}
+	return startKubeadmClusterWith(ctx, t, cluster.Options{HAProxy: string(balancer)})
+}
+
+func startKubeadmClusterWith(ctx context.Context, t *testing.T, options cluster.Options) *world {
+	t.Helper()
+	options.Kubeadm = true
+	options.Kubelet = node.OldKubelet
+	w := &world{t: t, Cluster: cluster.Start(t, options)}
+	if options.InUse {
+		w.onAllNodes((*cluster.Member).StartLoadBalancer)
+	}
 	settings := fmt.Sprintf(gracefulKubeadmSettings, w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
 	w.onAllNodes(func(m *cluster.Member) error {
 		if err := writeProbePatches(m.KubeadmPatchesDir()); err != nil {
@@ -103,7 +139,7 @@ func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
 		})
 	})
 	first := w.Nodes[0]
-	err = errors.Join(w.AwaitWell(ctx), w.MarkControlPlanes(ctx), first.GrantKubeletClient(ctx), first.UploadKubeadmConfig(ctx))
+	err := errors.Join(w.AwaitWell(ctx), w.MarkControlPlanes(ctx), first.GrantKubeletClient(ctx), first.UploadKubeadmConfig(ctx))
 	if err := errors.Join(err, w.Apply(ctx, []byte(kubeadmAdmins))); err != nil {
 		t.Fatal(err)
 	}
@@ -120,6 +156,8 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "kubeadm:clu
 
 func (w *world) adoptKubeadmCluster(ctx context.Context) {
 	w.t.Helper()
+	w.git = &cluster.Repository{Repo: gittest.New(w.t)}
+	w.git.URL, _ = w.git.Serve(w.Switch.IP)
 	args := []string{"init", w.git.Dir}
 	for _, m := range w.Nodes {
 		args = append(args, "--from", m.Name+"="+m.StaticPodPath())
@@ -181,16 +219,10 @@ func (a *ansible) mergeUpgradeSteps(ctx context.Context, args []string) {
 		}
 	}
 	a.awaitAll(a.git.Head(), 25*time.Minute)
-	for _, m := range a.Nodes {
-		snapshots, err := filepath.Glob(filepath.Join(m.Agent().State, "etcd", "*"))
-		if err != nil || len(snapshots) < 2 {
-			a.t.Errorf("%s has the snapshots %q, %v; want one from before the upgrade of etcd, and one from before the final step", m.Name, snapshots, err)
-		}
-	}
 }
 
 // finishUpgrade kills the playbook once the first kubelet has restarted, and runs it again. It returns the time of both runs.
-func (a *ansible) finishUpgrade(ctx context.Context) (took time.Duration) {
+func (a *ansible) finishUpgrade(ctx context.Context) (took time.Duration, result clients.Result) {
 	a.t.Helper()
 	firstRun, interrupt := context.WithCancel(ctx)
 	defer interrupt()
@@ -199,7 +231,7 @@ func (a *ansible) finishUpgrade(ctx context.Context) (took time.Duration) {
 		return m.UpgradeKubelet(ctx)
 	})
 	defer stop()
-	a.observeClients(ctx, func() {
+	result = a.observeClients(ctx, func() {
 		started := time.Now()
 		if output, err := a.playUpgrade(firstRun, "finish"); firstRun.Err() == nil {
 			a.t.Fatalf("the playbook has restarted no kubelet: %v\n%s", err, output)
@@ -216,5 +248,5 @@ func (a *ansible) finishUpgrade(ctx context.Context) (took time.Duration) {
 		a.t.Errorf("got the kubelets %s, and this configuration of kubeadm:\n%s", versions, recorded)
 	}
 	a.wantOnlyCordoned(ctx, "")
-	return took
+	return took, result
 }

@@ -260,13 +260,13 @@ func (a *adoption) awaitCommit(ctx context.Context, commit string, timeout time.
 }
 
 // describeContainers returns a text that changes whenever a control plane Pod or container restarts.
-func (a *adoption) describeContainers(ctx context.Context) string {
-	a.t.Helper()
+func (w *world) describeContainers(ctx context.Context) string {
+	w.t.Helper()
 	var description strings.Builder
-	for _, m := range a.Nodes {
+	for _, m := range w.Nodes {
 		pods, err := m.ControlPlane(ctx)
 		if err != nil {
-			a.t.Fatal(err)
+			w.t.Fatal(err)
 		}
 		for _, component := range cluster.Components {
 			pod := pods[component]

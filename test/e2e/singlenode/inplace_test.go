@@ -57,9 +57,7 @@ func updatesInPlace(t *testing.T, name, kubelet string) {
 		if r.pods()["kube-apiserver"].UID == was {
 			r.Error("the Pod was not replaced, so it runs without the flag")
 		}
-		if kubelet != node.OldKubelet { // only the Pods API shows when the old Pod has ended, which saves the kubelet's wait
-			r.result("the API server, another flag", away, r.replacedPlainly("kube-apiserver", api, r.n.WriteManifest))
-		}
+		r.result("the API server, another flag", away, r.replacedPlainly("kube-apiserver", api, r.n.WriteManifest))
 	})
 	r.sub("BadImage", (*rig).takesABadImageBackInPlace)
 }

@@ -35,6 +35,9 @@ func Kubectl() (string, error) {
 	return filepath.Join(dir, "bin", "kubectl"), err
 }
 
+// Ansible is the directory of conda-forge's ansible-core, which has the programs in bin.
+func Ansible() (string, error) { return onDemand("ansible") }
+
 // Haproxy is the folder with Debian's, and the libraries that it needs.
 func Haproxy() (string, error) { return onDemand("haproxy") }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -108,4 +109,14 @@ func (c *Cluster) MeasureOutage(ctx context.Context) (stop func() time.Duration)
 		requests.Wait()
 		return max(longest, time.Since(lastAnswer))
 	}
+}
+
+// StartLoadBalancer writes the manifests of haproxy and keepalived, for a node whose other manifests kubeadm writes.
+func (m *Member) StartLoadBalancer() error {
+	manifests := map[string][]byte{}
+	err := m.addLoadBalancer(manifests)
+	for file, content := range manifests {
+		err = errors.Join(err, m.WriteManifest(file, content))
+	}
+	return err
 }

@@ -68,7 +68,6 @@ func (c *Cluster) StartWorkloads(ctx context.Context) error {
 		"CoreDNSImage":   node.CoreDNSImage,
 		"KubeProxyImage": node.KubeProxyImage,
 		"WorkloadImage":  node.WorkloadImage,
-		"ClientNode":     c.Nodes[0].Name,
 	}
 	if err := c.applyTemplate(ctx, workloadsTemplate, values); err != nil {
 		return err
@@ -83,6 +82,19 @@ func (c *Cluster) StartWorkloads(ctx context.Context) error {
 	if err := c.applyTemplate(ctx, webhookTemplate, values); err != nil {
 		return err
 	}
+	return c.StartClientPod(ctx)
+}
+
+// StartClientPod returns once a new Pod on the first node has reached a Service by its name.
+func (c *Cluster) StartClientPod(ctx context.Context) error {
+	oldLogs, err := filepath.Glob(filepath.Join(c.Nodes[0].Dir, "pods-logs", "default_client_*"))
+	for _, dir := range oldLogs {
+		err = errors.Join(err, os.RemoveAll(dir))
+	}
+	if err != nil {
+		return err
+	}
+	values := map[string]string{"WorkloadImage": node.WorkloadImage, "ClientNode": c.Nodes[0].Name}
 	if err := c.applyTemplate(ctx, clientTemplate, values); err != nil {
 		return err
 	}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of the test node from their own Go modules, each once on a machine: the cache lies outside the checkout, keyed by the module's version.
-# Usage: build.sh [kubernetes-1.36|stack-1.31|kubelet-1.NN|runc|sops|haproxy|addons|gitea|minio|kubectl]   each of them only where it is named: few proofs need it. Prints the cache folder.
+# Usage: build.sh [kubernetes-1.36|stack-1.31|kubelet-1.NN|runc|sops|haproxy|addons|gitea|minio|kubectl|ansible]   each of them only where it is named: few proofs need it. Prints the cache folder.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PERCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/perch-test}
@@ -71,6 +71,11 @@ fi
 
 if [ "${1:-}" = kubectl ]; then
   from_conda kubectl 1.34.3 kubernetes-client=1.34.3
+  exit
+fi
+
+if [ "${1:-}" = ansible ]; then
+  from_conda ansible 2.20.3 ansible-core=2.20.3
   exit
 fi
 

@@ -64,14 +64,21 @@ func fleetShards() []Shard {
 			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringMinorUpgrade", "adopt")},
 		},
 		Shard{
-			Name: "fleet-playbook", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{"TestPlaybook_UpgradesWithPerch"},
+			Name: "fleet-playbook", setup: []string{buildComponents + " kubernetes-1.36"},
+			tests: []string{"TestPlaybook_UpgradesWithPerch", "TestPlaybook_UpgradesWithoutEmulation"},
 			full:  variant{nodes: maxNodes, exclusive: true},
-			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithPerch", "adopt", "it_stops_before_kubeadm_installs_kube-proxy")},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithPerch", "it_stops_before_kubeadm_installs_kube-proxy")},
 		},
 		Shard{
 			Name: "fleet-playbook-plain", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{"TestPlaybook_UpgradesWithoutPerch"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithoutPerch", "prepare")},
+		},
+		Shard{
+			Name: "fleet-playbook-in-use", setup: []string{buildComponents + " kubernetes-1.36", buildComponents + " addons"},
+			tests: []string{"TestPlaybook_UpgradesAClusterInUse", "TestRole_DecryptsVaultValuesInTheConfiguration"},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesAClusterInUse", "it_says_how_to_drain_local_data")},
 		},
 		shard("fleet-maintenance", "TestMaintenance_OnThreeNodes/all_nodes_ask_at_once_during_a_rollout", "TestMaintenance_OnThreeNodes"),
 		shard("fleet-clients-failure", "TestClients_DuringNodeFailure/graceful/a_follower_hangs", "TestClients_DuringNodeFailure"),

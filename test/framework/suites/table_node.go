@@ -42,7 +42,7 @@ func nodeShards() []Shard {
 			Name: "node-updates",
 			tests: []string{
 				"TestUpdatesInPlace", "TestUpdatesInPlaceOfAnOlderKubelet", "TestAnOlderKubeletWithItsAPIServer",
-				"TestAnOlderKubeletWhoseAPIServerIsAway",
+				"TestAnOlderKubeletWhoseAPIServerIsAway", "TestKeepPods_OutliveTheirKubelet",
 			},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, tests: subtests("TestAnOlderKubeletWithItsAPIServer", "Bootstrap", "Grant")},
@@ -128,6 +128,12 @@ func nodeShards() []Shard {
 		tests: []string{"TestAccidents_OldestKubernetes"},
 		full:  variant{nodes: 1, exclusive: true},
 		smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestAccidents_OldestKubernetes", "Adoption", "EtcdTuning")},
+	}, Shard{
+		Name: "oldest-downtime", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
+		setup: []string{buildComponents, buildComponents + " stack-1.31"},
+		tests: []string{"TestReplacement_Downtime"},
+		full:  variant{nodes: 2, exclusive: true},
+		smoke: variant{nodes: 1, args: "-replacements=1", tests: subtests("TestReplacement_Downtime", "1.34")},
 	}, Shard{
 		Name: "upgrade-checks", module: "test", packages: []string{"e2e/singlenode"}, tag: "e2e",
 		setup: []string{buildComponents, buildComponents + " kubernetes-1.36"},
