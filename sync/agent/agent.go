@@ -98,9 +98,6 @@ type Node interface {
 	ReadKubeadmVersion(ctx context.Context, installed render.Manifests) (string, error)
 }
 
-// Unobserved is the Node of an agent without health checks. The observers recognize it, and never call it.
-var Unobserved Node = struct{ Node }{}
-
 // New returns an Agent. It panics if a dependency is missing, because that would turn a safeguard off.
 func New(d Dependencies, s Settings) *Agent {
 	required.Fields(d)
@@ -112,7 +109,7 @@ func New(d Dependencies, s Settings) *Agent {
 	podWarnings := a.warnings.newSource()
 	a.syncWarnings, a.imageWarnings, a.dataWarnings = a.warnings.newSource(), a.warnings.newSource(), a.warnings.newSource()
 	a.fleet = &fleetLink{Fleet: d.Fleet, status: a.Status, describeControlPlane: a.describeControlPlane, poller: d.Poller, dir: r.Dir(), skew: r.Skew(), log: d.Log}
-	a.barriers = &barrierGate{neighbors: d.Fleet, isEnabled: a.fleet.isEnabled(), store: d.Store}
+	a.barriers = &barrierGate{neighbors: d.Fleet, store: d.Store}
 	a.outage = &outageWatch{fleet: a.fleet, peers: r.Cluster().Peers, dir: r.Dir(), store: d.Store, log: d.Log}
 	a.drift = &driftKeeper{rollout: r, log: d.Log, faults: s.Faults, isOnlyReported: s.ReportDrift, mayMissCommit: true}
 	a.freshness = &freshness{alarms: s.Alarms, store: d.Store, log: d.Log}

@@ -31,7 +31,6 @@ const (
 // barrierGate asks the other nodes whether a step of the route may begin.
 type barrierGate struct {
 	neighbors Neighbors
-	isEnabled bool // isEnabled is false on a node without rollout slots.
 	store     *state.Store
 
 	last   barrierState
@@ -100,7 +99,7 @@ func (g *barrierGate) checkStep(ctx context.Context, req *request, commit PollRe
 	switch {
 	case commit.step.undecided != nil:
 		return newUndecidedError(commit.Revision, commit.step.undecided)
-	case len(barriers) == 0, !g.isEnabled, req.skipSlot:
+	case len(barriers) == 0, req.skipSlot:
 		return nil
 	case g.last.commit != barriers[len(barriers)-1].Commit:
 		g.last = barrierState{commit: barriers[len(barriers)-1].Commit, firstCheckedAt: time.Now()}
@@ -130,7 +129,7 @@ func (g *barrierGate) checkStep(ctx context.Context, req *request, commit PollRe
 // isStepRenamed reports whether other nodes now wait for this one to run a step by its alias, so that the route must be
 // planned again. It asks them at most once within maxAge.
 func (g *barrierGate) isStepRenamed(ctx context.Context, req *request, commit PollResult, maxAge time.Duration) bool {
-	isAlone := req.skipSlot || !g.isEnabled || g.store.State().InProgress != nil
+	isAlone := req.skipSlot || g.store.State().InProgress != nil
 	if isAlone || len(commit.step.UnusedAliases) == 0 || commit.step.undecided != nil {
 		return false
 	}
@@ -147,7 +146,7 @@ func (g *barrierGate) checkRouteIsCurrent(ctx context.Context, req *request, com
 	if len(commit.step.Steps) > 0 && g.isStepRenamed(ctx, req, commit, 0) { // They may have blocked it under that name.
 		return errSuperseded
 	}
-	if !commit.step.DependsOnPeers() || req.skipSlot || !g.isEnabled || g.store.State().InProgress != nil {
+	if !commit.step.DependsOnPeers() || req.skipSlot || g.store.State().InProgress != nil {
 		return nil
 	}
 	peers, err := g.neighbors.SamplePeers(ctx, commit.step.contested)

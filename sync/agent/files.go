@@ -32,9 +32,6 @@ type Host interface {
 	IsHidden(path string) bool
 }
 
-// NoHost is the Host of an agent that warns about no files. The observer recognizes it, and never calls it.
-var NoHost Host = struct{ Host }{}
-
 // fileWatch warns about what would fail at the next change or restart. A running Pod keeps its mounts and has read its files,
 // so it stays healthy without them. Only a path that has existed counts, because a program may create a file or do without it.
 type fileWatch struct {
@@ -46,9 +43,6 @@ type fileWatch struct {
 }
 
 func (w *fileWatch) check(context.Context) {
-	if w.host == NoHost {
-		return
-	}
 	scan, err := w.dir.Scan()
 	if err != nil {
 		return // The sync reports the error.

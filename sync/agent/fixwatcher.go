@@ -89,7 +89,7 @@ func (w *fixWatcher) loadCandidate(ctx context.Context, failing *rollout.Rollbac
 // isOpposedByFleet reports whether another node has blocked a commit or is backing off from it. A backoff is enough
 // here, because the rollback will probably succeed. Other nodes cannot object to a pinned revision.
 func (w *fixWatcher) isOpposedByFleet(ctx context.Context, fix state.Revision) bool {
-	if w.fleet == NoFleet || fix.Source != state.SourceGit {
+	if fix.Source != state.SourceGit {
 		return false
 	}
 	return w.fleet.CheckFix(ctx, status.Node{Desired: &fix.Origin, Place: &fix.Place}) != nil

@@ -33,9 +33,6 @@ type Fleet interface {
 	HasLostSlot(ctx context.Context) bool
 }
 
-// NoFleet is the Fleet of a node without rollout slots. The agent recognizes it, and never calls it.
-var NoFleet Fleet = struct{ Fleet }{}
-
 // fleetLink speaks for this node in the fleet.
 type fleetLink struct {
 	Fleet
@@ -79,7 +76,7 @@ func (f *fleetLink) checkBlocked(ctx context.Context, desired state.Revision) er
 
 // report publishes the node's status to the fleet, and releases its slot if the change has finished.
 func (f *fleetLink) report(ctx context.Context) {
-	if !f.isEnabled() || ctx.Err() != nil {
+	if !f.isEnabled() || ctx.Err() != nil { // The status takes requests to assemble.
 		return
 	}
 	f.nextReport = time.Time{}
@@ -92,9 +89,6 @@ func (f *fleetLink) report(ctx context.Context) {
 
 // reportShutdown tells the fleet that the Pods are no longer watched, so that the agent's silence is not taken for health.
 func (f *fleetLink) reportShutdown(ctx context.Context) {
-	if !f.isEnabled() {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownReportTimeout)
 	defer cancel()
 	if err := f.ReportShutdown(ctx); err != nil {
@@ -119,9 +113,6 @@ func (f *fleetLink) retryReport(ctx context.Context) {
 //
 // stop lets a request finish, because the API server could apply an abandoned one after the report of the result.
 func (f *fleetLink) publishRollback(ctx context.Context) (stop func()) {
-	if !f.isEnabled() {
-		return func() {}
-	}
 	fleet, current := f.Fleet, f.statusWithVersions()
 	return wait.Go(ctx, func(retryCtx context.Context) {
 		for retryAfter := fleet.SyncStatus(ctx, current); retryAfter > 0 && wait.Sleep(retryCtx, retryAfter); {

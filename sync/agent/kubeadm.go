@@ -44,7 +44,7 @@ func (k *kubeadmWatch) check(ctx context.Context) {
 		interval = kubeadmRecheckInterval
 	}
 	isRecent := time.Since(k.checkedAt).Abs() < interval
-	if k.node == Unobserved || isRecent || ctx.Err() != nil || k.store.State().InProgress != nil {
+	if isRecent || ctx.Err() != nil || k.store.State().InProgress != nil {
 		return
 	}
 	scan, err := k.dir.Scan()

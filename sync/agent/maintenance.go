@@ -145,7 +145,7 @@ func (k *maintenanceKeeper) checkRecovery(ctx context.Context) {
 	previous := *holds.Maintenance
 	next := previous
 	// Otherwise, a node that an operator has unlocked would keep every slot that it acquires later.
-	next.HasSlot = previous.HasSlot && k.fleet.isEnabled() && !k.fleet.HasLostSlot(ctx)
+	next.HasSlot = previous.HasSlot && !k.fleet.HasLostSlot(ctx)
 	checkCtx, cancel := k.requests.withCancel(ctx)
 	defer cancel(nil)
 	problem := k.rollout.CheckRecovered(checkCtx, previous, rollout.Options{Fleet: rollout.NoFleet{}, Caller: k.newCaller(false)})

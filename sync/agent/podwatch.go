@@ -133,7 +133,7 @@ func (p *podWatch) check(ctx context.Context) bool {
 func (p *podWatch) isInSoak(ctx context.Context, failure newFailure, update state.Update) bool {
 	// A later commit that changes nothing here has a soak too, which says nothing about a change from long ago.
 	current := p.fleet.status()
-	if !p.fleet.isEnabled() || current.Place == nil || current.Place.Group.Soak.Duration == 0 || current.Confirmed.Commit != update.Commit {
+	if current.Place == nil || current.Place.Group.Soak.Duration == 0 || current.Confirmed.Commit != update.Commit {
 		return false
 	}
 	return p.fleet.WasSoaking(ctx, current, failure.Since)

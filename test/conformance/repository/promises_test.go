@@ -13,7 +13,7 @@ import (
 
 var (
 	// suiteTag matches the build tags of the tests that run in shards instead of in `make test`.
-	suiteTag     = regexp.MustCompile(`(?m)^//go:build (e2e\w*|packages?|bench|crash|soak|scale)$`)
+	suiteTag     = regexp.MustCompile(`(?m)^//go:build (e2e\w*|packages?|bench|crash|soak|scale|vm)$`)
 	topLevelTest = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 )
 
