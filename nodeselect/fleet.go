@@ -125,7 +125,7 @@ func Parse(data []byte) (Fleet, error) {
 		// Use the whole remainder of the path, because most label keys contain dots.
 		_, label, inSelector := strings.Cut(p.Field, ".nodeSelector.")
 		isMisplacedLabel := inSelector && !strings.HasPrefix(label, "matchExpressions[")
-		if p.Message == "unknown field" && isMisplacedLabel {
+		if p.IsUnknownField && p.Suggestion == "" && isMisplacedLabel {
 			problems[i].Message += "; labels belong under matchLabels: nodeSelector: {matchLabels: {name: value}}"
 		}
 	}

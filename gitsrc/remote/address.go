@@ -122,18 +122,7 @@ func parseSCPLike(raw string) (Address, error) {
 }
 
 func rejectURL(raw, reason string) (Address, error) {
-	return Address{}, fmt.Errorf("url %q: %s", redactURL(raw), reason)
-}
-
-var (
-	queryPattern    = regexp.MustCompile(`(?s)[?#].*`)
-	userinfoPattern = regexp.MustCompile(`(?s)^(.*?://)?.*@`)
-)
-
-// redactURL masks the parts of a possibly malformed URL that may be secret: everything before the last @, and the
-// query.
-func redactURL(raw string) string {
-	return userinfoPattern.ReplaceAllString(queryPattern.ReplaceAllString(raw, "?xxxxx"), "${1}xxxxx@")
+	return Address{}, fmt.Errorf("url %q: %s", sanitize.URL(raw, sanitize.Mask), reason)
 }
 
 // String returns the address for display. It contains no secrets and omits the username of an HTTP URL, which may be a

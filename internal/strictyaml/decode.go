@@ -140,11 +140,11 @@ func checkFields(text []byte, into reflect.Type) (problems Problems, valid []byt
 // explainUnknownField converts an error such as `unknown field "source.urll"` into a Problem.
 func explainUnknownField(err error, into reflect.Type) Problem {
 	if fe, ok := err.(kjson.FieldError); ok {
-		p := Problem{Field: strings.TrimPrefix(fe.FieldPath(), "."), Message: "unknown field"}
+		p := Problem{Field: strings.TrimPrefix(fe.FieldPath(), "."), Message: "unknown field", IsUnknownField: true}
 		if reason := describeInvalidWhitespace(p.Field); reason != "" {
 			p.Message += ": " + reason
-		} else if suggestion := suggestField(p.Field, into); suggestion != "" {
-			p.Message += "; did you mean " + suggestion + "?"
+		} else if p.Suggestion = suggestField(p.Field, into); p.Suggestion != "" {
+			p.Message += "; did you mean " + p.Suggestion + "?"
 		}
 		return p
 	}

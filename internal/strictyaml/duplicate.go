@@ -27,15 +27,15 @@ func collectDuplicateKeys(n *yaml.Node, path string, problems *Problems) {
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			k := resolveAlias(n.Content[i])
 			if k.Kind != yaml.ScalarNode {
-				*problems = append(*problems, Problem{k.Line, path, "keys must be strings"})
+				*problems = append(*problems, Problem{Line: k.Line, Field: path, Message: "keys must be strings"})
 				continue
 			}
 			field := joinPath(path, k.Value)
 			name := canonicalKey(k)
 			if firstLine, isDuplicate := firstLines[name]; isDuplicate && name != k.Value {
-				*problems = append(*problems, Problem{k.Line, field, fmt.Sprintf("duplicate key: YAML reads it as %q, first defined on line %d; quote the key to make it a string", name, firstLine)})
+				*problems = append(*problems, Problem{Line: k.Line, Field: field, Message: fmt.Sprintf("duplicate key: YAML reads it as %q, first defined on line %d; quote the key to make it a string", name, firstLine)})
 			} else if isDuplicate {
-				*problems = append(*problems, Problem{k.Line, field, fmt.Sprintf("duplicate key, first defined on line %d", firstLine)})
+				*problems = append(*problems, Problem{Line: k.Line, Field: field, Message: fmt.Sprintf("duplicate key, first defined on line %d", firstLine)})
 			} else {
 				firstLines[name] = k.Line
 			}

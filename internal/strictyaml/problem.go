@@ -18,6 +18,11 @@ type Problem struct {
 	// Field is a path such as source.schedule or spec.containers[0].image. It is empty for the whole document.
 	Field   string `json:"field,omitempty"`
 	Message string `json:"message"`
+	// Fix is a remedy that Message does not contain, or empty.
+	Fix string `json:"fix,omitempty"`
+	// IsUnknownField is true if the field does not exist. Suggestion is then a similar one, or empty.
+	IsUnknownField bool   `json:"-"`
+	Suggestion     string `json:"-"`
 }
 
 // String formats the problem on one line, such as "line 7: source.urll: unknown field".
@@ -30,6 +35,9 @@ func (p Problem) String() string {
 		b.WriteString(p.Field + ": ")
 	}
 	b.WriteString(p.Message)
+	if p.Fix != "" {
+		b.WriteString("; " + p.Fix)
+	}
 	return escapeNonPrintable(b.String())
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // newObjection returns a slice with one EtcdQuorum objection. of is the subject that an override must match, and must
@@ -20,12 +21,19 @@ func newObjection(of, format string, args ...any) []guard.Objection {
 	return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: of, Reason: fmt.Sprintf(format, args...)}}
 }
 
+// newAdvisedObjection is like newObjection, for a problem that has a remedy.
+func newAdvisedObjection(of, problem, fix string) []guard.Objection {
+	advice := lifecycle.Advice{Problem: problem, Fix: fix}
+	return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: of, Reason: advice.String(), Advice: advice}}
+}
+
 // checkRestart returns the objections to stopping the local member. The remaining members must be able to operate
 // without it.
 func (c cluster) checkRestart(next *version.Version) []guard.Objection {
 	objections := c.checkHealth()
 	if len(objections) == 0 && c.quorumErr != nil && len(c.members) > 1 {
-		objections = newObjection("", "the member list could not be confirmed by a quorum in time (%v); check the members' disk and network latency", c.quorumErr)
+		objections = newAdvisedObjection("", fmt.Sprintf("the member list could not be confirmed by a quorum in time (%v)", c.quorumErr),
+			"check the members' disk and network latency")
 	}
 	return slices.Concat(objections, c.checkVersions(next), c.checkPatchVersions(next), c.checkAlarms(), c.checkQuorum())
 }
@@ -45,22 +53,28 @@ func (c cluster) checkForcedCluster(next *corev1.Pod) []guard.Objection {
 func (c cluster) checkHealth() (objections []guard.Objection) {
 	leader, committed := c.leaderID(), c.commitIndex()
 	for _, m := range c.members {
-		reason := ""
+		var reason, fix string
 		switch {
 		case m.isLearner || m.status.GetIsLearner():
-			reason = fmt.Sprintf("member %s is still a learner; wait until it is promoted (etcdctl member promote %x)", m, m.id)
+			reason = fmt.Sprintf("member %s is still a learner", m)
+			fix = fmt.Sprintf("wait until it is promoted (etcdctl member promote %x)", m.id)
 		case m.id == c.localID:
 		case !m.hasStarted:
-			reason = fmt.Sprintf("member %s was added but has not started; start it, or remove it (perch etcd remove-member %x)", m, m.id)
+			reason = fmt.Sprintf("member %s was added but has not started", m)
+			fix = fmt.Sprintf("start it, or remove it (perch etcd remove-member %x)", m.id)
 		case m.err != nil:
-			reason = fmt.Sprintf("member %s is not healthy (%v); wait if it is being updated or restarted, otherwise repair it; if its node "+
-				"is permanently gone, remove it (perch etcd remove-member %x)", m, m.err, m.id)
+			reason = fmt.Sprintf("member %s is not healthy (%v)", m, m.err)
+			fix = fmt.Sprintf("wait if it is being updated or restarted, otherwise repair it; if its node "+
+				"is permanently gone, remove it (perch etcd remove-member %x)", m.id)
 		case m.status.GetLeader() == 0:
-			reason = fmt.Sprintf("member %s has no leader; check its connectivity to the other members", m)
+			reason = fmt.Sprintf("member %s has no leader", m)
+			fix = "check its connectivity to the other members"
 		case m.status.RaftAppliedIndex+maxLagEntries < committed:
-			reason = fmt.Sprintf("member %s has applied raft index %d and must catch up to %d; wait until it has caught up", m, m.status.RaftAppliedIndex, committed)
+			reason = fmt.Sprintf("member %s has applied raft index %d and must catch up to %d", m, m.status.RaftAppliedIndex, committed)
+			fix = "wait until it has caught up"
 		case m.status.Leader != leader:
-			reason = fmt.Sprintf("member %s follows a different leader (%x) than the other members (%x); wait until they agree", m, m.status.Leader, leader)
+			reason = fmt.Sprintf("member %s follows a different leader (%x) than the other members (%x)", m, m.status.Leader, leader)
+			fix = "wait until they agree"
 		default:
 			for _, message := range m.status.GetErrors() {
 				// Alarms are skipped because every member reports them.
@@ -70,7 +84,7 @@ func (c cluster) checkHealth() (objections []guard.Objection) {
 			}
 		}
 		if reason != "" {
-			objections = append(objections, newObjection("", "%s", reason)...)
+			objections = append(objections, newAdvisedObjection("", reason, fix)...)
 		}
 	}
 	return objections
@@ -99,11 +113,11 @@ func (c cluster) checkAlarms() (objections []guard.Objection) {
 	for _, name := range c.listAlarms() {
 		if name == "NOSPACE" {
 			// The Of text is a released identifier. Do not change it.
-			objections = append(objections, newObjection("alarm NOSPACE", "alarm NOSPACE is active: the database has reached its quota and rejects writes; run "+
-				"`perch etcd defrag`; if this change raises --quota-backend-bytes, override "+
-				"this guard")...)
+			objections = append(objections, newAdvisedObjection("alarm NOSPACE", "alarm NOSPACE is active: the database has reached its quota and rejects writes",
+				"run `perch etcd defrag`; if this change raises --quota-backend-bytes, override this guard")...)
 		} else {
-			objections = append(objections, newObjection("", "alarm %s is active: the members' data may be inconsistent; identify the affected member before making changes (etcdctl alarm list)", name)...)
+			objections = append(objections, newAdvisedObjection("", "alarm "+name+" is active: the members' data may be inconsistent",
+				"identify the affected member before making changes (etcdctl alarm list)")...)
 		}
 	}
 	return objections
@@ -134,7 +148,8 @@ func (c cluster) checkVersions(next *version.Version) []guard.Objection {
 	if low.Major() == high.Major() && high.Minor()-low.Minor() <= 1 {
 		return nil
 	}
-	return newObjection("", "%s is etcd %s and %s is %s, which are more than one minor version apart; move all members to an intermediate version first", lowLabel, low, highLabel, high)
+	return newAdvisedObjection("", fmt.Sprintf("%s is etcd %s and %s is %s, which are more than one minor version apart", lowLabel, low, highLabel, high),
+		"move all members to an intermediate version first")
 }
 
 // checkQuorum objects if the cluster would lose its quorum without the local member.
@@ -145,8 +160,8 @@ func (c cluster) checkQuorum() []guard.Objection {
 		return nil
 	case voters == 2:
 		// The Of text is a released identifier. Do not change it.
-		return newObjection("2 members", "a two-member cluster needs both members for a quorum, so etcd is unavailable while either restarts; add a "+
-			"third member, or override this guard to accept the downtime")
+		return newAdvisedObjection("2 members", "a two-member cluster needs both members for a quorum, so etcd is unavailable while either restarts",
+			"add a third member, or override this guard to accept the downtime")
 	}
 	return newObjection("", "stopping this member would leave %d of %d members, but a quorum requires %d", remaining, voters, quorum)
 }

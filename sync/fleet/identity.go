@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -58,7 +57,7 @@ func Identify(ctx context.Context, c Config) (Identity, error) {
 func (c Config) identify(members []Member) (identity Identity, err error) {
 	if c.IsOperator && c.Transport == nil {
 		if config, name, err := readOperatorKubeconfig(c.Kubeconfig, c.Context); err == nil {
-			identity = Identity{Context: name, Server: redactServer(config.Host)}
+			identity = Identity{Context: name, Server: sanitize.URL(config.Host, "")}
 		}
 	}
 	for _, m := range members {
@@ -72,13 +71,4 @@ func (c Config) identify(members []Member) (identity Identity, err error) {
 		err = &WrongClusterError{Identity: identity, Expected: c.ExpectedPath}
 	}
 	return identity, err
-}
-
-// redactServer omits any credentials from the URL of an API server.
-func redactServer(address string) string {
-	server, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	return server.Scheme + "://" + server.Host + server.Path
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Change describes the effect of a revision on a node.
@@ -64,6 +65,8 @@ type Objection struct {
 	Of string
 	// Reason explains the objection and how to resolve it.
 	Reason string
+	// Advice holds the two parts of Reason, if they are known.
+	Advice lifecycle.Advice
 
 	// FormerOf is the broader subject that earlier releases printed. Overrides may still use it.
 	FormerOf string

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
@@ -83,16 +83,7 @@ func (n *Node) reportStaticPodURL(ctx context.Context) *URLReport {
 	}
 	pods := slices.AppendSeq([]string{}, maps.Keys(fromURL))
 	slices.Sort(pods)
-	return &URLReport{newEndpointStatus(redactURL(n.config.StaticPodURL), err), pods}
-}
-
-// redactURL removes the credentials, query and fragment from a URL. It returns an empty string if the URL is invalid.
-func redactURL(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+	return &URLReport{newEndpointStatus(sanitize.URL(n.config.StaticPodURL, ""), err), pods}
 }
 
 // addStaticPodURLHint extends ErrKubeletInitializing with the staticPodURL, if there is one, because the kubelet may be
@@ -101,6 +92,6 @@ func (n *Node) addStaticPodURLHint(err error) error {
 	if n.config.StaticPodURL == "" || !errors.Is(err, ErrKubeletInitializing) {
 		return err
 	}
-	description := strings.TrimSpace("its staticPodURL " + redactURL(n.config.StaticPodURL))
+	description := strings.TrimSpace("its staticPodURL " + sanitize.URL(n.config.StaticPodURL, ""))
 	return fmt.Errorf("%w, or %s has not responded (make sure that the URL is reachable, or remove it from the kubelet configuration)", err, description)
 }

@@ -16,7 +16,7 @@ const maxReasonBytes = 1000
 // vary between attempts with the same cause.
 func sanitizeError(err error, secrets ...string) string {
 	text := sanitize.OneLine(status.Convert(err).Message())
-	text = urlPattern.ReplaceAllStringFunc(text, redactURL)
+	text = urlPattern.ReplaceAllStringFunc(text, redactInText)
 	text = queryPattern.ReplaceAllString(text, "")
 	text = authHeaderPattern.ReplaceAllString(text, "$1 …")
 	for _, secret := range secrets {
@@ -35,25 +35,10 @@ var (
 	authHeaderPattern = regexp.MustCompile(`(?i)\b(bearer|basic) [A-Za-z0-9._~+/=-]{8,}`)
 )
 
-// redactURL removes the user info, query and fragment from a URL. Trailing punctuation is preserved.
-func redactURL(url string) string {
-	scheme, rest, _ := strings.Cut(url, "://")
-	punctuation := ""
-	if i := strings.IndexAny(rest, "?#"); i >= 0 {
-		if last := rest[len(rest)-1]; strings.IndexByte(":,;.)", last) >= 0 {
-			punctuation = string(last)
-		}
-		rest = rest[:i]
-	}
-	// Search from the end, because a password may contain @ and even /.
-	for i := len(rest) - 1; i >= 0; i-- {
-		startsDigest := strings.HasPrefix(rest[i:], "@sha256:") || strings.HasPrefix(rest[i:], "@sha512:")
-		if rest[i] == '@' && !startsDigest {
-			rest = rest[i+1:]
-			break
-		}
-	}
-	return scheme + "://" + rest + punctuation
+// redactInText redacts a URL that may be followed by the punctuation of a sentence.
+func redactInText(match string) string {
+	url := strings.TrimRight(match, ":,;.)")
+	return sanitize.URL(url, "") + match[len(url):]
 }
 
 // normalizations remove the details that vary between attempts: source ports, the registry address that was tried, the

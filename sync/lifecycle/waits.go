@@ -30,3 +30,57 @@ const (
 
 // WaitingForFix is published in place of a check by a node that has refused a commit or failed to apply it.
 const WaitingForFix = "fix"
+
+// WaitReason describes why a revision is waiting.
+type WaitReason struct {
+	// Summary is what the fleet shows for a node that has published no message. It is empty if the fleet can derive a better one.
+	Summary string
+	// NextStep is the advice of `perch status`, unless that depends on more than the reason.
+	NextStep string
+	// NeedsFix is true if neither time nor another node will end the wait.
+	NeedsFix bool
+}
+
+// WaitReasons holds every reason for which a revision can wait, by the name of its check.
+var WaitReasons = map[string]WaitReason{
+	CheckHold:    {Summary: "held by an operator; run `perch release` on the node to continue"},
+	CheckPodHold: {Summary: "a Pod is held by an operator; run `perch release` on the node to continue"},
+	CheckVersion: {
+		Summary:  "a control plane version was changed outside of Git, for example by kubeadm upgrade; run `perch status` on the node for next steps",
+		NeedsFix: true,
+	},
+	CheckWindow: {Summary: "waiting for its maintenance window"},
+	CheckEtcd: {
+		Summary:  "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
+		NextStep: "fix the etcd problem shown above; the change then continues automatically",
+	},
+	CheckPeers: {
+		Summary:  "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
+		NextStep: "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`",
+	},
+	CheckSkew: {
+		Summary:  "waiting until the versions and keys on the other nodes allow this change; run `perch status` on the node for details",
+		NextStep: "the change starts when the other nodes have caught up; `perch fleet status` shows their progress",
+	},
+	CheckKeys: {
+		Summary:  "the change drops an encryption key, so it waits until etcd has been searched for objects that need it",
+		NextStep: "the change starts once perch has read all objects in etcd, and has found none that needs the key",
+	},
+	CheckBarrier: {NextStep: "the change starts when the other nodes have caught up; `perch fleet status` shows their progress"},
+	CheckSlot:    {NextStep: "the change starts when a rollout slot is free; `perch fleet status` shows the current holders. If the API server is unreachable without this change, run `perch sync --alone`"},
+	CheckStandIn: {Summary: "waiting for a regular Pod to start or terminate; run `perch status` on the node for details"},
+	CheckImages: {
+		Summary:  "an image is unavailable; run `perch status` on the node for details",
+		NeedsFix: true,
+	},
+	CheckEdits: {
+		Summary:  "another process keeps editing the manifest directory; run `perch status` on the node for details",
+		NeedsFix: true,
+	},
+	CheckRegression:  {Summary: "the change cannot be undone, so it waits while a Pod has been failing since an earlier one; run `perch status` on the node for details"},
+	CheckMaintenance: {Summary: "waiting for the kubelet after a maintenance; run `perch status` on the node for details"},
+	WaitingForFix: {
+		Summary:  "the commit cannot be applied; run `perch status` on the node for details",
+		NeedsFix: true,
+	},
+}

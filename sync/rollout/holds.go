@@ -25,7 +25,8 @@ func (pf *preflight) checkHolds(_ context.Context, p *plan) error {
 	}
 	if held := holds.FilterHeld(affectedPods(p.changes)); len(held) > 0 {
 		description, hint := holds.DescribePods(held)
-		return newWaitError(lifecycle.CheckPodHold, fmt.Sprintf("%s is waiting because it changes Pod %s; %s", p.subject(), description, hint))
+		reason := fmt.Sprintf("%s is waiting because it changes Pod %s; %s", p.subject(), description, hint)
+		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckPodHold, Reason: reason, HeldPod: held[0]}}
 	}
 	return nil
 }

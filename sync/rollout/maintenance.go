@@ -134,7 +134,10 @@ func (pf *preflight) checkMaintenanceStop(ctx context.Context, stop stopgate.Sto
 		return newMaintenanceWaitError(lifecycle.CheckPeers, "the API server of %s is down; repair it, or pass --alone", strings.Join(gone, " and "))
 	}
 	if err := pf.gate.CheckPeers(ctx, stop); err != nil {
-		problem, _, _ := strings.Cut(err.Error(), "; perch waits at most")
+		problem := err.Error()
+		if unready, isUnready := errors.AsType[*stopgate.UnreadyError](err); isUnready {
+			problem = unready.Problem()
+		}
 		return newMaintenanceWaitError(lifecycle.CheckPeers, "%s", problem)
 	}
 	return nil

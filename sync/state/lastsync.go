@@ -100,13 +100,15 @@ type NewestCommit struct {
 
 // Wait explains why an acceptable revision is waiting.
 type Wait struct {
-	// Check is the name of the preflight check: hold, podHold, window, turn, etcd, peers, version, standIn, barrier or skew.
+	// Check is the name of the preflight check; see lifecycle.WaitReasons.
 	Check  string `json:"for"`
 	Reason string `json:"reason"`
 	// RetryAt, if set, is when the check is repeated ahead of the next sync.
 	RetryAt time.Time `json:"again,omitzero"`
 	// Until, if set, is when the wait expires.
 	Until time.Time `json:"until,omitzero"`
+	// HeldPod is the first Pod whose hold causes the wait.
+	HeldPod string `json:"heldPod,omitempty"`
 	// NeedsCommit is true if the other nodes wait in the same way, so that only another commit ends the wait.
 	NeedsCommit bool `json:"needsCommit,omitempty"`
 }

@@ -17,8 +17,11 @@ const peersPollInterval = 5 * time.Second
 // UnreadyError reports that the API server of a peer is not ready.
 type UnreadyError struct{ problems []string }
 
+// Problem describes the peers without the limit of the wait.
+func (e *UnreadyError) Problem() string { return strings.Join(e.problems, ", and ") }
+
 func (e *UnreadyError) Error() string {
-	return fmt.Sprintf("%s; perch waits at most %.0f minutes for a node to become ready", strings.Join(e.problems, ", and "), peers.UnreadyTimeout.Minutes())
+	return fmt.Sprintf("%s; perch waits at most %.0f minutes for a node to become ready", e.Problem(), peers.UnreadyTimeout.Minutes())
 }
 
 func (g Gate) checksPeers(stop Stop) bool {

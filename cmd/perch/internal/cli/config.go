@@ -53,10 +53,7 @@ func canAffectAgentPaths(p strictyaml.Problem) bool {
 	if strings.Contains(p.Field, ".") {
 		return false
 	}
-	if suggestion, ok := strings.CutPrefix(p.Message, "unknown field; did you mean "); ok {
-		return suggestion == "socket?" || suggestion == "state?"
-	}
-	return p.Message == "unknown field"
+	return p.IsUnknownField && slices.Contains([]string{"", "socket", "state"}, p.Suggestion)
 }
 
 // canConnect reports whether an agent is listening on the socket. A permission error counts as success, because the

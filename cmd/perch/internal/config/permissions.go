@@ -3,6 +3,7 @@ package config
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -43,8 +44,11 @@ func CheckDirectories(c AgentConfiguration, checkWritable func(dir string) error
 			directive = "ReadWritePaths=" + target.grantPath
 			diskHint = "; if the file system itself is mounted read-only, for example after a disk error (see dmesg), fix that instead"
 		case errors.Is(err, unix.EACCES) && slices.Contains(c.ListKubernetesDirs(), target.dir):
-			problems.Add(target.field, "%s is not writable by the agent, because it or a directory above it is owned by another user; "+
-				"run `perch setup`, which gives the service CAP_DAC_OVERRIDE", target.dir)
+			problems = append(problems, strictyaml.Problem{
+				Field:   target.field,
+				Message: target.dir + " is not writable by the agent, because it or a directory above it is owned by another user",
+				Fix:     "run `perch setup`, which gives the service CAP_DAC_OVERRIDE",
+			})
 			continue
 		case errors.Is(err, unix.EACCES):
 			reason = "is owned by another user and not writable by the agent"
@@ -56,8 +60,9 @@ func CheckDirectories(c AgentConfiguration, checkWritable func(dir string) error
 		if _, err := os.Stat(target.grantPath); errors.Is(err, fs.ErrNotExist) {
 			mkdirCommand = "mkdir -p " + target.grantPath + "; "
 		}
-		problems.Add(target.field, "%s %s; to grant the service access, run: %ssystemctl edit perch, add %s under [Service], then run: systemctl restart perch%s",
-			target.dir, reason, mkdirCommand, directive, diskHint)
+		fix := fmt.Sprintf("to grant the service access, run: %ssystemctl edit perch, add %s under [Service], then run: systemctl restart perch%s",
+			mkdirCommand, directive, diskHint)
+		problems = append(problems, strictyaml.Problem{Field: target.field, Message: target.dir + " " + reason, Fix: fix})
 	}
 	return problems
 }

@@ -2,9 +2,7 @@ package nodecmd
 
 import (
 	"fmt"
-	"maps"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
@@ -183,27 +181,19 @@ func (v statusView) suggestNextStep() string {
 	}
 	if v.isWaitingFor(lifecycle.CheckPodHold) {
 		// Suggest releasing only the Pod that blocks the revision. Other operators may rely on the remaining holds.
-		for _, pod := range slices.Sorted(maps.Keys(v.HeldPods)) {
-			if command := "perch release --pod " + pod; strings.Contains(v.Wait.Reason, "`"+command+"`") {
-				return command
+		for pod := range v.HeldPods {
+			if pod == v.Wait.HeldPod || (v.Wait.HeldPod == "" && len(v.HeldPods) == 1) { // Released agents record no Pod.
+				return "perch release --pod " + pod
 			}
 		}
 	}
 	switch {
 	case v.UnusableReason() != "":
 		return "follow the advice in the last error, or push a fix; the node stays unchanged until then"
-	case v.isWaitingFor(lifecycle.CheckSlot):
-		return "the change starts when a rollout slot is free; `perch fleet status` shows the current holders. If the API server is unreachable without this change, run `perch sync --alone`"
 	case v.isWaitingFor(lifecycle.CheckSkew) && v.Wait.NeedsCommit:
 		return "no node can go first: push the missing step, and then this change again with the trailer \"Barrier: true\""
-	case v.isWaitingFor(lifecycle.CheckBarrier), v.isWaitingFor(lifecycle.CheckSkew):
-		return "the change starts when the other nodes have caught up; `perch fleet status` shows their progress"
-	case v.isWaitingFor(lifecycle.CheckPeers):
-		return "the change starts when the other API servers are ready; to start it now, run `perch sync --alone`"
-	case v.isWaitingFor(lifecycle.CheckKeys):
-		return "the change starts once perch has read all objects in etcd, and has found none that needs the key"
-	case v.isWaitingFor(lifecycle.CheckEtcd):
-		return "fix the etcd problem shown above; the change then continues automatically"
+	case v.Wait != nil && lifecycle.WaitReasons[v.Wait.Check].NextStep != "":
+		return lifecycle.WaitReasons[v.Wait.Check].NextStep
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0 && v.findUpgradeFix() != "":
 		return v.findUpgradeFix()
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/agent"
 )
@@ -118,7 +119,7 @@ func (i *initOptions) openLocalSource(ctx context.Context) (*nodeSource, error) 
 	if err != nil {
 		return source, fmt.Errorf("%w\nnothing was written", err)
 	}
-	source.staticPodURL = scaffold.RedactURL(i.staticPodURL)
+	source.staticPodURL = sanitize.URL(i.staticPodURL, sanitize.Mask)
 	source.description = i.manifestDir + " and " + source.staticPodURL
 	return source, nil
 }

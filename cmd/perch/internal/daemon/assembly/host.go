@@ -2,7 +2,6 @@ package assembly
 
 import (
 	"os"
-	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -29,8 +28,7 @@ func (h localHost) FindAccessProblems() (advice []lifecycle.Advice) {
 		return nil
 	}
 	for _, problem := range config.CheckDirectories(h.config, config.CheckWritable) {
-		message, fix, _ := strings.Cut(problem.Message, "; ")
-		advice = append(advice, lifecycle.Advice{Problem: "the agent cannot write to its " + problem.Field + ": " + message, Fix: fix})
+		advice = append(advice, lifecycle.Advice{Problem: "the agent cannot write to its " + problem.Field + ": " + problem.Message, Fix: problem.Fix})
 	}
 	return advice
 }

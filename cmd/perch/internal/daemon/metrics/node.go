@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -20,11 +21,9 @@ var (
 	Phases = []string{string(lifecycle.PhaseWaiting), string(lifecycle.PhaseConfirmed), string(lifecycle.PhaseChanging),
 		string(lifecycle.PhaseRollingBack), string(lifecycle.PhaseDegraded)}
 	// WaitReasons lists the reasons why a valid revision can be waiting.
-	WaitReasons = []string{
-		lifecycle.CheckWindow, lifecycle.CheckHold, lifecycle.CheckPodHold, lifecycle.CheckSlot, lifecycle.CheckEtcd, lifecycle.CheckPeers,
-		lifecycle.CheckVersion, lifecycle.CheckStandIn, lifecycle.CheckBarrier, lifecycle.CheckSkew, lifecycle.CheckEdits,
-		lifecycle.CheckImages, lifecycle.CheckRegression, lifecycle.CheckMaintenance, lifecycle.CheckKeys, "deferral",
-	}
+	WaitReasons = append(slices.DeleteFunc(slices.Sorted(maps.Keys(lifecycle.WaitReasons)), func(name string) bool {
+		return name == lifecycle.WaitingForFix
+	}), "deferral")
 )
 
 // snapshotCollector exports the node's status. Each scrape reads a single snapshot, so it always contains exactly one

@@ -60,7 +60,7 @@ func (v *view) explainWait(m fleet.Member) string {
 	if hasErrorMessage {
 		return m.Message
 	}
-	return defaultWaitReasons[m.WaitingFor]
+	return lifecycle.WaitReasons[m.WaitingFor].Summary
 }
 
 // explainNextInLine returns the wait reason for a member that no rule blocks. Two facts are available only on the node:
@@ -82,22 +82,4 @@ func (v *view) explainNextInLine(m fleet.Member) string {
 		}
 	}
 	return "next in line; it will request a rollout slot within seconds"
-}
-
-// defaultWaitReasons maps the condition that a node is waiting for to the reason that is shown if the node has not
-// published a message.
-var defaultWaitReasons = map[string]string{
-	lifecycle.CheckEtcd:        "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
-	lifecycle.CheckPeers:       "waiting for the API servers of the other control plane nodes to be ready; run `perch status` on the node for details",
-	lifecycle.CheckSkew:        "waiting until the versions and keys on the other nodes allow this change; run `perch status` on the node for details",
-	lifecycle.CheckKeys:        "the change drops an encryption key, so it waits until etcd has been searched for objects that need it",
-	lifecycle.CheckRegression:  "the change cannot be undone, so it waits while a Pod has been failing since an earlier one; run `perch status` on the node for details",
-	lifecycle.CheckWindow:      "waiting for its maintenance window",
-	lifecycle.CheckHold:        "held by an operator; run `perch release` on the node to continue",
-	lifecycle.CheckPodHold:     "a Pod is held by an operator; run `perch release` on the node to continue",
-	lifecycle.CheckVersion:     "a control plane version was changed outside of Git, for example by kubeadm upgrade; run `perch status` on the node for next steps",
-	lifecycle.CheckStandIn:     "waiting for a regular Pod to start or terminate; run `perch status` on the node for details",
-	lifecycle.CheckEdits:       "another process keeps editing the manifest directory; run `perch status` on the node for details",
-	lifecycle.CheckMaintenance: "waiting for the kubelet after a maintenance; run `perch status` on the node for details",
-	lifecycle.WaitingForFix:    "the commit cannot be applied; run `perch status` on the node for details",
 }

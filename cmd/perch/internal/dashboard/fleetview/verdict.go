@@ -124,7 +124,7 @@ func (j judge) findHeldNodes() Verdict {
 // needsFix reports whether a node waits for something that no other node will bring about. One that has refused an earlier commit
 // may only have yet to fetch the fix.
 func (j judge) needsFix(n Node) bool {
-	isStuck := slices.Contains([]string{lifecycle.WaitingForFix, lifecycle.CheckVersion, lifecycle.CheckEdits, lifecycle.CheckImages}, n.WaitingFor)
+	isStuck := lifecycle.WaitReasons[n.WaitingFor].NeedsFix
 	isAtBlockedCommit := slices.ContainsFunc(j.Blocked, func(c BlockedCommit) bool { return c.Commit == n.Target && c.Commit != j.Commit })
 	return isStuck && n.Slot == nil && !isAtBlockedCommit
 }

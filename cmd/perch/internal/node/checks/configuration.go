@@ -29,8 +29,9 @@ func checkConfiguration(_ context.Context, n *Node) Result {
 		failures = append(failures, fail(problems, editFix))
 	}
 	for _, problem := range n.accessProblems {
-		message, fix, _ := strings.Cut(problem.StringWithFile(path), "; ")
-		failures = append(failures, fail(message, fix))
+		fix := problem.Fix
+		problem.Fix = ""
+		failures = append(failures, fail(problem.StringWithFile(path), fix))
 	}
 	stored, _ := state.Read(n.Config.State.Dir) // The check of the next sync reports an unreadable state.
 	if other, isOther := errors.AsType[*state.OtherNodeError](stored.CheckNode(n.Config.Node.Name)); isOther {

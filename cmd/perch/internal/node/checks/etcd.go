@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -40,7 +39,7 @@ func checkEtcd(ctx context.Context, n *Node) Result {
 			problems = append(problems, fail(member.String()+": the cluster has no leader", statusFix))
 		}
 		for _, objection := range cluster.Objections {
-			message, fix := splitAdvice(objection.Reason, statusFix)
+			message, fix := cmp.Or(objection.Advice.Problem, objection.Reason), cmp.Or(objection.Advice.Fix, statusFix)
 			if canOverride := objection.Of != ""; canOverride {
 				problems = append(problems, warn(message, fix))
 			} else {
@@ -120,14 +119,4 @@ func (n *Node) hasEtcdPeers(ctx context.Context) bool {
 		membership, err := client.Membership(ctx, member.Pod)
 		return err == nil && len(membership.RemoteMembers()) > 0
 	})
-}
-
-// splitAdvice splits the reason of an objection, which has the form "problem; advice". Without advice,
-// the fix is defaultFix.
-func splitAdvice(message, defaultFix string) (problem, fix string) {
-	problem, fix, hasAdvice := strings.Cut(message, "; ")
-	if !hasAdvice {
-		return message, defaultFix
-	}
-	return problem, fix
 }

@@ -16,6 +16,7 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
@@ -58,7 +59,7 @@ func (s setting) String() string {
 		return "remove " + s.field()
 	}
 	if url, isText := s.value.(string); isText && s.field() == "source.url" {
-		return "set source.url to " + formatValue(redactURL(url))
+		return "set source.url to " + formatValue(redactSource(url))
 	}
 	return "set " + s.field() + " to " + formatValue(s.value)
 }
@@ -261,7 +262,7 @@ func (d *document) formatOldValue(root, key, old *kyaml.Node, lastLine int) (com
 		content := strings.TrimLeft(line, " ")
 		prefix := line[:len(line)-len(content)] + "# Before perch setup: "
 		if hasSecretURL(root, old.Line, lastLine) {
-			return prefix + key.Value + ": " + formatValue(cmp.Or(redactURL(old.Value), redactedText)) + d.newline
+			return prefix + key.Value + ": " + formatValue(cmp.Or(redactSource(old.Value), sanitize.Mask)) + d.newline
 		}
 		comments += prefix + strings.TrimRight(content, "\r\n") + d.newline
 	}

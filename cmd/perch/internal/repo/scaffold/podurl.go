@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -21,7 +21,7 @@ import (
 // address. The caller must remove the directory.
 func MergeSources(ctx context.Context, dir, address string) (mergedDir string, err error) {
 	body, err := fetchStaticPods(ctx, address)
-	address = RedactURL(address)
+	address = sanitize.URL(address, sanitize.Mask)
 	if err != nil {
 		return "", fmt.Errorf("fetch staticPodURL %s: %w", address, err)
 	}
@@ -45,15 +45,6 @@ func MergeSources(ctx context.Context, dir, address string) (mergedDir string, e
 		}
 	}
 	return mergedDir, nil
-}
-
-// RedactURL returns address with its password masked, for use in messages.
-func RedactURL(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
-		return "(invalid URL)"
-	}
-	return u.Redacted()
 }
 
 const maxResponseBytes = 8 << 20

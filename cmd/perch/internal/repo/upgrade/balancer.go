@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // kubeadmKubeconfigs holds the names of the kubeconfigs that kubeadm points at the API server of their own node. See
@@ -33,7 +34,7 @@ func (p *planner) explainAPIServersFirst() string {
 			return fmt.Sprintf("The API servers go first, because the repository does not show which one %s uses. "+
 				"If it is the one on its own node, pass --api-servers-first=false.", client.Name)
 		case !p.isLocalAPIServer(client.recipient, server):
-			return fmt.Sprintf("The API servers go first, because %s connects to %s, which may be a load balancer.", client.Name, redactURL(server))
+			return fmt.Sprintf("The API servers go first, because %s connects to %s, which may be a load balancer.", client.Name, describeServer(server))
 		}
 	}
 	return ""
@@ -93,9 +94,9 @@ func parseServerURL(server string) (*url.URL, error) {
 	return url.Parse(server)
 }
 
-// redactURL returns only the host and port of a URL, because the URL may come from a Secret.
-func redactURL(server string) string {
-	if u, err := parseServerURL(server); err == nil && u.Host != "" {
+// describeServer returns only the host and port of a URL, because the URL may come from a Secret.
+func describeServer(server string) string {
+	if u, err := parseServerURL(sanitize.URL(server, "")); err == nil && u.Host != "" {
 		return u.Host
 	}
 	return "another address"

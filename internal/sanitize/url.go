@@ -1,0 +1,39 @@
+package sanitize
+
+import (
+	"regexp"
+	"strings"
+)
+
+// Mask stands for a secret, as in url.URL.Redacted.
+const Mask = "xxxxx"
+
+var (
+	schemePattern = regexp.MustCompile(`^\s*[A-Za-z][A-Za-z0-9+.-]*://`)
+	// digestPattern matches the at sign of an image's digest, which does not end a user name.
+	digestPattern = regexp.MustCompile(`@sha(256|512):[^@]*$`)
+)
+
+// URL replaces the parts of a URL that may be secret with a mask, or omits them if the mask is empty. These are the query, the
+// fragment, the password and the user name, which many hosts accept as a token. The URL may be malformed, so everything before
+// its last at sign counts as a credential.
+func URL(raw, mask string) string {
+	scheme := schemePattern.FindString(raw)
+	rest := raw[len(scheme):]
+	at := strings.LastIndex(digestPattern.ReplaceAllString(rest, ""), "@")
+	query := strings.IndexAny(rest, "?#")
+	if query >= 0 && query < at { // Either the password contains a question mark, or the query an at sign.
+		return Mask
+	}
+	var maskedUser, maskedQuery string
+	if query >= 0 {
+		rest = rest[:query]
+	}
+	if query >= 0 && mask != "" {
+		maskedQuery = "?" + mask
+	}
+	if at >= 0 && mask != "" {
+		maskedUser = mask + "@"
+	}
+	return scheme + maskedUser + rest[at+1:] + maskedQuery
+}

@@ -1,0 +1,19 @@
+package sanitize
+
+import "testing"
+
+func TestURL_HidesEverySecret(t *testing.T) {
+	for _, test := range []struct{ raw, masked, omitted string }{
+		{"", "", ""},
+		{"https://example.com:6443/a", "https://example.com:6443/a", "https://example.com:6443/a"},
+		{"https://token@example.com/a?key=secret#more", "https://xxxxx@example.com/a?xxxxx", "https://example.com/a"},
+		{"HTTPS://user:se/c@ret@example.com", "HTTPS://xxxxx@example.com", "HTTPS://example.com"},
+		{"user:sec://ret@example.com:a.git", "xxxxx@example.com:a.git", "example.com:a.git"},
+		{"https://user:sec?ret@example.com", "xxxxx", "xxxxx"},
+		{"docker://user:secret@example.com/a@sha256:12", "docker://xxxxx@example.com/a@sha256:12", "docker://example.com/a@sha256:12"},
+	} {
+		if masked, omitted := URL(test.raw, Mask), URL(test.raw, ""); masked != test.masked || omitted != test.omitted {
+			t.Errorf("%q: got %q and %q, want %q and %q", test.raw, masked, omitted, test.masked, test.omitted)
+		}
+	}
+}
