@@ -15,6 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
@@ -167,15 +168,7 @@ func clone(t *testing.T) *gittest.Repo {
 
 func findPerch(t *testing.T) string {
 	t.Helper()
-	perch := os.Getenv("PERCH") // as make has built it
-	if perch == "" {
-		perch = filepath.Join(t.TempDir(), "perch")
-		build := exec.Command("go", "build", "-trimpath", "-o", perch, "../cmd/perch")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("build perch: %v\n%s", err, out)
-		}
-	}
+	perch := agenttest.Perch()
 	if _, err := os.Stat(perch); err != nil { // by which go test sees that it has changed, too
 		t.Fatal(err)
 	}

@@ -4,22 +4,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 func TestMonorepo_ChangesSeveralClusters(t *testing.T) {
-	page, err := os.ReadFile("../docs/several-clusters.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := regexp.MustCompile("(?s)## Change several clusters.*?```diff\n(.*?)```.*?```sh\n(.*?)```").FindStringSubmatch(string(page))
-	if blocks == nil {
-		t.Fatal("the page lacks the recipe")
-	}
 	perch := findPerch(t)
 	clone := gittest.New(t)
 	if err := os.CopyFS(clone.Dir, os.DirFS("monorepo")); err != nil {
@@ -36,8 +28,8 @@ func TestMonorepo_ChangesSeveralClusters(t *testing.T) {
 		}
 	}
 
-	clone.ApplyDiff(blocks[1])
+	clone.ApplyDiff(manual.Blocks(t, "docs/several-clusters.md", "Change several clusters", "diff")[0])
 	expectOutput("perch diff", "2 of 2 clusters would change")
 	clone.Edit("control-planes/staging/base/kustomization.yaml", "- ../../../components/events\n", "")
-	expectOutput(blocks[2], "\n+    - --event-ttl=2h\n")
+	expectOutput(manual.Blocks(t, "docs/several-clusters.md", "Change several clusters", "sh")[0], "\n+    - --event-ttl=2h\n")
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/render"
@@ -103,8 +104,8 @@ func (s *site) write(file, text string) {
 func (s *site) start(source, drift string) {
 	s.t.Helper()
 	s.stop()
-	s.write("perch.yaml", fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q%s}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %s/manifests}\nhealth: {mode: none}\n"+
-		"state: {dir: %s/state}\nsocket: %s/s\ndrift: %s\nkubernetes: {kubeconfig: %s/kubeconfig, coordination: required}\n", s.repo.Dir, source, s.dir, s.dir, s.dir, drift, s.dir))
+	s.write("perch.yaml", agenttest.Config(s.dir, "source: {url: "+s.repo.Dir+source+"}", "socket: $DIR/s", "drift: "+drift,
+		"kubernetes: {kubeconfig: $DIR/kubeconfig, coordination: required}"))
 	o := cli.Options{ConfigPath: s.config}
 	c, err := o.LoadConfig()
 	if err != nil {

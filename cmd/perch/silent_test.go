@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -25,11 +25,7 @@ func TestANodeIsHeldThoughItsAgentHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer hangs.Close() //nolint:errcheck // it hangs
-	config := filepath.Join(dir, "perch.yaml")
-	if err := os.WriteFile(config, fmt.Appendf(nil, "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: /fleet}\nstate: {dir: %s/state}\nsocket: %s/s\n"+
-		"node: {name: cp-1}\nkubelet: {staticPodPath: %s, healthz: 'http://127.0.0.1:10248/healthz'}\n", dir, dir, dir), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	config := agenttest.WriteConfig(t, dir, "source: {url: /fleet}", "socket: $DIR/s")
 	var out, said bytes.Buffer
 	if code := Main([]string{"hold", "--config", config, "--reason", "disk"}, &out, &said); code != cli.ExitOK {
 		t.Fatalf("code %d: %s", code, said.String())

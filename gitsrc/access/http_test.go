@@ -119,7 +119,7 @@ func TestAClientCertificateIsShown(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	s := ca.serve(t, git(t), func(c *tls.Config) {
 		c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
-		c.ClientCAs.AddCert(ca.certificate)
+		c.ClientCAs.AddCert(ca.Certificate)
 	})
 	trusted := file(t, ca.pem)
 	_, _, err := ask(t, reach(t, access.Config{CAFile: trusted}, s.URL), s.repository())

@@ -2,16 +2,9 @@ package access_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"io"
 	"log"
-	"math/big"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -21,42 +14,25 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
 // authority is a CA of the test's own.
 type authority struct {
-	certificate *x509.Certificate
-	key         *ecdsa.PrivateKey
-	pem         string
+	*certtest.Pair
+	pem string
 }
 
-func newAuthority(t testing.TB) *authority {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test CA"}, IsCA: true, BasicConstraintsValid: true,
-		KeyUsage: x509.KeyUsageCertSign, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	check(t, err)
-	certificate, err := x509.ParseCertificate(der)
-	check(t, err)
-	return &authority{certificate, key, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))}
+func newAuthority(testing.TB) *authority {
+	ca := certtest.NewCA("test CA")
+	return &authority{ca, ca.CertificatePEM()}
 }
 
 // issue makes a certificate for servers and clients, and its key.
-func (a *authority) issue(t testing.TB) (certificate, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "node"}, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost", "git.example.com"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv4zero},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, &private.PublicKey, a.key)
-	check(t, err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
-	check(t, err)
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+func (a *authority) issue(testing.TB) (certificate, key string) {
+	pair := certtest.New(certtest.Leaf("node", "localhost", "git.example.com", "127.0.0.1", "0.0.0.0"), a.Pair)
+	return pair.CertificatePEM(), pair.KeyPEM()
 }
 
 // server is an HTTP server that remembers who asked.

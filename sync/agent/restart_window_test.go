@@ -1,18 +1,15 @@
 package agent_test
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -24,16 +21,8 @@ func writeCertificate(t *testing.T, file string) {
 
 func writeCertificateFor(t *testing.T, file string, notBefore, notAfter time.Time) {
 	t.Helper()
-	public, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: notBefore, NotAfter: notAfter}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
+	pair := certtest.New(x509.Certificate{NotBefore: notBefore, NotAfter: notAfter}, nil)
+	if err := os.WriteFile(file, []byte(pair.CertificatePEM()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Chtimes(file, time.Time{}, time.Now().Add(-10*time.Minute)); err != nil {

@@ -3,12 +3,9 @@ package certificates
 import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -32,13 +30,7 @@ type node struct {
 	key  *ecdsa.PrivateKey
 }
 
-func newNode(t *testing.T) node {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return node{t, t.TempDir(), key}
-}
+func newNode(t *testing.T) node { return node{t, t.TempDir(), certtest.NewKey(elliptic.P256())} }
 
 func (n node) write(file, text string) {
 	n.Helper()
@@ -58,13 +50,7 @@ func (n node) certificate(lasts time.Duration, authority bool) string {
 }
 
 func (n node) between(from, to time.Time, authority bool) string {
-	n.Helper()
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: from, NotAfter: to, IsCA: authority, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &n.key.PublicKey, n.key)
-	if err != nil {
-		n.Fatal(err)
-	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	return certtest.NewWithKey(x509.Certificate{NotBefore: from, NotAfter: to, IsCA: authority, BasicConstraintsValid: true}, nil, n.key).CertificatePEM()
 }
 
 // configOf is a kubeconfig whose user is described by fields like "token: a".

@@ -1,20 +1,13 @@
 package fleet
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	stdlog "log"
 	"math/big"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -26,6 +19,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -40,21 +34,9 @@ func newKubeletConfig(t *testing.T, local *server, user string, fallbacks ...str
 // newKeyPair returns a self-signed certificate for 127.0.0.1, followed by its key, as in the kubelet's certificate file.
 func newKeyPair(t *testing.T, commonName string, serial int64) []byte {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: commonName},
-		NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	template := certtest.Leaf(commonName, "127.0.0.1")
+	template.SerialNumber = big.NewInt(serial)
+	return []byte(certtest.New(template, nil).PEM())
 }
 
 func newServerWithTLS(t *testing.T, config *tls.Config) *server {

@@ -1,14 +1,9 @@
 package rehearsal
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -16,8 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/temppod"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -27,8 +22,7 @@ import (
 func newPKI(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	certificates := map[string]*x509.Certificate{}
-	keys := map[string]*ecdsa.PrivateKey{}
+	pairs := map[string]*certtest.Pair{}
 	encoded := map[string][]byte{}
 	client, server := x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth
 	for _, c := range []struct {
@@ -42,19 +36,11 @@ func newPKI(t *testing.T) string {
 		{"proxy", "proxy-ca", []x509.ExtKeyUsage{client}},
 		{"sub-client", "sub-ca", []x509.ExtKeyUsage{client}},
 	} {
-		key, keyErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		keys[c.name] = key
-		certificates[c.name] = &x509.Certificate{
-			Subject: pkix.Name{CommonName: c.name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-			IsCA: c.usages == nil, BasicConstraintsValid: true, ExtKeyUsage: c.usages, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		}
-		certificate, certificateErr := x509.CreateCertificate(rand.Reader, certificates[c.name], certificates[c.issuer], key.Public(), keys[c.issuer])
-		private, privateErr := x509.MarshalPKCS8PrivateKey(key)
-		if err := errors.Join(keyErr, certificateErr, privateErr); err != nil {
-			t.Fatal(err)
-		}
-		encoded[c.name+".crt"] = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})
-		encoded[c.name+".key"] = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
+		pairs[c.name] = certtest.New(x509.Certificate{
+			Subject: pkix.Name{CommonName: c.name}, IsCA: c.usages == nil, BasicConstraintsValid: true, ExtKeyUsage: c.usages, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		}, pairs[c.issuer])
+		encoded[c.name+".crt"] = []byte(pairs[c.name].CertificatePEM())
+		encoded[c.name+".key"] = []byte(pairs[c.name].KeyPEM())
 	}
 	encoded["bundle.crt"] = slices.Concat(encoded["ca.crt"], encoded["etcd-ca.crt"])
 	encoded["chain.crt"] = slices.Concat(encoded["sub-client.crt"], encoded["sub-ca.crt"])

@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -74,4 +75,25 @@ func StartKubelet(t testing.TB, shell, dir, address string, arguments ...string)
 	}
 	t.Cleanup(stop)
 	return listener.Addr().String(), stop
+}
+
+// Await polls a condition, and fails the test if it is still false after the timeout.
+func Await(t testing.TB, timeout time.Duration, what string, isTrue func() bool) {
+	t.Helper()
+	for start := time.Now(); !isTrue(); time.Sleep(min(5*time.Millisecond+time.Since(start)/10, 200*time.Millisecond)) {
+		if time.Since(start) > timeout {
+			t.Fatalf("not within %s: %s", timeout, what)
+		}
+	}
+}
+
+// FindRoot returns the root of the repository. A test runs in the directory of its package, which is below it.
+func FindRoot() string {
+	dir, err := os.Getwd()
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "cmd", "perch")); err == nil {
+			return dir
+		}
+	}
+	panic("the test does not run inside the repository")
 }

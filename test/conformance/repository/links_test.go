@@ -7,12 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 var (
 	link      = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading   = regexp.MustCompile(`(?m)^#+ +(.+)$`)
-	fence     = regexp.MustCompile("(?s)```.*?```")
 	noneOfURL = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
@@ -31,7 +32,7 @@ func documents(t *testing.T) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pages[name] = fence.ReplaceAllString(string(text), "")
+		pages[name] = manual.BlankBlocks(string(text))
 	}
 	if len(pages) < 20 {
 		t.Fatalf("only %d pages were found", len(pages))

@@ -14,9 +14,9 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/sops"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/test/framework/built"
 )
 
 const (
@@ -135,14 +135,6 @@ func (r clusterRepo) expectRefusal(script string, wantCode int, want string) {
 	}
 }
 
-func buildPerch(t *testing.T) string {
-	perch, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return perch
-}
-
 const (
 	enable  = `perch encryption enable "$1"`
 	rotate  = `perch encryption rotate "$1"`
@@ -150,7 +142,7 @@ const (
 )
 
 func TestEncryption_EditsRepository(t *testing.T) {
-	perch := buildPerch(t)
+	perch := agenttest.Perch()
 
 	t.Run("a key is added, used, replaced and retired", func(t *testing.T) {
 		r := newClusterRepo(t, perch)
@@ -237,7 +229,7 @@ func TestEncryption_EditsRepository(t *testing.T) {
 }
 
 func TestEncryption_RefusesWhatItCannotDecide(t *testing.T) {
-	perch := buildPerch(t)
+	perch := agenttest.Perch()
 	for name, c := range map[string]struct {
 		prepare func(r clusterRepo)
 		script  string

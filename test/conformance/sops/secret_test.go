@@ -5,9 +5,9 @@ package sops
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -57,12 +57,7 @@ spec:
 func TestDocs_RotationCommand(t *testing.T) {
 	r := newRig(t)
 	r.dir = t.TempDir()
-	var command string
-	for line := range strings.Lines(string(r.read("../../../docs/secrets.md"))) {
-		if strings.Contains(line, "| xargs") {
-			command = line
-		}
-	}
+	command := manual.Blocks(t, "docs/secrets.md", "Rotate a node's key", "sh")[0]
 	if err := os.Mkdir(filepath.Join(r.dir, "an overlay"), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/sops"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/built"
 )
 
@@ -80,7 +81,7 @@ func (u *upgraded) createCanary() {
 // protectAgainstPlainKubeadm adds the documented flags to kubeadm's configuration, and returns the added text.
 func (u *upgraded) protectAgainstPlainKubeadm() string {
 	u.Helper()
-	fields := u.blocks("yaml", "operations.md", "Plain kubeadm", 1)[0]
+	fields := manual.Blocks(u.T, "docs/operations.md", "Plain kubeadm", "yaml")[0]
 	u.editKubeadmConfig("kind: ClusterConfiguration\n", "kind: ClusterConfiguration\n"+fields)
 	return fields
 }

@@ -131,7 +131,7 @@ func watchOutages(t *testing.T, observers []*observer) func() []string {
 func (u *upgraded) awaitFleetStatus(text string) {
 	u.Helper()
 	u.until(6*time.Minute, "perch fleet status prints: "+text, func() error {
-		output, _ := u.n.Do(u.Context(), u.binary(), "fleet", "status", "--kubeconfig", u.n.Kubeconfig) //nolint:errcheck // It fails while a commit is blocked.
+		output, _ := u.n.Do(u.Context(), binary, "fleet", "status", "--kubeconfig", u.n.Kubeconfig) //nolint:errcheck // It fails while a commit is blocked.
 		if !strings.Contains(strings.Join(strings.Fields(output), " "), text) {
 			wait.Sleep(u.Context(), 2*time.Second)
 			return errors.New(output)

@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -33,11 +34,11 @@ func (u *upgraded) joinSecondNode() {
 		"ENDPOINT", u.n.Member().Endpoint, "TOKEN", credentials.Token, "HASH", credentials.CACertHash, "KEY", credentials.CertificateKey,
 	)
 	const heading = "Join from a clone"
-	blocks := u.blocks("sh", "nodes.md", heading, 3)
+	blocks := manual.Blocks(u.T, "docs/nodes.md", heading, "sh")
 	first := u.containers()
 	observers := []*observer{u.observe(u.n), u.observe(joining.n)}
 
-	u.addToFleetFile(examples.Replace(u.blocks("yaml", "nodes.md", heading, 1)[0]))
+	u.addToFleetFile(examples.Replace(manual.Blocks(u.T, "docs/nodes.md", heading, "yaml")[0]))
 	u.appendToFile(".sops.yaml", "  - "+joining.installKey("other.txt")+"\n")
 	u.sops("updatekeys", "--yes", encryptionFile)
 	commit := u.git.CommitAll("Add " + joiningName)

@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -30,7 +31,7 @@ func TestAnUpgradeAndAJoinAsTheyAreWritten(t *testing.T) {
 	u.git.Edit("base/kube-controller-manager.yaml", "--controllers=*,", "--controllers=*,-daemonset-controller,")
 	u.enableEncryptionAndAudit()
 	u.protectAgainstPlainKubeadm()
-	blocks := u.blocks("sh", "upgrade.md", "Upgrade by hand", 7)
+	blocks := manual.Blocks(u.T, "docs/upgrade.md", "Upgrade by hand", "sh")
 	if testing.Short() {
 		return // The smoke size ends before the upgrade.
 	}
@@ -176,20 +177,6 @@ func (u *upgraded) get(path string, to any) {
 	}
 }
 
-// blocks returns the code blocks of one language in a section of a document. It fails unless there are exactly want.
-func (u *upgraded) blocks(language, name, heading string, want int) (blocks []string) {
-	u.Helper()
-	_, text, _ := strings.Cut(u.readFile(projectRoot+"docs/"+name), "\n## "+heading+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	for _, block := range regexp.MustCompile("(?s)```"+language+"\n(.*?) *```").FindAllStringSubmatch(text, -1) {
-		blocks = append(blocks, block[1])
-	}
-	if len(blocks) != want {
-		u.Fatalf("docs/%s has %d %s blocks below %q, want %d", name, len(blocks), language, heading, want)
-	}
-	return blocks
-}
-
 // anyMachine lets kubeadm upgrade on a machine that was not made for Kubernetes, such as one with cgroups v1. All its other checks count.
 const anyMachine = `kubeadm() { [ "$1" != upgrade ] || set -- "$@" --ignore-preflight-errors=SystemVerification; command kubeadm "$@"; }
 `
@@ -197,7 +184,7 @@ const anyMachine = `kubeadm() { [ "$1" != upgrade ] || set -- "$@" --ignore-pref
 // types runs commands on the node, with the newest kubeadm, and returns what they said.
 func (u *upgraded) types(commands string) string {
 	u.Helper()
-	path := "PATH=" + u.stubDir() + ":" + filepath.Dir(u.n.Kubeadm()) + ":" + filepath.Dir(u.binary()) + ":" + os.Getenv("PATH")
+	path := "PATH=" + u.stubDir() + ":" + filepath.Dir(u.n.Kubeadm()) + ":" + filepath.Dir(binary) + ":" + os.Getenv("PATH")
 	said, err := u.n.Do(u.Context(), append(append([]string{"env", path}, gittest.Env...), "bash", "-euc", anyMachine+commands)...)
 	if err != nil {
 		u.Fatalf("%s\n%v", commands, err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -53,7 +54,7 @@ func TestPlainKubeadmUpgrade_KeepsSettingsFromGit(t *testing.T) {
 	u.step("a second run succeeds", upgrade)
 	u.step("the commit that records the version restarts nothing", func(u *upgraded) {
 		before := u.containers()
-		documented := strings.TrimSpace(u.blocks("sh", "operations.md", "Plain kubeadm", 1)[0])
+		documented := strings.TrimSpace(manual.Blocks(u.T, "docs/operations.md", "Plain kubeadm", "sh")[0])
 		commit := u.recordVersions(strings.TrimPrefix(documented, "perch upgrade --record "))
 		u.perch(0, "sync")
 		u.confirms(commit)
@@ -162,7 +163,7 @@ func startEncryptedFleet(members []*upgraded) {
 		u.startAgent()
 		// No Secret is written until all nodes have the key, so one commit may both add and use it.
 		u.until(time.Minute, "the agent proceeds alone", func() error {
-			_, err := u.n.Do(u.Context(), u.binary(), "sync", "--alone", "--config", u.config)
+			_, err := u.n.Do(u.Context(), binary, "sync", "--alone", "--config", u.config)
 			return err
 		})
 		u.confirms(first.git.Head())
@@ -240,7 +241,7 @@ func (u *upgraded) restartWithDefaults(additional string) {
 	u.must(os.WriteFile(u.config, []byte(shortcuts.ReplaceAllString(u.readFile(u.config), "")+additional), 0o600))
 	u.startAgent()
 	u.until(time.Minute, "the agent has synced", func() error {
-		_, err := u.n.Do(u.Context(), u.binary(), "sync", "--wait", "--config", u.config)
+		_, err := u.n.Do(u.Context(), binary, "sync", "--wait", "--config", u.config)
 		return err
 	})
 }
@@ -297,7 +298,7 @@ func (u *upgraded) awaitFlag(component, prefix string) {
 func (u *upgraded) awaitHealthy() {
 	u.Helper()
 	u.until(3*time.Minute, u.n.Name+" is healthy", func() error {
-		output, err := u.n.Do(u.Context(), u.binary(), "status", "-o", "json", "--config", u.config)
+		output, err := u.n.Do(u.Context(), binary, "status", "-o", "json", "--config", u.config)
 		if err == nil && !strings.Contains(output, `"health": "Healthy"`) {
 			err = errors.New(output)
 		}
@@ -312,7 +313,7 @@ func (u *upgraded) upgradeWarnings() (messages []string) {
 			Warnings []struct{ Kind, Message string }
 		}
 	}
-	output, _ := u.n.Do(u.Context(), u.binary(), "status", "-o", "json", "--config", u.config) //nolint:errcheck // The node may be unhealthy.
+	output, _ := u.n.Do(u.Context(), binary, "status", "-o", "json", "--config", u.config) //nolint:errcheck // The node may be unhealthy.
 	u.must(json.NewDecoder(strings.NewReader(output)).Decode(&status))
 	for _, warning := range status.LastSync.Warnings {
 		if warning.Kind == "upgrade" {

@@ -21,6 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -99,7 +100,7 @@ func (u *upgraded) uid(pod string) types.UID {
 	return ""
 }
 
-const binary = "../../../bin/perch"
+var binary = agenttest.Perch()
 
 // upgraded is a node of kubeadm 1.36 with an agent on it.
 type upgraded struct {
@@ -151,7 +152,7 @@ func newUpgraded(t *testing.T, name string) *upgraded {
 func (u *upgraded) startAgent() {
 	u.Helper()
 	log := filepath.Join(u.TempDir(), "perch.log")
-	agent, err := u.n.Run(log, u.binary(), "run", "--config", u.config)
+	agent, err := u.n.Run(log, agenttest.Args(u.config)...)
 	if err != nil {
 		u.Fatal(err)
 	}
@@ -160,23 +161,12 @@ func (u *upgraded) startAgent() {
 	go u.follow(u.n.Name, log)
 }
 
-func (u *upgraded) binary() string {
-	u.Helper()
-	path, err := filepath.Abs(binary)
-	if err != nil {
-		u.Fatal(err)
-	}
-	return path
-}
-
 func (u *upgraded) configure() {
 	u.Helper()
 	u.config = filepath.Join(u.n.Dir, "perch.yaml")
 	u.stateDir = filepath.Join(u.n.Dir, "state")
 	u.installKey("age.txt")
-	config := fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %q, schedule: "@every 2s"}
+	config := fmt.Sprintf(agenttest.Header+`source: {url: %q, schedule: "@every 2s"}
 node: {name: %s}
 kubelet:
   config: %q
@@ -200,7 +190,7 @@ func (u *upgraded) perch(want int, words ...string) string {
 	if words[0] != "init" && words[0] != "render" { // which need no configuration
 		words = append(words, "--config", u.config)
 	}
-	said, err := u.n.Do(u.Context(), append([]string{u.binary()}, words...)...)
+	said, err := u.n.Do(u.Context(), append([]string{binary}, words...)...)
 	code := 0
 	var ended *node.ExitError
 	if errors.As(err, &ended) {

@@ -8,10 +8,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
-const perch = "../../../bin/perch"
+var perch = agenttest.Perch()
 
 // mayTellTheirNodes is what the agents' reports take.
 const mayTellTheirNodes = `
@@ -80,7 +81,7 @@ func startAgent(t *testing.T, c *cluster.Cluster, m *cluster.Member, r *cluster.
 	if err != nil {
 		t.Fatal(err)
 	}
-	agent, err := m.StartAgent(perch, config)
+	agent, err := m.StartAgent(config)
 	if err != nil {
 		t.Fatal(err)
 	}

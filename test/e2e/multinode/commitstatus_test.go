@@ -122,7 +122,7 @@ func (w *world) startAgentOnGitea(m *cluster.Member, server *gitea.Server, isRep
 		err = os.WriteFile(path, []byte(strings.Replace(string(config), "source: {", fmt.Sprintf("source: {auth: {caFile: %q}, ", caFile), 1)), 0o600)
 	}
 	if err == nil {
-		_, err = m.StartAgent(perch, path)
+		_, err = m.StartAgent(path)
 	}
 	if err != nil {
 		w.t.Fatal(err)
@@ -132,11 +132,7 @@ func (w *world) startAgentOnGitea(m *cluster.Member, server *gitea.Server, isRep
 // runFleetWait runs `perch fleet wait` in the repository, and requires an exit code and a part of the output.
 func (w *world) runFleetWait(t *testing.T, commit string, exitCode int, text string) {
 	t.Helper()
-	program, err := filepath.Abs(perch)
-	if err != nil {
-		t.Fatal(err)
-	}
-	command := exec.CommandContext(t.Context(), program, "fleet", "wait", commit, "--timeout", "10m", "--kubeconfig", w.Kubeconfig, "--config", filepath.Join(t.TempDir(), "none.yaml"))
+	command := exec.CommandContext(t.Context(), perch, "fleet", "wait", commit, "--timeout", "10m", "--kubeconfig", w.Kubeconfig, "--config", filepath.Join(t.TempDir(), "none.yaml"))
 	command.Dir = w.git.Dir
 	output, err := command.CombinedOutput()
 	t.Logf("perch fleet wait %.12s:\n%s", commit, output)

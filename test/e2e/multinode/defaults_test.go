@@ -21,7 +21,7 @@ func (w *world) withoutKubeconfig(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := m.StartAgent(perch, config); err != nil {
+		if _, err := m.StartAgent(config); err != nil {
 			t.Fatal(err)
 		}
 	}

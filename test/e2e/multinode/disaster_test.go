@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
@@ -31,8 +32,8 @@ func (d *disaster) diskDies(t *testing.T) {
 	first, dead := d.Nodes[0], d.Nodes[2]
 	d.loses(ctx, dead)
 	d.await(time.Minute, "etcd has a leader again", func() bool { return first.EtcdHealthy(ctx) == nil })
-	d.do(ctx, dead, d.page("Remove a node", 2)[0], first)
-	d.do(ctx, dead, d.page("Remove a node", 2)[1], first)
+	d.do(ctx, dead, manual.Blocks(d.t, "docs/nodes.md", "Remove a node", "sh")[0], first)
+	d.do(ctx, dead, manual.Blocks(d.t, "docs/nodes.md", "Remove a node", "sh")[1], first)
 	if err := dead.Up(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +75,7 @@ func (d *disaster) losesQuorum(t *testing.T) {
 	}
 	d.waitsForAPI(left)
 	d.wantRefusal(ctx, left, "add --confirm-off cp-2,cp-3", "etcd", "restore", "--from-member", "--yes")
-	d.do(ctx, nil, d.page("Quorum is lost", 1)[0], left)
+	d.do(ctx, nil, manual.Blocks(d.t, "docs/disaster.md", "Quorum is lost", "sh")[0], left)
 	d.awaitWell(ctx, left)
 	d.has(ctx, "last", true)
 	d.wantSecret(ctx, "default")
@@ -91,7 +92,7 @@ func (d *disaster) losesQuorum(t *testing.T) {
 	d.loses(ctx, lost[1])
 
 	for _, m := range lost {
-		d.do(ctx, m, d.page("Remove a node", 2)[1], left)
+		d.do(ctx, m, manual.Blocks(d.t, "docs/nodes.md", "Remove a node", "sh")[1], left)
 	}
 	for i, m := range lost {
 		if err := m.Up(ctx); err != nil {
@@ -110,11 +111,11 @@ func (d *disaster) removesOne(t *testing.T) {
 	if err := gone.Agent().Stop(); err != nil { // systemctl disable --now perch
 		t.Fatal(err)
 	}
-	d.do(ctx, gone, d.page("Remove a node", 2)[0], first)
+	d.do(ctx, gone, manual.Blocks(d.t, "docs/nodes.md", "Remove a node", "sh")[0], first)
 	if err := gone.Down(ctx); err != nil {
 		t.Fatal(err)
 	}
-	d.do(ctx, gone, d.page("Remove a node", 2)[1], first)
+	d.do(ctx, gone, manual.Blocks(d.t, "docs/nodes.md", "Remove a node", "sh")[1], first)
 	if err := os.RemoveAll(filepath.Join(d.git.Dir, gone.Name)); err != nil {
 		t.Fatal(err)
 	}

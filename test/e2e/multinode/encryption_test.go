@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/perch-gitops/perch/internal/sops"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/cluster"
@@ -76,7 +77,7 @@ func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*clust
 		c.runOnNode(ctx, m, blocks[1], "No Pod was restarted.")
 	}
 	c.runOnLaptop(ctx, "fleet", "perch fleet wait --timeout 1m")
-	rules := strings.ReplaceAll(readManualBlocks(t, "secrets.md", "Set up", "yaml")[0], "age1…, age1…", identities[0].Recipient)
+	rules := strings.ReplaceAll(manual.Blocks(t, "docs/secrets.md", "Set up", "yaml")[0], "age1…, age1…", identities[0].Recipient)
 	c.runInClone(ctx, "cat > .sops.yaml <<'END'\n"+rules+"END\ngit add -A; git commit -qm 'Add the recipients'\n"+
 		"git remote add origin "+exampleURL+"; git push -qu origin main")
 	return c
@@ -85,24 +86,6 @@ func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*clust
 func (c *keyCluster) runInClone(ctx context.Context, commands string) string {
 	c.t.Helper()
 	return c.runOnLaptop(ctx, "fleet", c.environment+commands)
-}
-
-// readManualBlocks returns the code blocks of a language below a heading of a page, without the indentation of a list.
-func readManualBlocks(t *testing.T, page, heading, language string) (blocks []string) {
-	t.Helper()
-	text, err := os.ReadFile("../../../docs/" + page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, match := range regexp.MustCompile("(?s)( *)```"+language+"(\n.*?\n) *```").FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, strings.ReplaceAll(match[2], "\n"+match[1], "\n")[1:])
-	}
-	if len(blocks) == 0 {
-		t.Fatalf("docs/%s has no block of %s below %q", page, language, heading)
-	}
-	return blocks
 }
 
 var (
@@ -138,7 +121,7 @@ func TestEncryption_OnThreeNodes(t *testing.T) {
 	c := newKeyCluster(ctx, t)
 	c.runInClone(ctx, "echo 'components: [../components/graceful]' >> base/kustomization.yaml; git commit -qam 'Restart gracefully'; git push -q; perch fleet wait")
 	c.runInClone(ctx, "for i in $(seq 10); do for namespace in default kube-system; do kubectl create secret generic idle-$i -n $namespace --from-literal=password=hunter2; done; done")
-	commands := strings.Split(readManualBlocks(t, "secrets.md", "Encryption at rest", "sh")[0], "\n")
+	commands := strings.Split(manual.Blocks(t, "docs/secrets.md", "Encryption at rest", "sh")[0], "\n")
 	var first string
 
 	c.run("encryption is enabled", func(t *testing.T) {

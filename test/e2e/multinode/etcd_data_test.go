@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
@@ -92,7 +93,7 @@ func (a *adoption) moveEtcdData(ctx context.Context, t *testing.T, m *cluster.Me
 
 	d := &disaster{world: a.world}
 	d.writes(ctx, "before-the-move")
-	a.runOnNode(ctx, m, strings.ReplaceAll(d.page("Move etcd's data", 1)[0], "/mnt/fast/etcd", newDir))
+	a.runOnNode(ctx, m, strings.ReplaceAll(manual.Blocks(d.t, "docs/disaster.md", "Move etcd's data", "sh")[0], "/mnt/fast/etcd", newDir))
 	a.runOnNode(ctx, m, "cat /etc/kubernetes/manifests/etcd.yaml", newDir)
 	a.await(2*time.Minute, "perch check passes", func() bool {
 		output, err := a.tryOnNode(ctx, m, "perch check")

@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
-const everydayPage = "everyday-changes.md"
+const everydayPage = "docs/everyday-changes.md"
 
 // TestEverydayChanges_OnThreeNodes follows the recipes of the manual that need several API servers, or kubeadm's certificates.
 func TestEverydayChanges_OnThreeNodes(t *testing.T) {
@@ -23,7 +24,7 @@ func TestEverydayChanges_OnThreeNodes(t *testing.T) {
 }
 
 func (c *keyCluster) addCertificateName(ctx context.Context, t *testing.T) {
-	recipe := readManualBlocks(t, everydayPage, "Add a name to the API server's certificate", "sh")[0]
+	recipe := manual.Blocks(t, everydayPage, "Add a name to the API server's certificate", "sh")[0]
 	before := c.describeContainers(ctx)
 	for _, m := range c.Nodes {
 		isAccepted := func(name string) bool {
@@ -46,9 +47,9 @@ func (c *keyCluster) addCertificateName(ctx context.Context, t *testing.T) {
 
 func (c *keyCluster) rotateTokenKey(ctx context.Context, t *testing.T) {
 	const heading = "Rotate the service account key"
-	commands := readManualBlocks(t, everydayPage, heading, "sh")
-	diffs := readManualBlocks(t, everydayPage, heading, "diff")
-	push := readManualBlocks(t, everydayPage, "Push a change", "sh")[0]
+	commands := manual.Blocks(t, everydayPage, heading, "sh")
+	diffs := manual.Blocks(t, everydayPage, heading, "diff")
+	push := manual.Blocks(t, everydayPage, "Push a change", "sh")[0]
 	clone := &gittest.Repo{T: t, Dir: filepath.Join(c.laptop, "fleet")}
 	c.runInClone(ctx, "kubectl create serviceaccount app")
 	before := c.issueTokens(ctx, "before")

@@ -126,7 +126,7 @@ func newKubeletIdentityWorld(t *testing.T) *world {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := m.StartAgent(perch, config); err != nil {
+		if _, err := m.StartAgent(config); err != nil {
 			t.Fatal(err)
 		}
 	}

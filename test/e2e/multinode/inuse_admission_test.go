@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -62,7 +63,7 @@ func TestInUse_KeepsAdmittingPods(t *testing.T) {
 		commit := c.push(ctx, "Use the port of kube-proxy",
 			`sed -i 's/--secure-port=10259/--secure-port=10256/; s/10259/10256/' base/kube-scheduler.yaml`)
 		m := c.awaitRollback(ctx, commit, "kube-scheduler")
-		_, excerpt, _ := strings.Cut(readREADMESection(t, "When something goes wrong"), "\nOutput:")
+		_, excerpt, _ := strings.Cut(manual.Blocks(t, "README.md", "When something goes wrong", "console")[1], "\nOutput:")
 		excerpt, _, _ = strings.Cut(excerpt, "\n")
 		c.runOnNode(ctx, m, "perch status | cat || true", "\nOutput:"+excerpt+"\n")
 		var published corev1.Node
@@ -110,7 +111,7 @@ spec:
 
 func TestInUse_TakesCommitsWithoutItsWebhook(t *testing.T) {
 	holder := addressHolder
-	for line := range strings.Lines(readDocumentedBlocks(t, "upgrade.md", "kube-vip", "yaml")[0]) {
+	for line := range strings.Lines(manual.Blocks(t, "docs/upgrade.md", "kube-vip", "yaml")[0]) {
 		holder += "    " + line
 	}
 	ctx := limit(t, 20*time.Minute)

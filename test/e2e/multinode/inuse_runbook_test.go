@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
@@ -17,10 +18,7 @@ const endpointRunbookEntry = "The cluster's address does not answer"
 
 // TestInUse_GetsItsEndpointBack follows the runbook on a cluster whose kubelets use the virtual address, as with older kubeadm.
 func TestInUse_GetsItsEndpointBack(t *testing.T) {
-	blocks := readDocumentedBlocks(t, "runbook.md", endpointRunbookEntry, "sh")
-	if len(blocks) != 3 {
-		t.Fatalf("the runbook has %d blocks of commands, want 3", len(blocks))
-	}
+	blocks := manual.Blocks(t, "docs/runbook.md", endpointRunbookEntry, "sh")
 	addAddress, removeAddress, useOwnAPIServer := blocks[0], blocks[1], blocks[2]
 	ctx := limit(t, 20*time.Minute)
 	c := newClusterInUse(ctx, t, nil)

@@ -175,22 +175,3 @@ func (c clusterInUse) checkServiceWasReachable() {
 		c.t.Errorf("requests to the Service have failed:\n%s", strings.Join(requests.Failures, ""))
 	}
 }
-
-// readDocumentedBlocks returns the code blocks of a language in one section of the manual.
-func readDocumentedBlocks(t *testing.T, page, heading, language string) (blocks []string) {
-	t.Helper()
-	text, err := os.ReadFile("../../../docs/" + page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, rest := range strings.Split(section, "```"+language+"\n")[1:] {
-		block, _, _ := strings.Cut(rest, "```")
-		blocks = append(blocks, block)
-	}
-	if len(blocks) == 0 {
-		t.Fatalf("the section %q of %s has no %s block", heading, page, language)
-	}
-	return blocks
-}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // TestNodes_ReplacesTheFirstNode destroys the node whose flags in Git would bootstrap etcd, and follows the printed commands.
@@ -20,7 +22,7 @@ func TestNodes_ReplacesTheFirstNode(t *testing.T) {
 	dead, survivor := c.Nodes[0], c.Nodes[1]
 	c.Kubeconfig = survivor.Kubeconfig
 	c.allowJoins(ctx)
-	removal := strings.Replace(readManualBlocks(t, "nodes.md", "A node is dead", "sh")[0], "cp-3", dead.Name+" --yes", 1)
+	removal := strings.Replace(manual.Blocks(t, "docs/nodes.md", "A node is dead", "sh")[0], "cp-3", dead.Name+" --yes", 1)
 
 	c.run("a running node is not deleted", func(*testing.T) {
 		c.runOnNode(ctx, survivor, "! "+removal, "still responds")
@@ -82,7 +84,7 @@ func TestNodes_GrowsFromOneToThree(t *testing.T) {
 
 	c.run("one push adds both nodes", func(*testing.T) {
 		addresses := strings.NewReplacer("192.0.2.12", c.Nodes[1].IP, "192.0.2.13", c.Nodes[2].IP)
-		for command := range strings.Lines(readManualBlocks(t, "nodes.md", "Add a node", "sh")[0]) {
+		for command := range strings.Lines(manual.Blocks(t, "docs/nodes.md", "Add a node", "sh")[0]) {
 			printed = append(printed, c.runInClone(ctx, addresses.Replace(command)))
 			c.commands++
 		}
@@ -107,7 +109,7 @@ func TestNodes_GrowsFromOneToThree(t *testing.T) {
 		c.runInClone(ctx, "kubectl delete node cp-3")
 		c.reinstall(ctx, m)
 		steps, _, _ := strings.Cut(printed[1], "  cp-1# scp")
-		for _, block := range readManualBlocks(t, "nodes.md", "Join from a clone", "sh") {
+		for _, block := range manual.Blocks(t, "docs/nodes.md", "Join from a clone", "sh") {
 			steps += "cp-3# " + strings.ReplaceAll(strings.TrimSpace(block), "\n", "; ") + "\n"
 		}
 		c.followJoinSteps(ctx, strings.Replace(steps, "git clone", "cd "+m.Dir+"; git clone", 1), m)

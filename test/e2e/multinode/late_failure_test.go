@@ -19,8 +19,8 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	"k8s.io/client-go/util/cert"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -203,19 +203,12 @@ func startReceiver(t *testing.T, ip string) (settings string, list func() []stri
 // startTLS starts a server with a certificate for an address, and returns the file of its CA.
 func startTLS(t *testing.T, server *httptest.Server, ip string) string {
 	t.Helper()
-	chain, key, err := cert.GenerateSelfSignedCertKey(ip, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certificate, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ca := certtest.NewCA("test CA")
 	caFile := filepath.Join(t.TempDir(), "ca.crt")
-	if err := os.WriteFile(caFile, chain, 0o600); err != nil {
+	if err := os.WriteFile(caFile, []byte(ca.CertificatePEM()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
+	server.TLS = &tls.Config{Certificates: certtest.New(certtest.Leaf(ip, ip), ca).TLS(), MinVersion: tls.VersionTLS12}
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	return caFile

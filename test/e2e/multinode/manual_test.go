@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/cluster"
@@ -25,35 +26,10 @@ type disaster struct {
 	tools string // the page's commands by which etcdctl finds etcd
 }
 
-var shell = regexp.MustCompile("(?s)```sh\n(.*?)```")
-
-// page returns the blocks of commands below a heading of docs/disaster.md or docs/nodes.md, which has to have so many. What stands before them has none.
-func (d *disaster) page(heading string, blocks int) []string {
-	d.t.Helper()
-	text, err := os.ReadFile("../../../docs/disaster.md")
-	nodes, nodesErr := os.ReadFile("../../../docs/nodes.md")
-	if err := errors.Join(err, nodesErr); err != nil {
-		d.t.Fatal(err)
-	}
-	var found []string
-	for part := range strings.SplitSeq("\n"+string(text)+string(nodes), "\n## ") {
-		if title, _, _ := strings.Cut(part, "\n"); title != heading {
-			continue
-		}
-		for _, block := range shell.FindAllStringSubmatch(part, -1) {
-			found = append(found, block[1])
-		}
-	}
-	if len(found) != blocks {
-		d.t.Fatalf("the manual has %d blocks of commands below %q, want %d", len(found), heading, blocks)
-	}
-	return found
-}
-
 // do runs a block of the page on some nodes at the same time. Where it names the node that comes and goes, about is meant.
 func (d *disaster) do(ctx context.Context, about *cluster.Member, block string, on ...*cluster.Member) {
 	d.t.Helper()
-	d.tools = strings.Join(regexp.MustCompile(`(?m)^ *export .*\n`).FindAllString(d.page("Join without kubeadm", 3)[0], -1), "")
+	d.tools = strings.Join(regexp.MustCompile(`(?m)^ *export .*\n`).FindAllString(manual.Blocks(d.t, "docs/nodes.md", "Join without kubeadm", "sh")[0], -1), "")
 	failed := make([]error, len(on))
 	var all sync.WaitGroup
 	for i, m := range on {
@@ -169,7 +145,7 @@ func (d *disaster) adds(ctx context.Context, m *cluster.Member, members ...*clus
 	if d.git.Git("status", "--porcelain") != "" { // else its overlay says so since it joined the last time
 		d.commit = d.git.Push(m.Name + " joins the others")
 	}
-	blocks := d.page("Join without kubeadm", 3)
+	blocks := manual.Blocks(d.t, "docs/nodes.md", "Join without kubeadm", "sh")
 	d.do(ctx, m, blocks[0], d.Nodes[0])
 	d.do(ctx, m, blocks[1], m)
 	d.do(ctx, m, blocks[2], d.Nodes[0])

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // variablePattern matches the parts of an output that differ between runs: hashes, times and the names of nodes.
@@ -16,7 +18,7 @@ var variablePattern = regexp.MustCompile(`\b[0-9a-f]{12}\b|\d{4}-\d\d-\d\dT[\d:]
 // refuseMistake pushes the README's misspelled flag, and waits for the output that the README shows.
 func (a *adoption) refuseMistake(ctx context.Context, t *testing.T) {
 	t.Helper()
-	commands, excerpts := parseConsoleBlock(readREADMESection(t, "When something goes wrong"))
+	commands, excerpts := manual.SplitConsole(manual.Blocks(t, "README.md", "When something goes wrong", "console")[0])
 	if len(commands) < 2 || len(excerpts) == 0 {
 		t.Fatalf("the README shows the commands %q and the output %q, want a push and a status", commands, excerpts)
 	}
@@ -36,20 +38,6 @@ func (a *adoption) refuseMistake(ctx context.Context, t *testing.T) {
 	if after := a.describeContainers(ctx); after != before {
 		t.Errorf("the refused commit restarted containers:\n%s\nbecame\n%s", before, after)
 	}
-}
-
-// parseConsoleBlock returns the commands of the first console block in a text, and the parts of its output between ellipses.
-func parseConsoleBlock(text string) (commands, excerpts []string) {
-	_, block, _ := strings.Cut(text, "```console\n")
-	block, _, _ = strings.Cut(block, "```")
-	for line := range strings.Lines(block) {
-		if command, isCommand := strings.CutPrefix(line, "$ "); isCommand {
-			commands = append(commands, strings.TrimSpace(command))
-		} else {
-			excerpts = append(excerpts, strings.Split(line, "…")...)
-		}
-	}
-	return commands, excerpts
 }
 
 func normalizeOutput(text string) string {

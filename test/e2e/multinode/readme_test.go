@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
@@ -108,26 +109,8 @@ func (a *adoption) enrollFromLaptop(ctx context.Context, m *cluster.Member, setU
 	a.runOnNode(ctx, m, "perch setup --kubeconfig /etc/kubernetes/admin.hidden", "to kubernetes.servers", "restart perch.service", "No Pod was restarted.")
 }
 
-func readREADMESection(t *testing.T, heading string) string {
-	t.Helper()
-	readme, err := os.ReadFile("../../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(readme), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	return section
-}
-
 func readAdoptionCommands(t *testing.T) (blocks []string) {
-	t.Helper()
-	for _, match := range shell.FindAllStringSubmatch(readREADMESection(t, "Adopt a kubeadm cluster"), -1) {
-		blocks = append(blocks, match[1])
-	}
-	if len(blocks) != 3 {
-		t.Fatalf("the README has %d blocks of adoption commands, want 3", len(blocks))
-	}
-	return blocks
+	return manual.Blocks(t, "README.md", "Adopt a kubeadm cluster", "sh")
 }
 
 // adminBinding is the binding with which kubeadm init authorizes admin.conf.

@@ -28,6 +28,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -266,7 +267,7 @@ func (r *recovery) restoresByHand(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	blocks := r.page("Restore without perch", 2)
+	blocks := manual.Blocks(r.t, "docs/disaster.md", "Restore without perch", "sh")
 	stopped := time.Now()
 	r.do(ctx, nil, blocks[0], r.Nodes[:]...)
 	began := time.Now()
@@ -347,7 +348,7 @@ func (r *recovery) recoversAFullDatabase(t *testing.T) {
 	if write() == nil {
 		t.Fatal("the full database accepts writes")
 	}
-	r.do(ctx, nil, r.page("etcd is full", 1)[0], r.Nodes[1])
+	r.do(ctx, nil, manual.Blocks(r.t, "docs/disaster.md", "etcd is full", "sh")[0], r.Nodes[1])
 	if err := write(); err != nil {
 		t.Errorf("the database still rejects writes: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
@@ -47,7 +48,7 @@ func TestSingleNode_ChangesItsAddress(t *testing.T) {
 	c, m := newSingleNode(ctx, t)
 	oldAddress, newAddress := m.IP, c.Switch.Address(21)
 	addresses := strings.NewReplacer("192.0.2.11", oldAddress, `192\.0\.2\.11`, regexp.QuoteMeta(oldAddress), "192.0.2.21", newAddress)
-	steps := readManualBlocks(t, "operations.md", "Change a node's name or address", "sh")
+	steps := manual.Blocks(t, "docs/operations.md", "Change a node's name or address", "sh")
 	if len(steps) != 3 {
 		t.Fatalf("the manual has %d blocks of commands, want 3", len(steps))
 	}
@@ -86,7 +87,7 @@ git commit -qam 'Shorten API server shutdown'; kubectl create secret generic old
 	c.followOutput(ctx, "perch encryption enable --retire identity")
 	c.runInClone(ctx, "perch fleet wait")
 
-	documented := readManualBlocks(t, "secrets.md", "Encryption at rest", "sh")[1]
+	documented := manual.Blocks(t, "docs/secrets.md", "Encryption at rest", "sh")[1]
 	if normalizeOutput(printed) != normalizeOutput(documented) {
 		t.Errorf("the command prints\n%s\nbut the manual has\n%s", printed, documented)
 	}

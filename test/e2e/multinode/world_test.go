@@ -64,7 +64,7 @@ func (w *world) startAgent(ctx context.Context, m *cluster.Member, through clust
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if _, err := m.StartAgent("../../../bin/perch", config); err != nil {
+	if _, err := m.StartAgent(config); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -16,13 +16,12 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/test/framework/minio"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-const backupConfiguration = `apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %q, schedule: "@every 2s", jitter: 100ms, auth: {tokenFile: /etc/perch/token, caFile: /etc/perch/ca.crt}}
+const backupConfiguration = agenttest.Header + `source: {url: %q, schedule: "@every 2s", jitter: 100ms, auth: {tokenFile: /etc/perch/token, caFile: /etc/perch/ca.crt}}
 health: {soak: 1s}
 notifications: [{url: %q}]
 backup:

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // configuration is the packaged default with what an administrator sets. The password is systemd's to hand over.
-const configuration = `apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source:
+const configuration = agenttest.Header + `source:
   url: %s
   schedule: "@every %s"
   jitter: 100ms

@@ -3,25 +3,15 @@
 package packages
 
 import (
-	"regexp"
 	"strings"
-)
 
-// readInstallCommands returns the first shell block below a heading of docs/install.md.
-func (p *provisioning) readInstallCommands(r *rig, heading string) string {
-	r.Helper()
-	_, section, _ := strings.Cut(p.readExample(r, "docs/install.md"), "# "+heading+"\n")
-	block := regexp.MustCompile("(?s)```sh\n(.*?)```").FindStringSubmatch(section)
-	if block == nil {
-		r.Fatalf("docs/install.md has no commands below %q", heading)
-	}
-	return block[1]
-}
+	"github.com/perch-gitops/perch/internal/testing/manual"
+)
 
 // readDownloadCommands returns the documented commands that download and verify a file in another format than deb.
 func (p *provisioning) readDownloadCommands(r *rig, extension string) string {
 	r.Helper()
-	commands, _, _ := strings.Cut(p.readInstallCommands(r, "Download a release"), "sudo apt")
+	commands, _, _ := strings.Cut(manual.Blocks(r.T, "docs/install.md", "Download a release", "sh")[0], "sudo apt")
 	return strings.Replace(commands, ".deb\n", extension+"\n", 1)
 }
 
@@ -39,7 +29,7 @@ func (r *rig) installAndSetUp(script string) {
 }
 
 func (p *provisioning) installArchive(r *rig) {
-	r.installAndSetUp(p.readDownloadCommands(r, ".tar.gz") + p.readInstallCommands(r, "Archive"))
+	r.installAndSetUp(p.readDownloadCommands(r, ".tar.gz") + manual.Blocks(r.T, "docs/install.md", "Archive", "sh")[0])
 	r.wantProperties("perch", map[string]string{"FragmentPath": "/usr/local/lib/systemd/system/perch.service"})
 
 	r.do("systemctl", "disable", "--now", "perch")
@@ -65,7 +55,7 @@ systemctl() {
   command systemctl "$@"
 }
 `
-	r.installAndSetUp(moveProgramsToExtension + unpackImage + p.readDownloadCommands(r, ".raw") + p.readInstallCommands(r, "System extension"))
+	r.installAndSetUp(moveProgramsToExtension + unpackImage + p.readDownloadCommands(r, ".raw") + manual.Blocks(r.T, "docs/install.md", "System extension", "sh")[0])
 	manifests := r.manifests()
 	r.rebootIdle()
 	r.wantAgent(newerVersion)

@@ -9,10 +9,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // packageManager holds the commands and messages in which apt and dnf differ. Its name is a heading of docs/install.md.
@@ -241,13 +242,7 @@ func (p *publisher) generateKey(t *testing.T, flags string) string {
 
 // readInstallCommands returns the documented commands that add the repository and install perch.
 func (p *publisher) readInstallCommands(t *testing.T, manager packageManager) string {
-	t.Helper()
-	page := p.run(t, `cat "$SOURCE/docs/install.md"`)
-	block := regexp.MustCompile("(?s)\n### " + manager.name + "\n\n```sh\n(.*?)```").FindStringSubmatch(page)
-	if block == nil {
-		t.Fatalf("docs/install.md has no commands below %q", manager.name)
-	}
-	return strings.ReplaceAll(block[1], "https://packages.example.com/perch", p.url)
+	return strings.ReplaceAll(manual.Blocks(t, "docs/install.md", manager.name, "sh")[0], "https://packages.example.com/perch", p.url)
 }
 
 func (p *publisher) run(t *testing.T, script string) string {

@@ -3,13 +3,9 @@
 package packages
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"math/big"
@@ -21,7 +17,8 @@ import (
 	"testing"
 	"time"
 
-	programs "github.com/perch-gitops/perch/test/framework/built"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -34,9 +31,7 @@ contexts: [{name: x, context: {cluster: c, user: u}}]
 current-context: x
 `
 
-const rotationConfiguration = `apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %q, schedule: "@every 1s", jitter: 100ms, auth: {tokenFile: /etc/perch/token, caFile: /etc/perch/ca.crt}}
+const rotationConfiguration = agenttest.Header + `source: {url: %q, schedule: "@every 1s", jitter: 100ms, auth: {tokenFile: /etc/perch/token, caFile: /etc/perch/ca.crt}}
 health: {mode: none}
 kubernetes: {identity: kubelet, coordination: none}
 `
@@ -97,10 +92,7 @@ func TestUnit_FollowsKubeletCertificateRotation(t *testing.T) {
 // installUnit installs perch and its unit without building a package.
 func (r *rig) installUnit() {
 	r.Helper()
-	perch, err := programs.Perch(r.TempDir())
-	if err != nil {
-		r.Fatal(err)
-	}
+	perch := agenttest.Perch()
 	for source, target := range map[string]string{perch: "/usr/bin/perch", "../../../packaging/perch.service": "/etc/systemd/system/perch.service"} {
 		data, err := os.ReadFile(source)
 		if err != nil {
@@ -133,21 +125,8 @@ func (r *rig) startTLSServer(handler http.HandlerFunc) string {
 // (k8s.io/client-go/util/certificate, fileStore.Update).
 func (r *rig) rotateKubeletCertificate(serial int64) {
 	r.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		r.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: "system:node:perch-1"}, NotAfter: time.Now().Add(time.Hour)}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		r.Fatal(err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		r.Fatal(err)
-	}
-	data := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...)
+	pair := certtest.New(x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: "system:node:perch-1"}}, nil)
 	file := fmt.Sprintf("/var/lib/kubelet/pki/kubelet-client-%d.pem", serial)
-	r.write(file, string(data), 0o600)
+	r.write(file, pair.PEM(), 0o600)
 	r.do("ln", "-sf", file, currentKubeletCertificate)
 }

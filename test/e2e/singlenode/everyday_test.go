@@ -11,11 +11,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-const everydayPage = "everyday-changes.md"
+const everydayPage = "docs/everyday-changes.md"
 
 // TestEverydayChanges_AreConfirmed commits each change in the manual to a repository from perch init. Only the addresses of
 // other services, and the image and the kubeconfig of kube-vip, are replaced.
@@ -38,8 +39,8 @@ func TestEverydayChanges_AreConfirmed(t *testing.T) {
 	} {
 		r.sub(change.name, func(r *rig) {
 			r.start()
-			clone.ApplyDiff(local.Replace(readDocumentedBlocks(r.T, everydayPage, change.heading, "diff")[0]))
-			commands := slices.Concat(readDocumentedBlocks(r.T, everydayPage, change.heading, "sh"), readDocumentedBlocks(r.T, everydayPage, "Push a change", "sh"))
+			clone.ApplyDiff(local.Replace(manual.Blocks(r.T, everydayPage, change.heading, "diff")[0]))
+			commands := slices.Concat(manual.Blocks(r.T, everydayPage, change.heading, "sh"), manual.Blocks(r.T, everydayPage, "Push a change", "sh"))
 			r.runInClone(clone, environment+strings.Join(commands, ""))
 			hasArgument := func(c corev1.Container) bool {
 				return slices.Contains(slices.Concat(c.Command, c.Args), change.argument)

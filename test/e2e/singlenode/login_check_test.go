@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -54,10 +55,10 @@ func TestEverydayChanges_LoginCheckFailsAWrongClientID(t *testing.T) {
 		"volumes: [", "volumes: ["+volumes,
 		"/etc/kubernetes/login-request", request,
 	)
-	push := "export KUBECONFIG=" + r.n.Kubeconfig + "\n" + strings.Join(readDocumentedBlocks(t, everydayPage, "Push a change", "sh"), "")
+	push := "export KUBECONFIG=" + r.n.Kubeconfig + "\n" + strings.Join(manual.Blocks(t, everydayPage, "Push a change", "sh"), "")
 	r.start()
 	for _, heading := range []string{"Log in with OIDC", "Add your own check"} {
-		clone.ApplyDiff(local.Replace(readDocumentedBlocks(t, everydayPage, heading, "diff")[0]))
+		clone.ApplyDiff(local.Replace(manual.Blocks(t, everydayPage, heading, "diff")[0]))
 	}
 	r.runInClone(clone, push)
 	good := clone.Head()

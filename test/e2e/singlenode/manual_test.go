@@ -6,27 +6,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
-	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
-
-// readDocumentedBlocks returns the code blocks in one language from a section of a page of the manual.
-func readDocumentedBlocks(t *testing.T, name, heading, language string) (blocks []string) {
-	t.Helper()
-	page, err := os.ReadFile("../../../docs/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, match[1])
-	}
-	return blocks
-}
 
 // runInClone runs a script in a clone, and returns its output.
 func (r *rig) runInClone(clone *gittest.Repo, script string) string {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -37,7 +38,7 @@ func TestMonorepo_AdoptsAndUpgradesOneCluster(t *testing.T) {
 
 	r.sub("Adoption", func(r *rig) {
 		before := r.realContainers()
-		blocks := readDocumentedBlocks(t, "several-clusters.md", "Add a cluster", "sh")
+		blocks := manual.Blocks(t, "docs/several-clusters.md", "Add a cluster", "sh")
 		r.runInClone(clone, blocks[0])
 		setup := strings.Replace(strings.TrimSpace(blocks[1]), "https://git.example.com/platform.git", r.git.url, 1)
 		if out := r.runInClone(clone, setup+" --config "+r.config+" --kubeconfig "+r.n.Kubeconfig); !strings.Contains(out, "PASS  coordination") {
@@ -53,7 +54,7 @@ func TestMonorepo_AdoptsAndUpgradesOneCluster(t *testing.T) {
 	})
 	r.sub("Upgrade", func(r *rig) {
 		r.start()
-		printed := r.runInClone(clone, readDocumentedBlocks(t, "several-clusters.md", "Upgrade one cluster", "sh")[0])
+		printed := r.runInClone(clone, manual.Blocks(t, "docs/several-clusters.md", "Upgrade one cluster", "sh")[0])
 		r.runInClone(clone, regexp.MustCompile(`(?m)^  git .*commit.*$`).FindString(printed)+" && git push -q")
 		r.runInClone(clone, "perch fleet wait --timeout 15m --kubeconfig "+r.n.Kubeconfig)
 		if image := r.pods()["kube-apiserver"].Spec.Containers[0].Image; !strings.HasSuffix(image, node.KubernetesVersion) {

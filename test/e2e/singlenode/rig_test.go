@@ -21,10 +21,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-// rig is a real node, a real Git server, and bin/perch between them.
+// rig is a real node, a real Git server, and perch between them.
 type rig struct {
 	*testing.T
 	n      *node.Node
@@ -32,11 +33,11 @@ type rig struct {
 	tl     *node.Timeline
 	config string
 	state  string // the agent's state.dir
-	agent  *exec.Cmd
+	agent  *agenttest.Process
 	quiet  chan struct{} // closed when the agent's log has ended
 }
 
-const binary = "../../../bin/perch"
+var binary = agenttest.Perch()
 
 // newRig starts a node. The health settings are those of the agent, like "deadline: 3m, soak: 3s".
 func newRig(t *testing.T, options node.Options, health ...string) *rig {
@@ -54,9 +55,7 @@ func newRig(t *testing.T, options node.Options, health ...string) *rig {
 
 func (r *rig) configure(health string) {
 	r.Helper()
-	config := fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %q, schedule: "@every 2s"}
+	config := fmt.Sprintf(agenttest.Header+`source: {url: %q, schedule: "@every 2s"}
 node: {labels: {node-role.kubernetes.io/control-plane: ""}}
 kubelet:
   config: %q
@@ -119,14 +118,14 @@ func (r *rig) sub(name string, f func(*rig)) {
 // start runs the agent, and its log into the timeline.
 func (r *rig) start() {
 	r.Helper()
-	r.agent = exec.Command(binary, "run", "--config", r.config)
-	log, err := r.agent.StderrPipe()
+	log, stderr, err := os.Pipe()
 	if err != nil {
 		r.Fatal(err)
 	}
-	if err := r.agent.Start(); err != nil {
-		r.Fatal(err)
-	}
+	defer stderr.Close() //nolint:errcheck // The agent has its own descriptor.
+	command := agenttest.Command(r.config)
+	command.Stderr = stderr
+	r.agent = agenttest.Start(r.T, command)
 	r.quiet = make(chan struct{})
 	go r.followLog(log, r.quiet)
 }
@@ -159,14 +158,10 @@ func (r *rig) end(with syscall.Signal) {
 	if r.agent == nil {
 		return
 	}
-	if err := r.agent.Process.Signal(with); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		r.Error(err)
+	if code := r.agent.Stop(with); with == syscall.SIGTERM && code != 0 {
+		r.Errorf("the agent, told to stop, exits with %d", code)
 	}
 	<-r.quiet
-	err := r.agent.Wait()
-	if with == syscall.SIGTERM && err != nil {
-		r.Errorf("the agent, told to stop: %v", err)
-	}
 	r.tl.Add("test   the agent ended (%s)", with)
 	r.agent = nil
 }

@@ -3,8 +3,6 @@
 package apiserver
 
 import (
-	"crypto/ecdsa"
-	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
 	"net/http"
@@ -15,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -35,8 +34,7 @@ type Cluster struct {
 	options              Options
 	cache                string
 	etcdPort, peer, port int
-	ca                   *x509.Certificate
-	caKey                *ecdsa.PrivateKey
+	ca                   *certtest.Pair
 	apiServer            *exec.Cmd
 }
 
@@ -52,7 +50,7 @@ func Start(t *testing.T, o Options) *Cluster {
 		*port = found
 	}
 	c.URL = fmt.Sprintf("https://127.0.0.1:%d", c.port)
-	c.makeAuthority(t)
+	c.ca = c.save(t, "ca", certtest.NewCA("ca"))
 	c.Issue(t, "server", pkix.Name{CommonName: "kube-apiserver"})
 	c.Admin = c.Client(t, "admin", "system:masters")
 	etcd, peer := fmt.Sprintf("http://127.0.0.1:%d", c.etcdPort), fmt.Sprintf("http://127.0.0.1:%d", c.peer)

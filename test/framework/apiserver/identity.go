@@ -1,84 +1,41 @@
 package apiserver
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
-	"net"
 	"net/http"
 	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 )
 
-func (c *Cluster) makeAuthority(t *testing.T) {
-	t.Helper()
-	c.caKey = c.NewKey(t)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ca"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	c.ca = c.sign(t, "ca", template, template, c.caKey)
-}
-
-// NewKey is one of the kind that all here have.
-func (*Cluster) NewKey(t *testing.T) *ecdsa.PrivateKey {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key
-}
-
 // Issue makes NAME.crt and NAME.key in the cluster's folder, and replaces those that are there.
-func (c *Cluster) Issue(t *testing.T, name string, subject pkix.Name) {
+func (c *Cluster) Issue(t *testing.T, name string, subject pkix.Name) *certtest.Pair {
 	t.Helper()
-	c.sign(t, name, &x509.Certificate{SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: subject, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}, c.ca, c.NewKey(t))
+	template := certtest.Leaf(name, "127.0.0.1")
+	template.Subject = subject
+	return c.save(t, name, certtest.New(template, c.ca))
 }
 
-func (c *Cluster) sign(t *testing.T, name string, template, parent *x509.Certificate, key *ecdsa.PrivateKey) *x509.Certificate {
+func (c *Cluster) save(t *testing.T, name string, pair *certtest.Pair) *certtest.Pair {
 	t.Helper()
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, c.caKey)
-	if err != nil {
+	if err := pair.WriteFiles(c.At(name)); err != nil {
 		t.Fatal(err)
 	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for suffix, block := range map[string]*pem.Block{".crt": {Type: "CERTIFICATE", Bytes: der}, ".key": {Type: "PRIVATE KEY", Bytes: private}} {
-		if err := os.WriteFile(c.At(name+suffix), pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	certificate, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return certificate
+	return pair
 }
 
 // Client is a user's, with a client certificate of its own. It keeps no connection.
 func (c *Cluster) Client(t *testing.T, user string, groups ...string) *http.Client {
 	t.Helper()
 	name := strings.ReplaceAll(user, ":", "-")
-	c.Issue(t, name, pkix.Name{CommonName: user, Organization: groups})
-	pair, err := tls.LoadX509KeyPair(c.At(name+".crt"), c.At(name+".key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	pool := x509.NewCertPool()
-	pool.AddCert(c.ca)
+	pair := c.Issue(t, name, pkix.Name{CommonName: user, Organization: groups})
 	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
-		TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}}}}
+		TLSClientConfig: &tls.Config{RootCAs: c.ca.Pool(), Certificates: pair.TLS()}}}
 }
 
 // Kubeconfig makes NAME.conf with a client certificate, and returns its path.

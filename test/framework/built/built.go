@@ -1,4 +1,4 @@
-// Package built says where the programs are that the tests run: perch itself, and what a real node consists of.
+// Package built says where the programs are that a real node and the other test servers consist of.
 package built
 
 import (
@@ -7,21 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 )
-
-// Perch returns the program under test: the one that PERCH names, which make has built, else one that is built now into a folder.
-func Perch(dir string) (string, error) {
-	if program := os.Getenv("PERCH"); program != "" {
-		return program, nil
-	}
-	program := filepath.Join(dir, "perch")
-	build := exec.Command("go", "build", "-trimpath", "-o", program, "github.com/perch-gitops/perch/cmd/perch")
-	build.Dir = "../../.." // Each test runs in its package's directory, three levels below the product's module.
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build perch: %w\n%s", err, out)
-	}
-	return program, nil
-}
 
 // Sops is the real sops. It is built when it is first asked for: that takes minutes, and few tests need it.
 func Sops() (string, error) {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -41,9 +42,7 @@ func (m *Member) Configure(a AgentConfiguration) (string, error) {
 	if a.Health == "" {
 		a.Health = "deadline: 5m, soak: 3s"
 	}
-	config := fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %q, schedule: %q}
+	config := fmt.Sprintf(agenttest.Header+`source: {url: %q, schedule: %q}
 node: {name: %s, labels: {node-role.kubernetes.io/control-plane: ""}}
 kubelet:
   config: %q
@@ -85,15 +84,11 @@ func (m *Member) serveRestarts(ctx context.Context) {
 }
 
 // StartAgent runs perch with a configuration.
-func (m *Member) StartAgent(perch, config string) (*Agent, error) {
+func (m *Member) StartAgent(config string) (*Agent, error) {
 	if m.agent != nil && m.agent.Running() {
 		return nil, fmt.Errorf("an agent runs on %s", m.Name)
 	}
-	perch, err := filepath.Abs(perch)
-	if err != nil {
-		return nil, err
-	}
-	m.agent = &Agent{Config: config, Log: m.cluster.logFile("agent-" + m.Name + ".log"), State: m.stateDir(), member: m, words: []string{perch, "run", "--config", config}}
+	m.agent = &Agent{Config: config, Log: m.cluster.logFile("agent-" + m.Name + ".log"), State: m.stateDir(), member: m, words: agenttest.Args(config)}
 	return m.agent, m.agent.Restart()
 }
 

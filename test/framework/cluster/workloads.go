@@ -15,8 +15,8 @@ import (
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/client-go/util/cert"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -55,14 +55,11 @@ func (c *Cluster) routePodSubnets(ctx context.Context) error {
 // StartWorkloads puts a running cluster with Options.InUse to use. It returns once kube-proxy, CoreDNS, a Deployment and a
 // fail-closed webhook for Pods work, and a client Pod reaches that Deployment by the name of its Service.
 func (c *Cluster) StartWorkloads(ctx context.Context) error {
-	certificate, key, err := cert.GenerateSelfSignedCertKey("webhook.policy.svc", nil, nil)
-	if err != nil {
-		return err
-	}
+	pair := certtest.New(certtest.Leaf("webhook", "webhook.policy.svc"), nil)
 	values := map[string]string{
 		"Endpoint":       c.URL,
-		"Certificate":    base64.StdEncoding.EncodeToString(certificate),
-		"Key":            base64.StdEncoding.EncodeToString(key),
+		"Certificate":    base64.StdEncoding.EncodeToString([]byte(pair.CertificatePEM())),
+		"Key":            base64.StdEncoding.EncodeToString([]byte(pair.KeyPEM())),
 		"WebhookName":    WebhookName,
 		"AppImage":       node.App1,
 		"CoreDNSImage":   node.CoreDNSImage,

@@ -8,7 +8,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 
-	"k8s.io/client-go/util/cert"
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 )
 
 // ServeHTTPS makes the server available on another address of this machine, such as the end of a test's switch. It
@@ -19,21 +19,14 @@ func (s *Server) ServeHTTPS(ip string) (baseURL, caFile string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	chain, key, err := cert.GenerateSelfSignedCertKey(ip, nil, nil)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	certificate, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	ca := certtest.NewCA("test CA")
 	proxy := httptest.NewUnstartedServer(httputil.NewSingleHostReverseProxy(backend))
 	_ = proxy.Listener.Close()
 	if proxy.Listener, err = net.Listen("tcp", net.JoinHostPort(ip, "0")); err != nil {
 		s.t.Fatal(err)
 	}
-	proxy.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
+	proxy.TLS = &tls.Config{Certificates: certtest.New(certtest.Leaf(ip, ip), ca).TLS(), MinVersion: tls.VersionTLS12}
 	proxy.StartTLS()
 	s.t.Cleanup(proxy.Close)
-	return proxy.URL, s.writeFile(fmt.Sprintf("ca-%d.crt", proxy.Listener.Addr().(*net.TCPAddr).Port), string(chain))
+	return proxy.URL, s.writeFile(fmt.Sprintf("ca-%d.crt", proxy.Listener.Addr().(*net.TCPAddr).Port), ca.CertificatePEM())
 }

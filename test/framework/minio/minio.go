@@ -12,10 +12,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -46,11 +46,7 @@ func Start(t testing.TB) *Server {
 	s := &Server{Address: fmt.Sprintf("127.0.0.1:%d", port), bin: filepath.Join(programs, "bin"), dir: t.TempDir()}
 	server := exec.CommandContext(t.Context(), filepath.Join(s.bin, "minio"), "server", "--address", s.Address, filepath.Join(s.dir, "data"))
 	server.Env = []string{"HOME=" + s.dir, "MINIO_ROOT_USER=" + AccessKeyID, "MINIO_ROOT_PASSWORD=" + SecretKey, "MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_CI_CD=on"}
-	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = server.Wait() }) // The end of the test has killed it.
+	agenttest.Start(t, server)
 	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
 		out, err := s.runClient(t, "mb", "--ignore-existing", "s3/"+Bucket)
 		if err == nil {

@@ -2,20 +2,17 @@ package node
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 )
 
 // kubeletClient is the user that the API server is to a kubelet.
@@ -48,45 +45,7 @@ func (n *Node) GrantKubeletClient(ctx context.Context) error {
 
 // makeKubeletClient makes the CA that a lone kubelet accepts clients of, and one client.
 func (n *Node) makeKubeletClient() error {
-	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
-	ca := certificate("kubernetes", x509.KeyUsageCertSign)
-	ca.IsCA, ca.BasicConstraintsValid = true, true
-	signed, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
-	if err != nil {
-		return err
-	}
-	if err := writePEM(n.At(filepath.Join(n.PKI, "ca.crt")), "CERTIFICATE", signed); err != nil {
-		return err
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
-	client := certificate(kubeletClient, x509.KeyUsageDigitalSignature)
-	client.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-	if signed, err = x509.CreateCertificate(rand.Reader, client, ca, key.Public(), caKey); err != nil {
-		return err
-	}
-	if err := writePEM(n.At(n.KubeletClientCert), "CERTIFICATE", signed); err != nil {
-		return err
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return err
-	}
-	return writePEM(n.At(n.KubeletClientKey), "PRIVATE KEY", secret)
-}
-
-func certificate(name string, usage x509.KeyUsage) *x509.Certificate {
-	return &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, SerialNumber: big.NewInt(time.Now().UnixNano()), KeyUsage: usage,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
-	}
-}
-
-func writePEM(path, kind string, bytes []byte) error {
-	return os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: bytes}), 0o600)
+	ca := certtest.NewCA("kubernetes")
+	err := certtest.New(certtest.Leaf(kubeletClient), ca).WriteFiles(strings.TrimSuffix(n.At(n.KubeletClientCert), ".crt"))
+	return errors.Join(err, os.WriteFile(n.At(filepath.Join(n.PKI, "ca.crt")), []byte(ca.CertificatePEM()), 0o600))
 }

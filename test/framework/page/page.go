@@ -2,35 +2,25 @@
 package page
 
 import (
-	"bufio"
 	"os/exec"
-	"strings"
+	"regexp"
 	"syscall"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // Serve runs `perch fleet serve` until the test ends, and returns its URL. The test fails unless the process exits cleanly.
 func Serve(t *testing.T, perch, kubeconfig string) string {
 	t.Helper()
 	command := exec.Command(perch, "fleet", "serve", "--listen", "127.0.0.1:0", "--kubeconfig", kubeconfig) //nolint:gosec,noctx // The test names the program, and the cleanup stops it.
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	stderr, err := command.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
+	server := agenttest.Start(t, command)
 	t.Cleanup(func() {
-		_ = command.Process.Signal(syscall.SIGTERM) // Wait reports a process that has already exited.
-		if err := command.Wait(); err != nil {
-			t.Errorf("perch fleet serve: %v", err)
+		if code := server.Stop(syscall.SIGTERM); code != 0 {
+			t.Errorf("perch fleet serve has exited with %d", code)
 		}
 	})
-	line, err := bufio.NewReader(stderr).ReadString('\n')
-	start := strings.Index(line, "http://")
-	if err != nil || start < 0 {
-		t.Fatalf("perch fleet serve printed %q: %v", line, err)
-	}
-	return strings.TrimSpace(line[start:])
+	address := regexp.MustCompile(`^.*?(http://.*)\n`)
+	server.Await("the first line has the address", func() bool { return address.MatchString(server.Output()) })
+	return address.FindStringSubmatch(server.Output())[1]
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -15,20 +14,20 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // agent is a running `perch run` on a node without a kubelet.
 type agent struct {
-	t      testing.TB
-	dir    string
-	env    []string
-	cmd    *exec.Cmd
-	ended  chan struct{}
+	t   testing.TB
+	dir string
+	env []string
+	*agenttest.Process
 	asking http.Client // over the agent's socket
 }
 
@@ -36,97 +35,36 @@ type agent struct {
 func start(t testing.TB, source string, env ...string) *agent {
 	t.Helper()
 	a := &agent{t: t, dir: shortDir(t), env: env}
-	for _, folder := range []string{a.state(), a.manifests()} {
-		if err := os.Mkdir(folder, 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
 	a.configure(source)
 	a.asking.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", a.socket())
 	}}
 	a.begin()
-	t.Cleanup(a.end)
 	return a
 }
 
-func (a *agent) configure(source string) {
+// begin starts the process.
+func (a *agent) begin() {
 	a.t.Helper()
-	write(a.t, a.config(), fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: %s
-node: {name: cp-1}
-kubelet: {config: %[2]s/none, flags: [], staticPodPath: %[2]s/manifests, rootDir: %[2]s/kubelet}
-health: {mode: none}
-state: {dir: %[2]s/state}
-socket: %[2]s/s
+	a.Process = agenttest.Run(a.t, a.config(), a.env...)
+	// Should an attack get through, it is the agent that ends, and not this machine.
+	if err := unix.Prlimit(a.Pid, unix.RLIMIT_AS, &unix.Rlimit{Cur: 4 << 30, Max: 4 << 30}, nil); err != nil {
+		a.t.Fatal(err)
+	}
+	a.Await("the agent listens at its socket", func() bool {
+		c, err := net.Dial("unix", a.socket())
+		return err == nil && c.Close() == nil
+	})
+}
 
-`, source, a.dir))
+func (a *agent) configure(source string) {
+	agenttest.WriteConfig(a.t, a.dir, "source: "+source, "socket: $DIR/s")
 }
 
 func (a *agent) state() string     { return filepath.Join(a.dir, "state") }
 func (a *agent) manifests() string { return filepath.Join(a.dir, "manifests") }
 func (a *agent) config() string    { return filepath.Join(a.dir, "perch.yaml") }
 func (a *agent) socket() string    { return filepath.Join(a.dir, "s") }
-func (a *agent) pid() int          { return a.cmd.Process.Pid }
-
-// begin starts the process.
-func (a *agent) begin() {
-	a.t.Helper()
-	log, err := os.OpenFile(filepath.Join(a.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	defer log.Close()
-	a.cmd = exec.Command(perch, "run", "--config", a.config())
-	a.cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + a.dir}, a.env...)
-	a.cmd.Stderr = log
-	a.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // also when a timeout ends the tests
-	if err := a.cmd.Start(); err != nil {
-		a.t.Fatal(err)
-	}
-	// Should an attack get through, it is the agent that ends, and not this machine.
-	if err := unix.Prlimit(a.pid(), unix.RLIMIT_AS, &unix.Rlimit{Cur: 4 << 30, Max: 4 << 30}, nil); err != nil {
-		a.t.Fatal(err)
-	}
-	a.ended = make(chan struct{})
-	go func(cmd *exec.Cmd, ended chan struct{}) { _ = cmd.Wait(); close(ended) }(a.cmd, a.ended)
-	a.awaitSocket()
-}
-
-func (a *agent) end() {
-	_ = a.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-a.ended:
-	case <-time.After(2 * time.Minute):
-		_ = a.cmd.Process.Kill()
-		<-a.ended
-	}
-}
-
-// alive reports whether the process that was started is still there.
-func (a *agent) alive() bool {
-	select {
-	case <-a.ended:
-		return false
-	default:
-		return true
-	}
-}
-
-func (a *agent) awaitSocket() {
-	a.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		if c, err := net.Dial("unix", a.socket()); err == nil {
-			c.Close()
-			return
-		}
-		if !a.alive() || time.Now().After(deadline) {
-			log, _ := os.ReadFile(filepath.Join(a.dir, "log"))
-			a.t.Fatalf("the agent does not listen at its socket:\n%s", log)
-		}
-	}
-}
 
 // synced is what `perch sync --wait -o json` says.
 type synced struct {

@@ -3,32 +3,15 @@
 package attack
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"github.com/perch-gitops/perch/test/framework/built"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // perch is the program under test, built once.
-var perch string
-
-func TestMain(m *testing.M) {
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "perch-attack")
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer os.RemoveAll(dir)
-		if perch, err = built.Perch(dir); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		return m.Run()
-	}())
-}
+var perch = agenttest.Perch()
 
 func write(t testing.TB, path, content string) {
 	t.Helper()

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 )
 
 // secureServer is the rows of an HTTPS server.
@@ -149,7 +151,7 @@ func (s *secure) redirects(a *arena) []misbehaviour {
 	plain := httptest.NewServer(http.HandlerFunc(listens))
 	a.t.Cleanup(plain.Close)
 	other := httptest.NewUnstartedServer(http.HandlerFunc(listens))
-	other.TLS = &tls.Config{Certificates: []tls.Certificate{*s.authority.issue("127.0.0.1", time.Now().Add(time.Hour))}}
+	other.TLS = &tls.Config{Certificates: []tls.Certificate{*issue(s.authority, "127.0.0.1", time.Now().Add(time.Hour))}}
 	other.StartTLS()
 	a.t.Cleanup(other.Close)
 	file := filepath.Join(a.t.TempDir(), "refs")
@@ -176,7 +178,7 @@ func (s *secure) redirects(a *arena) []misbehaviour {
 }
 
 func (s *secure) certificates() []misbehaviour {
-	other, usual := newAuthority(s.gate.t), s.config.Load()
+	other, usual := certtest.NewCA("test authority"), s.config.Load()
 	shows := func(c *tls.Certificate) func() {
 		return func() {
 			s.config.Store(&tls.Config{Certificates: []tls.Certificate{*c}, MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true}) // else an earlier session is resumed
@@ -185,9 +187,9 @@ func (s *secure) certificates() []misbehaviour {
 	}
 	honest := func() { s.config.Store(usual); s.gate.hangUp() }
 	return []misbehaviour{
-		{"has a certificate of an unknown authority", shows(other.issue(s.host, time.Now().Add(time.Hour))), honest, []string{"unknown authority"}},
-		{"has a certificate that has expired", shows(s.authority.issue(s.host, time.Now().Add(-time.Hour))), honest, []string{"expired"}},
-		{"has a certificate of another host", shows(s.authority.issue("other.example.com", time.Now().Add(time.Hour))), honest, []string{"certificate"}},
+		{"has a certificate of an unknown authority", shows(issue(other, s.host, time.Now().Add(time.Hour))), honest, []string{"unknown authority"}},
+		{"has a certificate that has expired", shows(issue(s.authority, s.host, time.Now().Add(-time.Hour))), honest, []string{"expired"}},
+		{"has a certificate of another host", shows(issue(s.authority, "other.example.com", time.Now().Add(time.Hour))), honest, []string{"certificate"}},
 		{"speaks TLS 1.1 at most", func() {
 			s.config.Store(&tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11, Certificates: usual.Certificates}) //nolint:gosec // that is the point
 			s.gate.hangUp()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // evil is a fleet that would change the node if it were taken.
@@ -43,7 +44,7 @@ func (a *arena) forgets() {
 // restart ends the agent and starts it anew, doing something in between. The agent is a new process, and polls Git at once.
 func (a *arena) restart(between func()) {
 	a.t.Helper()
-	a.agent.end()
+	a.agent.Stop(syscall.SIGTERM)
 	between()
 	a.agent.begin()
 }

@@ -151,27 +151,27 @@ var exitCodes = map[string]int{"Unchanged": 0, "Confirmed": 0, "Failed": 1, "Ref
 // attack runs one row, and reports whether the arena can be used for another.
 func (a *arena) attack(row attack, result *line) (usable bool) {
 	a.t.Helper()
-	node, pid := snapshot(a.t, a.agent.manifests()), a.agent.pid()
+	node, pid := snapshot(a.t, a.agent.manifests()), a.agent.Pid
 	counted := a.agent.metrics()
 	row.do(a)
-	if a.agent.pid() != pid {
+	if a.agent.Pid != pid {
 		counted = nil // it was started anew
 	}
-	resetPeak(a.t, a.agent.pid())
+	resetPeak(a.t, a.agent.Pid)
 	var s synced
 	for range 1 + a.patience {
-		before := worked(a.t, a.agent.pid())
+		before := worked(a.t, a.agent.Pid)
 		s = a.agent.sync()
-		result.worked = worked(a.t, a.agent.pid()) - before
+		result.worked = worked(a.t, a.agent.Pid) - before
 		if !row.unseen(s.Error) || result.worked > maxWork {
 			break
 		}
 	}
 	result.outcome, result.took, result.text = s.Outcome, s.took, s.Error
-	if !a.agent.alive() {
+	if !a.agent.IsRunning() {
 		a.t.Fatal("the agent has died")
 	}
-	result.peak = peak(a.t, a.agent.pid())
+	result.peak = peak(a.t, a.agent.Pid)
 	now := a.agent.metrics()
 	result.reasons = refusals(counted, now)
 	a.judge(row, s, *result)

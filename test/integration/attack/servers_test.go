@@ -2,7 +2,6 @@ package attack
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -39,7 +38,7 @@ func TestServersThatMisbehave(t *testing.T) {
 			var rows []misbehaviour
 			a := newArena(t, settings{timeout: serverTimeout, env: post.env, place: func(a *arena) (string, string) { return post.set(a, &rows) }})
 			a.patience, a.maxTook = 30, maxServerLook+time.Minute // the rest is for a busy machine
-			files, routines := openFiles(t, a.agent.pid()), a.agent.metrics()["go_goroutines"]
+			files, routines := openFiles(t, a.agent.Pid), a.agent.metrics()["go_goroutines"]
 			for _, row := range rows {
 				t.Run(row.name, func(own *testing.T) {
 					a.lend(own)
@@ -68,7 +67,7 @@ func (a *arena) keepsNothing(files int, routines float64) {
 	a.t.Helper()
 	const kept = 4 // connections to the server, with what reads from and writes to them
 	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		f, r := openFiles(a.t, a.agent.pid()), a.agent.metrics()["go_goroutines"]
+		f, r := openFiles(a.t, a.agent.Pid), a.agent.metrics()["go_goroutines"]
 		if f <= files+kept && r <= routines+kept {
 			a.t.Logf("the agent has %d open files and %.0f goroutines, and had %d and %.0f before", f, r, files, routines)
 			return
@@ -83,7 +82,7 @@ func (a *arena) keepsNothing(files int, routines float64) {
 // tellsNoSecrets looks through all that the agent has logged and recorded.
 func (a *arena) tellsNoSecrets() {
 	a.t.Helper()
-	log, err := os.ReadFile(filepath.Join(a.agent.dir, "log"))
+	log, err := os.ReadFile(a.agent.config() + ".log")
 	if err != nil {
 		a.t.Fatal(err)
 	}

@@ -22,6 +22,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/minio"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -48,21 +50,19 @@ spec:
 func newRig(t testing.TB, etcdFlags ...string) *rig {
 	t.Helper()
 	r := &rig{TB: t, dir: t.TempDir()}
-	var errs [4]error
+	var errs [3]error
 	var client, peer int
-	r.perch, errs[0] = built.Perch(r.dir)
-	r.components, errs[1] = built.Components()
-	client, errs[2] = node.FreePort()
-	peer, errs[3] = node.FreePort()
+	r.perch = agenttest.Perch()
+	r.components, errs[0] = built.Components()
+	client, errs[1] = node.FreePort()
+	peer, errs[2] = node.FreePort()
 	r.check(errors.Join(errs[:]...))
 	r.endpoint = fmt.Sprintf("127.0.0.1:%d", client)
 	peerURL := fmt.Sprintf("http://127.0.0.1:%d", peer)
 	flags := append([]string{"--name=cp-1", "--data-dir=" + r.path("data"), "--listen-client-urls=http://" + r.endpoint, "--advertise-client-urls=http://" + r.endpoint,
 		"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL, "--initial-cluster=cp-1=" + peerURL}, etcdFlags...)
 	etcd := exec.CommandContext(t.Context(), filepath.Join(r.components, "etcd-3.7", "etcd"), flags...)
-	etcd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	r.check(etcd.Start())
-	t.Cleanup(func() { _ = etcd.Wait() }) // The end of the test has killed it.
+	agenttest.Start(t, etcd)
 
 	command, err := json.Marshal(append([]string{"etcd"}, flags...))
 	r.check(err)
@@ -102,9 +102,7 @@ func (r *rig) configure(backup string) {
 	r.Helper()
 	port, err := node.FreePort()
 	r.check(err)
-	r.write("perch.yaml", fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: "http://127.0.0.1:%[1]d/fleet.git", schedule: "@every 1h"}
+	r.write("perch.yaml", fmt.Sprintf(agenttest.Header+`source: {url: "http://127.0.0.1:%[1]d/fleet.git", schedule: "@every 1h"}
 node: {name: cp-1}
 kubelet: {config: %[2]s/kubelet.yaml, flags: [], rootDir: %[2]s, healthz: "http://127.0.0.1:%[1]d/healthz", restart: []}
 runtime: {endpoint: "unix://%[2]s/runtime.sock"}
@@ -163,15 +161,8 @@ func (r *rig) backUp() string {
 
 // startAgent runs the agent until stop is called, and returns its process.
 func (r *rig) startAgent() (process *os.Process, stop func()) {
-	r.Helper()
-	agent := r.command("run")
-	r.check(agent.Start())
-	stop = func() {
-		_ = agent.Process.Signal(syscall.SIGTERM) // It may have ended already.
-		_ = agent.Wait()
-	}
-	r.Cleanup(stop)
-	return agent.Process, stop
+	agent := agenttest.Start(r.TB, agenttest.Command(r.path("perch.yaml")))
+	return agent.Process, func() { agent.Stop(syscall.SIGTERM) }
 }
 
 // listFiles returns the names in a directory, including hidden ones.
@@ -186,12 +177,7 @@ func (r *rig) listFiles(dir string) (names []string) {
 }
 
 func (r *rig) until(what string, isTrue func() bool) {
-	r.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); !isTrue(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	testutil.Await(r.TB, 3*time.Minute, what, isTrue)
 }
 
 func (r *rig) put(key string, value []byte) error {

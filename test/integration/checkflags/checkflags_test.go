@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -34,9 +35,7 @@ func newSite(t *testing.T) *site {
 	dir := t.TempDir()
 	s := &site{registry: node.StartRegistry(t), runs: filepath.Join(dir, "runs")}
 	components, err := built.Components()
-	if err == nil {
-		s.perch, err = built.Perch(dir)
-	}
+	s.perch = agenttest.Perch()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
-	"github.com/perch-gitops/perch/test/framework/built"
 )
 
 const rbacPath = "/apis/rbac.authorization.k8s.io/v1/"
@@ -43,10 +43,7 @@ type enrollSite struct {
 
 func newEnrollSite(t *testing.T, flags ...string) *enrollSite {
 	t.Helper()
-	perch, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	perch := agenttest.Perch()
 	s := &enrollSite{Cluster: apiserver.Start(t, apiserver.Options{AuditPolicy: auditAdminWrites, Flags: flags}), perch: perch}
 	s.adminKubeconfig = s.Kubeconfig(t, "alice", pkix.Name{CommonName: "alice", Organization: []string{"admins"}})
 	apply(t, s.Cluster, object{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": m{"name": "admins"},
@@ -281,7 +278,7 @@ func TestEnroll_ManagesGrants(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		config := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: /x}\nnode: {name: a}\nhealth: {mode: none}\nstate: {dir: %[1]q}\n"+
+		config := fmt.Sprintf(agenttest.Header+"source: {url: /x}\nnode: {name: a}\nhealth: {mode: none}\nstate: {dir: %[1]q}\n"+
 			"kubelet: {staticPodPath: %[1]q, kubeconfig: %[2]q}\nkubernetes: {identity: kubelet, servers: [%[3]q]}\n", s.Dir, kubeconfig, s.URL)
 		// The server's certificate is not valid for this name.
 		data = bytes.Replace(data, []byte("server:"), []byte("tls-server-name: unusable, server:"), 1)

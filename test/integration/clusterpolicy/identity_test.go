@@ -4,6 +4,7 @@ package clusterpolicy
 
 import (
 	"bytes"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,6 +18,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
 )
 
@@ -74,7 +76,7 @@ func TestAnApprovedRequestMakesAnIdentity(t *testing.T) {
 	c := clusterWithPolicy(t, apiserver.Options{})
 	settled(t, c, newUsers(t, c))
 	c.StartSigner(t)
-	key := c.NewKey(t)
+	key := certtest.NewKey(elliptic.P256())
 	request, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{CommonName: "perch:node:a", Organization: []string{"perch:nodes"}}}, key)
 	if err != nil {
 		t.Fatal(err)

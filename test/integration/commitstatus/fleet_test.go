@@ -4,7 +4,6 @@ package commitstatus
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -36,7 +35,7 @@ func TestCommitStatus_Fleet(t *testing.T) {
 	agents = append(agents, s.startAgent("n-5", s.identity("n-5")))
 	s.await("four nodes run the commit", func() bool {
 		p := wait(s.repo.Dir)
-		_ = p.command.Wait()
+		p.ExitCode()
 		return strings.Contains(p.output(), "runs on 4 of 4 nodes")
 	})
 	invalidToken := s.gitea.WriteToken("invalid-token", "invalid")
@@ -44,7 +43,7 @@ func TestCommitStatus_Fleet(t *testing.T) {
 	slow := agents[3]
 	s.await("five nodes run the commit", func() bool {
 		p := wait(noClone, first[:8])
-		_ = p.command.Wait()
+		p.ExitCode()
 		return strings.Contains(p.output(), "commit "+first[:12]+" runs on 5 of 5 nodes")
 	})
 
@@ -86,7 +85,7 @@ func TestCommitStatus_Fleet(t *testing.T) {
 			Running int
 			Failure struct{ Node, Reason string }
 		}
-		stdout, _ := os.ReadFile(late.stdout)
+		stdout := []byte(late.stdout.String())
 		if err := json.Unmarshal(stdout, &result); err != nil || result.Outcome != "Refused" || result.Running != 5 || !strings.Contains(result.Failure.Reason, "Sometimes") {
 			t.Errorf("result = %+v, %v", result, err)
 		}

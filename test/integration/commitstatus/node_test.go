@@ -74,7 +74,7 @@ func TestCommitStatus_NodeWithoutCluster(t *testing.T) {
 	s.run("perch check warns unless signatures are required", func(t *testing.T) {
 		const warning = "a gitea token that may set a status may also push"
 		check := node.perch("check")
-		_ = check.command.Wait()
+		check.ExitCode()
 		if !strings.Contains(check.output(), warning) {
 			t.Errorf("perch check does not warn:\n%s", check.output())
 		}
@@ -86,7 +86,7 @@ func TestCommitStatus_NodeWithoutCluster(t *testing.T) {
 		signers := s.gitea.WriteToken("signers", "ada@example.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl")
 		verifying := strings.Replace(string(config), "source: {", "source: {verify: {mode: required, allowedSigners: "+signers+"}, ", 1)
 		check = s.start(s.repo.Dir, "check", "--config", s.gitea.WriteToken("verifying.yaml", verifying))
-		_ = check.command.Wait()
+		check.ExitCode()
 		if output := check.output(); strings.Contains(output, warning) || !strings.Contains(output, "commit-status") {
 			t.Errorf("perch check warns although signatures are required, or did not run:\n%s", output)
 		}

@@ -5,7 +5,6 @@ package commitstatus
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -78,11 +77,7 @@ func (a *agent) listChanges() (commits []string) {
 	history := a.perch("history", "-o", "json")
 	history.wantExit(0)
 	var result struct{ Revisions []struct{ Commit string } }
-	output, err := os.ReadFile(history.stdout)
-	if err == nil {
-		err = json.Unmarshal(output, &result)
-	}
-	if err != nil {
+	if err := json.Unmarshal([]byte(history.stdout.String()), &result); err != nil {
 		a.site.t.Fatal(err)
 	}
 	for _, change := range slices.Backward(result.Revisions) {

@@ -3,7 +3,6 @@
 package commitstatus
 
 import (
-	"bytes"
 	"crypto/x509/pkix"
 	"fmt"
 	"net/http"
@@ -15,9 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
-	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/gitea"
 )
 
@@ -45,10 +45,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	bin, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := agenttest.Perch()
 	s := &site{t: t, gitea: gitea.Start(t), repo: gittest.New(t), bin: bin}
 	s.repo.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: o, nodeNames: [\"n-*\"]}]\n")
 	s.repo.Write("o/kustomization.yaml", "resources: [app.yaml]\n")
@@ -116,66 +113,41 @@ func (s *site) identity(node string) string {
 
 // process is a running perch.
 type process struct {
-	site           *site
-	command        *exec.Cmd
-	stdout, stderr string
+	*agenttest.Process
+	site    *site
+	command *exec.Cmd
+	stdout  testutil.Buffer
 }
 
 // start runs perch in a directory, as a pipeline would.
 func (s *site) start(dir string, args ...string) *process {
 	s.t.Helper()
 	logs := s.t.TempDir()
-	p := &process{site: s, stdout: filepath.Join(logs, "stdout"), stderr: filepath.Join(logs, "stderr")}
+	p := &process{site: s}
 	p.command = exec.Command(s.bin, append([]string{"--config", filepath.Join(logs, "none.yaml")}, args...)...)
 	p.command.Dir = dir
 	p.command.Env = append(append(os.Environ(), gittest.Env...), "KUBECONFIG="+s.operator, "PERCH_STATUS_TOKEN="+s.gitea.Token)
-	p.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	stdout := s.createFile(p.stdout)
-	stderr := s.createFile(p.stderr)
-	p.command.Stdout = stdout
-	p.command.Stderr = stderr
-	if err := p.command.Start(); err != nil {
-		s.t.Fatal(err)
-	}
+	p.command.Stdout = &p.stdout
+	p.Process = agenttest.Start(s.t, p.command)
 	t := s.t
 	t.Cleanup(func() {
 		p.kill()
 		if strings.Contains(p.output(), s.gitea.Token) {
 			t.Errorf("perch %s has printed the token", args[0])
 		}
-		if t.Failed() {
-			t.Logf("perch %s:\n%s", strings.Join(args, " "), p.output())
-		}
 	})
 	return p
 }
 
-func (s *site) createFile(path string) *os.File {
-	file, err := os.Create(path)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { _ = file.Close() })
-	return file
-}
+func (p *process) kill() { p.Stop(syscall.SIGKILL) }
 
-func (p *process) kill() {
-	_ = p.command.Process.Kill()
-	_ = p.command.Wait()
-}
-
-func (p *process) output() string {
-	stdout, _ := os.ReadFile(p.stdout)
-	stderr, _ := os.ReadFile(p.stderr)
-	return string(bytes.Join([][]byte{stderr, stdout}, nil))
-}
+func (p *process) output() string { return p.Output() + p.stdout.String() }
 
 // wantExit waits for the process, and requires an exit code and parts of its output.
 func (p *process) wantExit(code int, texts ...string) {
 	t := p.site.t
 	t.Helper()
-	_ = p.command.Wait()
-	if got := p.command.ProcessState.ExitCode(); got != code {
+	if got := p.ExitCode(); got != code {
 		t.Fatalf("%s: exit code %d, want %d:\n%s", p.command.Args, got, code, p.output())
 	}
 	for _, text := range texts {
@@ -202,21 +174,8 @@ type agent struct {
 func (s *site) startAgent(node, sections string) *agent {
 	s.t.Helper()
 	dir := s.t.TempDir()
-	a := &agent{config: filepath.Join(dir, "perch.yaml"), owner: s.t}
-	config := fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: "%s.git", schedule: "@every 1s"}
-node: {name: %s}
-kubelet: {config: %[3]s/none, flags: [], staticPodPath: %[3]s/manifests, rootDir: %[3]s/kubelet}
-health: {mode: none}
-state: {dir: %[3]s/state}
-`, s.repositoryURL(), node, dir)
-	if err := os.Mkdir(filepath.Join(dir, "manifests"), 0o700); err != nil {
-		s.t.Fatal(err)
-	}
-	if err := os.WriteFile(a.config, []byte(config+sections), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	source := fmt.Sprintf(`source: {url: "%s.git", schedule: "@every 1s"}`, s.repositoryURL())
+	a := &agent{config: agenttest.WriteConfig(s.t, dir, source, "node: {name: "+node+"}", sections), owner: s.t}
 	a.process = s.start(dir, "run", "--config", a.config)
 	return a
 }
@@ -236,12 +195,7 @@ func (a *agent) perch(args ...string) *process {
 }
 
 func (s *site) await(what string, isDone func() bool) {
-	s.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !isDone(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	testutil.Await(s.t, 2*time.Minute, what, isDone)
 }
 
 // awaitStatus waits until the current status of a commit starts with want, and returns it.

@@ -187,7 +187,7 @@ func (m *member) do(ask func(context.Context, *grpc.ClientConn) error) error {
 		return err
 	}
 	conn, err := grpc.NewClient(fmt.Sprintf("127.0.0.1:%d", m.client), grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{
-		RootCAs: m.cluster.authority.pool(), Certificates: []tls.Certificate{pair}})))
+		RootCAs: m.cluster.authority.Pool(), Certificates: []tls.Certificate{pair}})))
 	if err != nil {
 		return err
 	}

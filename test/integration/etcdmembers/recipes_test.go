@@ -16,6 +16,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // This file pastes the manual recipe of docs/disaster.md into a shell that, like an operator's, continues after an error.
@@ -46,13 +48,8 @@ func (n recipeNode) manifestFile() string { return filepath.Join(n.root, "kubele
 // paste runs the recipe with the given revision bump.
 func (n recipeNode) paste(t *testing.T, bump string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/disaster.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, text, _ := strings.Cut(string(page), "\n## Restore without perch\n")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1)
-	script := regexp.MustCompile(`MEMBERS=\S+`).ReplaceAllString(blocks[0][1]+blocks[1][1], "MEMBERS=cp-1="+n.peerURL())
+	blocks := manual.Blocks(t, "docs/disaster.md", "Restore without perch", "sh")
+	script := regexp.MustCompile(`MEMBERS=\S+`).ReplaceAllString(blocks[0]+blocks[1], "MEMBERS=cp-1="+n.peerURL())
 	n.runScript(t, strings.NewReplacer(
 		"BUMP=1000000000", "BUMP="+bump, "/var/lib/etcd", n.data(), "/etc/kubernetes/manifests", filepath.Dir(n.manifestFile()), "/root", n.root,
 		"https://$ADDRESS:2380", n.peerURL(), "2380|6443", fmt.Sprint(n.peer),

@@ -10,13 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -255,16 +255,6 @@ func (s *site) noAPI() {
 
 // The commands about fleets, as they are written down.
 func TestSteeringARolloutAsItIsWritten(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/rollouts.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, found := strings.Cut(string(text), "\n## Steer a rollout\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if !found || len(blocks) != 1 {
-		t.Fatalf("the section has %d blocks of commands, want 1", len(blocks))
-	}
 	s := newSite(t)
 	s.applyExamples()
 	place := nodeselect.Place{Group: nodeselect.Group{Name: "control-plane"}}
@@ -277,7 +267,7 @@ func TestSteeringARolloutAsItIsWritten(t *testing.T) {
 	s.agents["cp-1"].rejects(time.Now().Add(-time.Minute))
 	s.settle("cp-1", false)
 	s.degrade("cp-1")
-	script := "perch() { command perch \"$@\" --config none.yaml; }\n" + blocks[0][1]
+	script := "perch() { command perch \"$@\" --config none.yaml; }\n" + manual.Blocks(t, "docs/rollouts.md", "Steer a rollout", "sh")[0]
 	command := exec.CommandContext(t.Context(), "bash", "-euc", script)
 	command.Dir, command.Env = t.TempDir(), append(os.Environ(), "KUBECONFIG="+s.operator, "PATH="+s.bin+":"+os.Getenv("PATH"))
 	out, err := command.CombinedOutput()

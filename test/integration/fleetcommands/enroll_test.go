@@ -7,26 +7,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // test/integration/clusterpolicy tests the effect of these commands.
 func TestEnroll_RunsAsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/rollouts.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "\n## Set up\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	script := "mkdir -p perch/policy perch/grants\n"
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		script += block[1]
-	}
-
+	script := "mkdir -p perch/policy perch/grants\n" + strings.Join(manual.Blocks(t, "docs/rollouts.md", "Set up", "sh"), "")
 	s := newSite(t)
 	s.eventually("the default namespace exists", func() bool { return s.Do(t, http.MethodGet, "/api/v1/namespaces/default", nil, nil) == http.StatusOK })
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -27,7 +28,6 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
-	"github.com/perch-gitops/perch/test/framework/built"
 )
 
 var (
@@ -206,14 +206,7 @@ func (s *site) annotations(lease string) map[string]string {
 }
 
 // buildPerch returns a folder with the program in it.
-func buildPerch(t *testing.T) string {
-	t.Helper()
-	perch, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Dir(perch)
-}
+func buildPerch(*testing.T) string { return filepath.Dir(agenttest.Perch()) }
 
 // withUser is the operator's kubeconfig with another way to prove who it is.
 func (s *site) withUser(name string, user map[string]any) string {

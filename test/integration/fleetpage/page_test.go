@@ -15,11 +15,11 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
-	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/page"
 )
 
@@ -62,10 +62,7 @@ func withoutTime(t *testing.T, data []byte) map[string]any {
 
 func TestAPageOfAFleet(t *testing.T) {
 	s := startSite(t)
-	perch, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	perch := agenttest.Perch()
 	url := page.Serve(t, perch, s.kubeconfig)
 	b := open(t, url)
 	groups := `[...document.querySelectorAll('.lane')].map((lane) => [lane.querySelector('h3').firstChild.data, ...[...lane.querySelectorAll('.cell')].map((c) => c.innerText.split('\n').at(-1))])`

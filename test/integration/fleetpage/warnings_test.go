@@ -6,17 +6,14 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/sync/state"
-	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/page"
 )
 
 func TestPage_ShowsEveryKindOfWarning(t *testing.T) {
 	s := startSite(t)
-	perch, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	perch := agenttest.Perch()
 	b := open(t, page.Serve(t, perch, s.kubeconfig))
 	publish := func(warnings []state.Warning) {
 		for _, name := range []string{"cp-1", "cp-2"} {

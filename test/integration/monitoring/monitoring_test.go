@@ -5,34 +5,17 @@ package monitoring
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
-	"github.com/perch-gitops/perch/test/framework/built"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // perch is the program under test, built once.
-var perch string
+var perch = agenttest.Perch()
 
 const examples = "../../../examples/monitoring"
-
-func TestMain(m *testing.M) {
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "perch-monitoring")
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer os.RemoveAll(dir)
-		if perch, err = built.Perch(dir); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		return m.Run()
-	}())
-}
 
 // promtool runs it and wants it to be content.
 func promtool(t *testing.T, stdin string, args ...string) {
@@ -155,7 +138,7 @@ func throughNodeExporter(t *testing.T, p *prometheus, nodes *nodeExporter) {
 	if up := p.query(`up{job="node"} == 1`); up != 1 {
 		t.Error("node_exporter does not answer any more")
 	}
-	if said := nodes.said(); strings.Contains(said, "level=error") {
+	if said := nodes.Output(); strings.Contains(said, "level=error") {
 		t.Errorf("node_exporter is not content:\n%.2000s", said)
 	}
 }

@@ -31,7 +31,7 @@ scrape_configs:
 `, rules, agent, nodes.at))
 	p := &prometheus{at: freeAddress(t)}
 	p.process = startProcess(t, dir, tool(t, "prometheus", "prometheus"), "--config.file="+config, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+p.at)
-	p.process.await("Prometheus", func() bool { return answers("http://" + p.at + "/-/ready") })
+	p.process.Await("Prometheus", func() bool { return answers("http://" + p.at + "/-/ready") })
 	return p
 }
 
@@ -46,7 +46,7 @@ func startNodeExporter(t testing.TB, textfiles string) *nodeExporter {
 	at := freeAddress(t)
 	p := startProcess(t, t.TempDir(), tool(t, "prometheus-node-exporter", "prometheus-node-exporter"),
 		"--collector.disable-defaults", "--collector.textfile", "--collector.textfile.directory="+textfiles, "--web.listen-address="+at)
-	p.await("node_exporter", func() bool { return answers("http://" + at + "/metrics") })
+	p.Await("node_exporter", func() bool { return answers("http://" + at + "/metrics") })
 	return &nodeExporter{p, at}
 }
 
@@ -77,7 +77,7 @@ func (p *prometheus) query(expr string) int {
 // await waits until an expression finds something.
 func (p *prometheus) await(expr string) {
 	p.t.Helper()
-	p.process.await(expr, func() bool { return p.query(expr) > 0 })
+	p.process.Await(expr, func() bool { return p.query(expr) > 0 })
 }
 
 // rule is one as Prometheus has evaluated it.

@@ -3,7 +3,6 @@ package monitoring
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -12,9 +11,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // tool finds a program that the tests cannot do without.
@@ -29,65 +28,16 @@ func tool(t testing.TB, name, from string) string {
 
 // process is a program that runs until the test ends.
 type process struct {
-	t     testing.TB
-	name  string
-	log   string
-	ended chan struct{}
+	*agenttest.Process
+	t testing.TB
 }
 
 func startProcess(t testing.TB, dir, name string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, name: filepath.Base(name), log: filepath.Join(dir, filepath.Base(name)+".log"), ended: make(chan struct{})}
-	log, err := os.Create(p.log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	c := exec.Command(name, args...)
-	c.Dir, c.Stdout, c.Stderr = dir, log, log
+	c := exec.CommandContext(t.Context(), name, args...) //nolint:gosec // The test names the program.
+	c.Dir = dir
 	c.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir}
-	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // also when a timeout ends the tests
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { defer close(p.ended); _ = c.Wait() }()
-	t.Cleanup(func() {
-		_ = c.Process.Signal(syscall.SIGTERM)
-		select {
-		case <-p.ended:
-		case <-time.After(20 * time.Second):
-			_ = c.Process.Kill()
-			<-p.ended
-		}
-		if t.Failed() {
-			t.Logf("%s said:\n%s", p.name, p.said())
-		}
-	})
-	return p
-}
-
-func (p *process) said() string {
-	p.t.Helper()
-	data, err := os.ReadFile(p.log)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return string(data)
-}
-
-// await waits until something is so, for three minutes on a busy machine.
-func (p *process) await(what string, is func() bool) {
-	p.t.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); !is(); time.Sleep(50 * time.Millisecond) {
-		select {
-		case <-p.ended:
-			p.t.Fatalf("%s has ended:\n%s", p.name, p.said())
-		default:
-		}
-		if time.Now().After(deadline) {
-			p.t.Fatalf("in vain waited for %s; %s says\n%s", what, p.name, p.said())
-		}
-	}
+	return &process{agenttest.Start(t, c), t}
 }
 
 // agent is a running `perch run` on a node without a kubelet.
@@ -100,23 +50,12 @@ func startAgent(t testing.TB, url string) *agent {
 	t.Helper()
 	dir := t.TempDir()
 	a := &agent{dir: dir}
-	for _, folder := range []string{a.textfiles(), filepath.Join(dir, "manifests")} {
-		if err := os.Mkdir(folder, 0o755); err != nil {
-			t.Fatal(err)
-		}
+	if err := os.Mkdir(a.textfiles(), 0o700); err != nil {
+		t.Fatal(err)
 	}
-	config := filepath.Join(dir, "perch.yaml")
-	write(t, config, fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %s, schedule: "@every 1s"}
-node: {name: cp-1}
-kubelet: {config: %[2]s/none, flags: [], staticPodPath: %[2]s/manifests, rootDir: %[2]s/kubelet}
-health: {mode: none}
-state: {dir: %[2]s/state}
-metrics: {listen: "127.0.0.1:0", textfile: %[3]s/perch.prom}
-`, url, dir, a.textfiles()))
-	a.process = startProcess(t, dir, perch, "run", "--config", config)
-	a.await("its port", func() bool { return a.address() != "" })
+	config := agenttest.WriteConfig(t, dir, `source: {url: `+url+`, schedule: "@every 1s"}`, `metrics: {listen: "127.0.0.1:0", textfile: $DIR/textfiles/perch.prom}`)
+	a.process = &process{agenttest.Run(t, config), t}
+	a.Await("its port", func() bool { return a.address() != "" })
 	return a
 }
 
@@ -126,7 +65,7 @@ var metricsAt = regexp.MustCompile(`"metrics":"(127\.0\.0\.1:[0-9]+)"`)
 
 // address is where its metrics can be read, as its log says it.
 func (a *agent) address() string {
-	if at := metricsAt.FindStringSubmatch(a.said()); at != nil {
+	if at := metricsAt.FindStringSubmatch(a.Output()); at != nil {
 		return at[1]
 	}
 	return ""

@@ -10,12 +10,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
-	"github.com/perch-gitops/perch/test/framework/built"
 )
 
 const (
@@ -32,7 +31,7 @@ func startCluster(t *testing.T, perch, source string) cluster {
 	t.Helper()
 	api := apiserver.Start(t, apiserver.Options{})
 	dir := t.TempDir()
-	c := cluster{kubeconfig: api.Kubeconfig(t, "root", pkix.Name{CommonName: "root", Organization: []string{"system:masters"}}), manifests: t.TempDir()}
+	c := cluster{kubeconfig: api.Kubeconfig(t, "root", pkix.Name{CommonName: "root", Organization: []string{"system:masters"}}), manifests: dir + "/manifests"}
 	node := map[string]any{
 		"apiVersion": "v1", "kind": "Node", "metadata": map[string]any{"name": "cp-1"},
 		"status": map[string]any{"conditions": []any{map[string]any{"type": "Ready", "status": "True"}}},
@@ -44,29 +43,12 @@ func startCluster(t *testing.T, perch, source string) cluster {
 		t.Fatalf("enroll: %v\n%s", err, out)
 	}
 	identity := api.Kubeconfig(t, "agent", pkix.Name{CommonName: "perch:node:cp-1", Organization: []string{"perch:nodes"}})
-	config := fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {%s, schedule: "@every 1s"}
-node: {name: cp-1}
-kubelet: {staticPodPath: %q}
-health: {mode: none}
-kubernetes: {kubeconfig: %q}
-state: {dir: %q}
-`, source, c.manifests, identity, filepath.Join(dir, "state"))
-	if err := os.WriteFile(filepath.Join(dir, "perch.yaml"), []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	config := agenttest.WriteConfig(t, dir, `source: {`+source+`, schedule: "@every 1s"}`, "kubernetes: {kubeconfig: "+identity+"}")
 	// The first sync registers the node, without which `perch fleet wait` finds no fleet.
-	if out, err := exec.Command(perch, "once", "--config", filepath.Join(dir, "perch.yaml")).CombinedOutput(); err != nil {
+	if out, err := exec.Command(perch, "once", "--config", config).CombinedOutput(); err != nil {
 		t.Fatalf("first sync: %v\n%s", err, out)
 	}
-	agent := exec.CommandContext(t.Context(), perch, "run", "--config", filepath.Join(dir, "perch.yaml"))
-	agent.Stderr = t.Output()
-	agent.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := agent.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = agent.Wait() })
+	agenttest.Run(t, config)
 	return c
 }
 
@@ -78,10 +60,7 @@ func (c cluster) expect(t *testing.T, file, text string) {
 }
 
 func TestPromotion_ThroughStaging(t *testing.T) {
-	perch, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	perch := agenttest.Perch()
 	origin := gittest.New(t)
 	if err := os.CopyFS(origin.Dir, os.DirFS("../../../examples/monorepo")); err != nil {
 		t.Fatal(err)

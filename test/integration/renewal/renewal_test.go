@@ -3,7 +3,6 @@
 package renewal
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/test/framework/built"
 )
 
@@ -37,12 +37,8 @@ apiServer: {certSANs: [api.example.com]}
 `
 
 func (m machine) run(script string) (string, error) {
-	perch, err := filepath.Abs(cmp.Or(os.Getenv("PERCH"), "../../../bin/perch"))
-	if err != nil {
-		return "", err
-	}
 	kubeadmDir := filepath.Join(m.components, "kubernetes")
-	path := strings.Join([]string{filepath.Join(m.dir, "bin"), kubeadmDir, filepath.Dir(perch), os.Getenv("PATH")}, ":")
+	path := strings.Join([]string{filepath.Join(m.dir, "bin"), kubeadmDir, filepath.Dir(agenttest.Perch()), os.Getenv("PATH")}, ":")
 	command := exec.CommandContext(m.Context(), "unshare", "--mount", "--net", "sh", "-ec", isolate+script)
 	command.Dir = m.dir
 	command.Env = []string{"PATH=" + path, "KUBEADM=" + filepath.Join(kubeadmDir, "kubeadm")}

@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // This test runs the README's adoption commands on recorded kubeadm manifests, without a kubelet or a cluster.
 // TestREADME_AdoptsThreeNodes runs them on real nodes.
 func TestREADME_AdoptsRecordedManifests(t *testing.T) {
-	blocks := section(t, "README.md", "Adopt a kubeadm cluster", 3)
-	if inManual := section(t, "docs/install.md", "Make the repository", 1)[0]; inManual != blocks[0] {
+	blocks := manual.Blocks(t, "README.md", "Adopt a kubeadm cluster", "sh")
+	if inManual := manual.Blocks(t, "docs/install.md", "Make the repository", "sh")[0]; inManual != blocks[0] {
 		t.Errorf("docs/install.md has other commands than the README:\n%s", inManual)
 	}
 	createRepository, setUpNode, pushChange := blocks[0], blocks[1], blocks[2]

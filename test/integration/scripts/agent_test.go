@@ -9,9 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // site is a fleet repository with one Pod, and the agents that follow it.
@@ -46,15 +48,8 @@ func (s *site) push(branch, image string) {
 // configure writes the configuration of an agent; more is added to it.
 func (s *site) configure(name, ref, state, more string) {
 	s.t.Helper()
-	s.write(name, strings.NewReplacer("WORK", s.work, "REF", ref, "STATE", state).Replace(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: WORK/fleet.git, ref: REF, schedule: "@every 1h"}
-node: {name: cp-1}
-kubelet: {staticPodPath: WORK/manifests}
-health: {mode: none}
-state: {dir: WORK/STATE}
-socket: WORK/STATE.sock
-`)+more)
+	s.write(name, agenttest.Config(s.work, `source: {url: $DIR/fleet.git, ref: `+ref+`, schedule: "@every 1h"}`,
+		"kubelet: {staticPodPath: $DIR/manifests}", "state: {dir: $DIR/"+state+"}", "socket: $DIR/"+state+".sock")+more)
 }
 
 func (s *site) write(name, text string) {
@@ -83,48 +78,18 @@ func (s *site) sh(script string) string {
 }
 
 // process is a perch run whose log is a file.
-type process struct {
-	s       *site
-	log     string
-	command *exec.Cmd
-	ended   chan struct{}
-}
+type process struct{ *agenttest.Process }
 
 // run starts an agent, which is ended with the test.
 func (s *site) run(config string, env ...string) *process {
-	s.t.Helper()
-	p := &process{s: s, log: config + ".log", command: exec.Command(filepath.Join(s.bin, "perch"), "run", "--config", filepath.Join(s.work, config)), ended: make(chan struct{})}
-	log, err := os.OpenFile(filepath.Join(s.work, p.log), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer log.Close() //nolint:errcheck // the agent has its own
-	p.command.Stderr, p.command.Env = log, append(os.Environ(), env...)
-	if err := p.command.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	go func() { defer close(p.ended); p.command.Wait() }() //nolint:errcheck // who ends it asks for its state
-	s.t.Cleanup(func() { p.signal(syscall.SIGKILL); <-p.ended })
-	return p
+	return &process{agenttest.Run(s.t, filepath.Join(s.work, config), env...)}
 }
 
-func (p *process) signal(signal os.Signal) { p.command.Process.Signal(signal) } //nolint:errcheck // it may have ended
-
-// end waits for the process, and returns its exit code.
-func (p *process) end() int {
-	p.s.t.Helper()
-	select {
-	case <-p.ended:
-	case <-time.After(2 * time.Minute):
-		p.s.t.Fatalf("the agent does not end\n%s", p.s.read(p.log))
-	}
-	return p.command.ProcessState.ExitCode()
-}
+func (p *process) signal(signal os.Signal) { _ = p.Signal(signal) } // It may have exited.
 
 // says waits until the log has a text that often.
 func (p *process) says(text string, times int) {
-	p.s.t.Helper()
-	p.s.eventually("the log says "+text, func() bool { return strings.Count(p.s.read(p.log), text) >= times })
+	p.Await("the log says "+text, func() bool { return strings.Count(p.Output(), text) >= times })
 }
 
 func (s *site) runs(image string) {
@@ -132,18 +97,7 @@ func (s *site) runs(image string) {
 	s.eventually("a:"+image+" is in place", func() bool { return strings.Contains(s.read("manifests/a.yaml"), "example.com/a:"+image) })
 }
 
-func (s *site) eventually(what string, is func() bool) {
-	s.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); !is(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			logs, _ := filepath.Glob(filepath.Join(s.work, "*.log")) //nolint:errcheck // the pattern is good
-			for _, log := range logs {
-				s.t.Log(s.read(filepath.Base(log)))
-			}
-			s.t.Fatalf("after two minutes it is not so that %s", what)
-		}
-	}
-}
+func (s *site) eventually(what string, is func() bool) { testutil.Await(s.t, 2*time.Minute, what, is) }
 
 // state asks the agent at a socket where the node stands.
 func (s *site) state(socket string) (state string, answered bool) {

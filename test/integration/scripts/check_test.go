@@ -1,18 +1,18 @@
 package scripts
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/certtest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // checkResults runs perch check, and returns the status and the message of each check.
@@ -58,7 +58,7 @@ func TestCheck_Scenarios(t *testing.T) {
 			says(t, results[name], "pass: ")
 		}
 		for name := range results {
-			says(t, read(t, "docs/cli.md"), "| `"+name+"` |")
+			says(t, manual.Read(t, "docs/cli.md"), "| `"+name+"` |")
 		}
 
 		n.perch("setup", 0)
@@ -89,11 +89,11 @@ git -C fleet -c gpg.format=ssh -c user.signingKey=$PWD/signer commit -q -S --all
 
 	t.Run("reports a Secret that the node cannot decrypt", func(t *testing.T) {
 		n := newNode(t)
-		n.write("fleet/pods/password", read(t, "test/integration/scripts/testdata/secrets/password"))
+		n.write("fleet/pods/password", manual.Read(t, "test/integration/scripts/testdata/secrets/password"))
 		n.sh("echo 'secretGenerator: [{name: s, namespace: kube-system, files: [password]}]' >> fleet/pods/kustomization.yaml")
 		n.addPod("b", "  containers: [{name: b, image: \"example.com/b:1\", volumeMounts: [{name: s, mountPath: /s}]}]\n  volumes: [{name: s, secret: {secretName: s}}]\n")
 		says(t, n.checkResults(1)["keys"], "fail: cannot decrypt a Secret of Pod kube-system/b")
-		n.write("key", read(t, "internal/sops/testdata/keys/age.txt"))
+		n.write("key", manual.Read(t, "internal/sops/testdata/keys/age.txt"))
 		n.perch("setup --no-start --identity-file key", 0, "can decrypt the Secrets of kube-system/b")
 	})
 
@@ -130,18 +130,5 @@ users: [{name: a, user: {client-certificate: %[2]q, client-key: %[2]q}}]
 // newCertificate returns a self-signed certificate and its key in PEM format.
 func newCertificate(t *testing.T, name string, notAfter time.Time) string {
 	t.Helper()
-	public, private, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: notAfter.AddDate(-1, 0, -1), NotAfter: notAfter}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})) + string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	return certtest.New(x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: notAfter.AddDate(-1, 0, -1), NotAfter: notAfter}, nil).PEM()
 }

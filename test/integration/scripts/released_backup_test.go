@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // Each of releasedBackupDirs holds an encrypted backup that a released commit took of a real etcd, the description inside
@@ -20,9 +22,7 @@ import (
 var releasedBackupDirs = []string{"testdata/backup-dc98d2ca", "testdata/backup-eb4a26a3", "testdata/backup-3fa302b7"}
 
 // backupNodeConfig keeps perch away from a real kubelet on the machine. The test replaces WORK and KUBELET.
-const backupNodeConfig = `apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: WORK/fleet}
+const backupNodeConfig = agenttest.Header + `source: {url: WORK/fleet}
 node: {name: cp-1}
 kubelet:
   config: WORK/kubelet.yaml

@@ -23,7 +23,7 @@ func TestAReload(t *testing.T) {
 		agent.signal(syscall.SIGUSR1)
 		s.runs("2")
 		agent.signal(syscall.SIGTERM)
-		if code := agent.end(); code != 0 {
+		if code := agent.ExitCode(); code != 0 {
 			t.Errorf("ended with %d", code)
 		}
 	})
@@ -35,7 +35,7 @@ func TestAReload(t *testing.T) {
 		s.configure("perch.yaml", "main", "state", "drift: perhaps\n")
 		agent.signal(syscall.SIGHUP)
 		agent.says("failed to reload the agent configuration; keeping the previous one", 1)
-		if log := s.read(agent.log); !strings.Contains(log, s.work+"/perch.yaml") || !strings.Contains(log, "line 9: drift: ") {
+		if log := agent.Output(); !strings.Contains(log, s.work+"/perch.yaml") || !strings.Contains(log, "line 9: drift: ") {
 			t.Errorf("the log does not say where the mistake is:\n%s", log)
 		}
 		s.answers("state.sock")
@@ -67,7 +67,7 @@ func TestAReload(t *testing.T) {
 		agent.says("agent started", 3)
 		s.answers("state.sock")
 		agent.signal(syscall.SIGTERM)
-		if code := agent.end(); code != 0 {
+		if code := agent.ExitCode(); code != 0 {
 			t.Errorf("ended with %d", code)
 		}
 	})

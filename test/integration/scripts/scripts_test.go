@@ -13,7 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/perch-gitops/perch/test/framework/built"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 var update = flag.Bool("update", false, "write anew what the scripts compare output with")
@@ -50,14 +50,7 @@ func TestScripts(t *testing.T) {
 }
 
 // buildPerch returns a folder with the program in it.
-func buildPerch(t *testing.T) string {
-	t.Helper()
-	perch, err := built.Perch(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Dir(perch)
-}
+func buildPerch(*testing.T) string { return filepath.Dir(agenttest.Perch()) }
 
 // placeWork puts the test's folder into its configuration, which wants absolute paths.
 func placeWork(dir string) error {

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // vault is a site whose Pod mounts files that sops has encrypted (testdata/secrets, for the key age.txt of internal/sops). All that perch says is kept in
@@ -78,10 +80,12 @@ func (v *vault) add(name string, text io.Reader) {
 }
 
 func (v *vault) fixture(name string) string {
-	return read(v.t, "test/integration/scripts/testdata/secrets/"+name)
+	return manual.Read(v.t, "test/integration/scripts/testdata/secrets/"+name)
 }
 
-func (v *vault) key(name string) { v.write("key", read(v.t, "internal/sops/testdata/keys/"+name)) }
+func (v *vault) key(name string) {
+	v.write("key", manual.Read(v.t, "internal/sops/testdata/keys/"+name))
+}
 
 // commits has the agent sync the repository as it is, and asks perch for all that it knows. It returns what it was said.
 func (v *vault) commits(message string) string {
@@ -213,7 +217,7 @@ func TestNothingThatPerchWritesOrSaysHoldsASecret(t *testing.T) {
 		return strings.Contains(v.read("told"), `"event":"Refused","`) && strings.Contains(v.read("told"), "*Refused*")
 	})
 	v.agent.signal(syscall.SIGTERM)
-	v.agent.end()
+	v.agent.ExitCode()
 	v.key("other.txt")
 	v.write(encryption, v.fixture("rotated.yaml"))
 	v.sh("cd fleet; git add -A; git commit -q -m rotated; git push -q origin HEAD:main")

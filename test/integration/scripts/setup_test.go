@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // setupNode is a site with a simulated kubelet and a replacement for systemctl. Like a node on which the Debian package
@@ -59,7 +60,7 @@ func newSetupNode(t *testing.T, bin string) *setupNode {
 	n.write("perch.yaml", strings.NewReplacer("WORK", n.work, "HEALTHZ", strings.TrimSpace(n.read("healthz"))).Replace(setupConfig))
 
 	n.sh("mkdir unit; touch unit/enabled")
-	n.write("unit/systemctl", read(t, "test/framework/node/systemctl.sh"))
+	n.write("unit/systemctl", manual.Read(t, "test/framework/node/systemctl.sh"))
 	n.write("unit/config", n.work+"/perch.yaml")
 	n.sh("chmod +x unit/systemctl")
 	n.bin = n.work + "/unit:" + bin
@@ -239,7 +240,7 @@ func keepsWorkingSettings(n *setupNode) {
 
 func detectsControlPlane(n *setupNode) {
 	n.sh("mkdir pki; touch pki/client.crt pki/client.key; rm pods-api/pods-api.sock")
-	n.write("age.txt", read(n.t, "internal/sops/testdata/keys/age.txt"))
+	n.write("age.txt", manual.Read(n.t, "internal/sops/testdata/keys/age.txt"))
 	n.write("manifests/kube-apiserver.yaml", n.addPod("kube-apiserver", `  containers:
   - name: kube-apiserver
     image: registry.k8s.io/kube-apiserver:v1.36.3
@@ -317,14 +318,14 @@ func TestSetup_RunsAsInstallDocumentsIt(t *testing.T) {
 	n := newSetupNode(t, buildSetupTools(t))
 	n.installPod()
 	const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml"; }; sudo() { "$@"; }` + "\n"
-	blocks := section(t, "docs/install.md", "Try it without any change", 4)[0] + section(t, "docs/install.md", "First start", 1)[0] +
-		section(t, "docs/install.md", "Check a node", 1)[0]
+	blocks := manual.Blocks(t, "docs/install.md", "Try it without any change", "sh")[0] + manual.Blocks(t, "docs/install.md", "First start", "sh")[0] +
+		manual.Blocks(t, "docs/install.md", "Check a node", "sh")[0]
 	says(t, n.sh(prelude+strings.ReplaceAll(blocks, "https://git.example.com/fleet.git", n.url)), "would be started", "No Pod was restarted.", "0 failed")
 }
 
 func TestSetup_TrialChangesNothing(t *testing.T) {
 	n := newSetupNode(t, buildSetupTools(t))
-	blocks := section(t, "docs/install.md", "Try it without any change", 4)
+	blocks := manual.Blocks(t, "docs/install.md", "Try it without any change", "sh")
 	run := func(block string) string {
 		const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml" || echo "[exit code $?]"; }` + "\n"
 		return n.sh(prelude + strings.NewReplacer("https://git.example.com/fleet.git", n.url, "/etc/perch/", n.work+"/").Replace(block))

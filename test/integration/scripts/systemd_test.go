@@ -81,7 +81,7 @@ func TestSystemdIsToldWhatTheAgentDoes(t *testing.T) {
 	before := m.fed()
 	s.eventually("the watchdog is fed again", func() bool { return m.fed().After(before) })
 	agent.signal(syscall.SIGTERM)
-	agent.end()
+	agent.ExitCode()
 	reload := `\|RELOADING=1\nMONOTONIC_USEC=[1-9][0-9]*\|READY=1`
 	want := regexp.MustCompile(`^READY=1` + reload + reload + `\|STOPPING=1$`)
 	s.eventually("systemd was told "+want.String()+", but: "+m.all(), func() bool { return want.MatchString(m.all()) })
@@ -120,7 +120,7 @@ func TestALoopThatHangsFeedsNoWatchdog(t *testing.T) {
 		t.Errorf("the socket, which is another goroutine's, says %q", state) // so it is the loop that is watched
 	}
 	agent.signal(syscall.SIGABRT) // as systemd does
-	agent.end()
+	agent.ExitCode()
 	os.Remove(filepath.Join(s.work, "hang")) //nolint:errcheck // seen by what follows
 	s.run("perch.yaml", env...)
 	s.runs("2")

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // toured maps each page and section that contains perch commands to the test that runs them.
@@ -67,42 +69,15 @@ var toured = map[string]map[string]string{
 	},
 }
 
-// section returns the shell blocks under a heading, and fails the test unless there are exactly that many.
-func section(t *testing.T, page, heading string, blocks int) []string {
-	t.Helper()
-	_, text, found := strings.Cut(read(t, page), "\n## "+heading+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	all := commands(text)
-	if !found || len(all) != blocks {
-		t.Fatalf("%s has %d blocks of commands below %q, want %d", page, len(all), heading, blocks)
-	}
-	return all
-}
-
-// read returns a file of the project.
-func read(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../..", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
-
-func commands(text string) (blocks []string) {
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
-		blocks = append(blocks, block[1])
-	}
-	return blocks
-}
+func commands(text string) (blocks []string) { return manual.FindBlocks(text, "sh") }
 
 // Untested commands in the documentation go stale.
 func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
-	ci, tests := read(t, ".ci/run"), ""
+	ci, tests := manual.Read(t, ".ci/run"), ""
 	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/kubeadm", "e2e/singlenode"} {
 		files, _ := filepath.Glob("../../" + folder + "/*_test.go") //nolint:errcheck // the pattern is good
 		for _, file := range files {
-			tests += read(t, filepath.Join("test/integration/scripts", file))
+			tests += manual.Read(t, filepath.Join("test/integration/scripts", file))
 		}
 	}
 	pages, err := filepath.Glob("../../../docs/*.md")
@@ -112,7 +87,7 @@ func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	development, _ := filepath.Glob("../../../docs/development/*.md") // The pattern is valid.
 	for _, page := range slices.Concat(pages, development, []string{"../../../README.md"}) {
 		page = strings.TrimPrefix(page, "../../../")
-		for _, part := range strings.Split(read(t, page), "\n## ") {
+		for _, part := range strings.Split(manual.Read(t, page), "\n## ") {
 			heading, text, _ := strings.Cut(part, "\n")
 			for _, line := range strings.Split(strings.Join(commands(text), "\n"), "\n") {
 				test, words := toured[page][heading], strings.Fields(strings.TrimPrefix(line, "sudo "))
@@ -169,7 +144,7 @@ func says(t *testing.T, out string, texts ...string) {
 // The tutorial runs verbatim in one shell, and must print the output that the page shows. Only "make demo" is skipped:
 // the test provides the binary that it builds.
 func TestGettingStartedAsItIsWritten(t *testing.T) {
-	_, tutorial, found := strings.Cut(read(t, "docs/getting-started.md"), "```sh\nmake demo\n```")
+	_, tutorial, found := strings.Cut(manual.Read(t, "docs/getting-started.md"), "```sh\nmake demo\n```")
 	if !found {
 		t.Fatal("the tutorial does not start with make demo")
 	}
@@ -196,14 +171,14 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 	if want := []string{"[exit code 6]", "[exit code 1]"}; !slices.Equal(failures, want) {
 		t.Errorf("got failures %q, want %q for the plan and the typo\n%s", failures, want, output)
 	}
-	samples := regexp.MustCompile("(?s)```text\n(.*?)```").FindAllStringSubmatch(tutorial, -1)
+	samples := manual.FindBlocks(tutorial, "text")
 	if len(samples) == 0 {
 		t.Fatal("the tutorial shows no output")
 	}
 	remaining := string(output)
 	for _, sample := range samples {
 		// An ellipsis marks omitted output.
-		for excerpt := range strings.SplitSeq(sample[1], "...") {
+		for excerpt := range strings.SplitSeq(sample, "...") {
 			if _, remaining, found = strings.Cut(remaining, strings.TrimSpace(excerpt)); !found {
 				t.Fatalf("%q is missing or out of order in\n%s", excerpt, output)
 			}
@@ -212,31 +187,30 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 }
 
 func TestRollouts_ShowsRealFleetStatus(t *testing.T) {
-	golden := read(t, "cmd/perch/internal/cli/fleetcmd/testdata/fleet-in-progress.txt.golden")
+	golden := manual.Read(t, "cmd/perch/internal/cli/fleetcmd/testdata/fleet-in-progress.txt.golden")
 	// The fixture's version is older than any that an agent reports.
 	golden = strings.ReplaceAll(golden, "v0.1.0", "v0.5.0")
-	says(t, read(t, "docs/rollouts.md"), "$ perch fleet status\n"+golden+"```")
+	says(t, manual.Read(t, "docs/rollouts.md"), "$ perch fleet status\n"+golden+"```")
 }
 
 func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	s := fleetSite(t)
 	s.sh("cd fleet; sed -n '/^nodes:/,$p' nodes.yaml >> perch.yaml")
 	s.sh("cd fleet; sed -i 's/cpu: 100m/cpu: 200m/' base/kube-scheduler.yaml; git checkout -q -b more; git commit -q -a -m more")
-	says(t, s.tour("cd fleet\n"+section(t, "docs/pull-requests.md", "Check a change", 1)[0]), "kube-system/kube-scheduler restarts")
+	says(t, s.tour("cd fleet\n"+manual.Blocks(t, "docs/pull-requests.md", "Check a change", "sh")[0]), "kube-system/kube-scheduler restarts")
 	s.sh("cd fleet; sed -i 's/$(HOST_IP)/${node.ip}/' base/*.yaml; ! perch validate .")
-	says(t, s.tour("cd fleet\n"+section(t, "docs/special-cases.md", "Sample values", 1)[0]), "valid: 3 nodes")
+	says(t, s.tour("cd fleet\n"+manual.Blocks(t, "docs/special-cases.md", "Sample values", "sh")[0]), "valid: 3 nodes")
 }
 
 func TestExampleFleet_UpgradesAsItsREADMESays(t *testing.T) {
 	s := fleetSite(t)
-	says(t, s.sh("cd fleet\n"+commands(read(t, "examples/fleet/README.md"))[0]), "git commit")
+	says(t, s.sh("cd fleet\n"+commands(manual.Read(t, "examples/fleet/README.md"))[0]), "git commit")
 	says(t, s.sh("cd fleet; perch render . --node cp-1 --label node-role.kubernetes.io/control-plane="), "kube-apiserver:v1.37.3", "kube-scheduler:v1.37.3")
 }
 
 func TestExampleFleet_ChangesSomeNodesAsItsREADMESays(t *testing.T) {
 	s := fleetSite(t)
-	_, overlays, _ := strings.Cut(read(t, "examples/fleet/README.md"), "```yaml\n")
-	overlays, _, _ = strings.Cut(overlays, "```")
+	overlays := manual.FindBlocks(manual.Read(t, "examples/fleet/README.md"), "yaml")[0]
 	s.write("fleet/perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\n"+overlays)
 	s.sh("cd fleet; mkdir overlays/large; printf 'resources: [../control-plane]\\ncommonAnnotations: {size: large}\\n' > overlays/large/kustomization.yaml")
 	says(t, s.sh("cd fleet; perch validate . --nodes nodes.yaml"), "valid: 3 nodes")
@@ -249,10 +223,10 @@ func TestExampleFleet_ChangesSomeNodesAsItsREADMESays(t *testing.T) {
 
 func TestOperationsAsTheyAreWritten(t *testing.T) {
 	s := fleetSite(t)
-	block := func(heading string) string { return section(t, "docs/operations.md", heading, 1)[0] }
+	block := func(heading string) string { return manual.Blocks(t, "docs/operations.md", heading, "sh")[0] }
 	agent := s.run("perch.yaml")
 	agent.says("confirmed: the node runs", 1)
-	s.write("agent.pid", strconv.Itoa(agent.command.Process.Pid))
+	s.write("agent.pid", strconv.Itoa(agent.Pid))
 	s.sh("cd fleet; sed -i 's/- kube-scheduler$/&\\n    - --v=3/' base/kube-scheduler.yaml; git commit -q -a -m 'scheduler: say more'; git push -q origin HEAD:main")
 	s.sh("perch sync --wait --config perch.yaml")
 	s.answers("state.sock")

@@ -3,9 +3,10 @@ package scripts
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // What the README of a repository that perch init made says of kubeadm upgrade, as it is written there, on three nodes one after the other. The manifests are kubeadm's; that it
@@ -37,14 +38,14 @@ func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
 		t.Errorf("the commands print\n%s", out)
 	}
 	_, section, _ := strings.Cut(string(readme), "\n## `kubeadm upgrade`\n")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
+	blocks := manual.FindBlocks(section, "sh")
 	if len(blocks) != 1 {
 		t.Fatalf("the section has %d blocks of commands, want 1", len(blocks))
 	}
 	for _, node := range nodes {
 		run(node, "perch once; kubeadm upgrade")
 	}
-	record := strings.NewReplacer("ETCD_VERSION", "3.7.0-0", "VERSION", "v1.37.2").Replace(blocks[0][1])
+	record := strings.NewReplacer("ETCD_VERSION", "3.7.0-0", "VERSION", "v1.37.2").Replace(blocks[0])
 	run("cp-1", "cd fleet; git pull -q; unset -f perch\n"+record+"git commit -qam 'Record the upgrade'; git push -q origin HEAD:main")
 	for _, node := range nodes { // that none changes on the way is a test of package scaffold
 		if out := run(node, "perch plan"); !strings.Contains(out, "No changes.") {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // lastSync is the record of the agent that it replaces at the end of each poll of Git, and when it finds a new commit.
@@ -27,21 +29,8 @@ type installation struct {
 func install(b testing.TB, url, node string) installation {
 	b.Helper()
 	dir := b.TempDir()
-	i := installation{b, filepath.Join(dir, "perch.yaml"), filepath.Join(dir, "state"), filepath.Join(dir, "manifests")}
-	for _, folder := range []string{i.state, i.manifests} {
-		if err := os.Mkdir(folder, 0o700); err != nil {
-			b.Fatal(err)
-		}
-	}
-	write(b, i.config, fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %q, ref: main, schedule: "@every 24h"%s}
-node: {name: %q}
-kubelet: {staticPodPath: %q}
-health: {mode: none}
-state: {dir: %q}
-`, url, auth(url), node, i.manifests, i.state))
-	return i
+	source := fmt.Sprintf(`source: {url: %q, ref: main, schedule: "@every 24h"%s}`, url, auth(url))
+	return installation{b, agenttest.WriteConfig(b, dir, source, "node: {name: "+node+"}"), filepath.Join(dir, "state"), filepath.Join(dir, "manifests")}
 }
 
 // auth is what an agent needs for an SSH server.
@@ -112,26 +101,7 @@ func (i installation) launch(outcome string) *agent {
 	b.Helper()
 	a := &agent{installation: i}
 	a.syncs = watch(b, a.state)
-	log, err := os.Create(filepath.Join(filepath.Dir(a.config), "log"))
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer log.Close()
-	c := command(perch, "run", "--config", a.config)
-	c.Stderr = log
-	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // also when a timeout ends the benchmarks
-	if err := c.Start(); err != nil {
-		b.Fatal(err)
-	}
-	a.pid = c.Process.Pid
-	b.Cleanup(func() {
-		if b.Failed() {
-			lines := strings.SplitAfter(text(log.Name()), "\n")
-			b.Logf("the end of the agent's log:\n%s", strings.Join(lines[max(0, len(lines)-20):], ""))
-		}
-		_ = c.Process.Kill()
-		_ = c.Wait()
-	})
+	a.pid = agenttest.Start(b, command(perch, "run", "--config", a.config)).Pid
 	a.await(outcome)
 	return a
 }

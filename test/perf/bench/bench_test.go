@@ -17,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/test/framework/built"
 )
 
@@ -48,7 +49,7 @@ func measure(m *testing.M) (int, error) {
 	}
 	defer os.RemoveAll(work)
 	perch = filepath.Join(work, "perch")
-	if err := copyProgram("../../../bin/perch", perch); err != nil {
+	if err := copyProgram(agenttest.Perch(), perch); err != nil {
 		return 1, fmt.Errorf("%w; run make build", err)
 	}
 	kustomize, err := buildKustomize()

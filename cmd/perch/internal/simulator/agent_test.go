@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -32,9 +33,7 @@ import (
 // This file assembles and runs the real agent. It is the only one that uses the agent's API.
 
 // agentConfiguration has an empty kubelet.restart, because the default would restart the kubelet of the test machine.
-const agentConfiguration = `apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: "https://git.example.com/fleet.git", path: %q, schedule: "@every 10m", jitter: 1m}
+const agentConfiguration = agenttest.Header + `source: {url: "https://git.example.com/fleet.git", path: %q, schedule: "@every 10m", jitter: 1m}
 node: {name: %q}
 kubelet: {staticPodPath: %q, restart: []}
 health: {deadline: 2m, apiServer: "https://127.0.0.1:6443", rehearse: %t}

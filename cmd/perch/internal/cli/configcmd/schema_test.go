@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/gitsrc/signature"
 	"github.com/perch-gitops/perch/internal/strictyaml"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/packaging"
 )
@@ -73,7 +74,7 @@ func validateWithSchema(t *testing.T, name, document string) error {
 
 var (
 	commentedSettingPattern = regexp.MustCompile(`(?m)^( *)# ( *(?:- )?[a-z]\w*:(?: |$))`)
-	documentedFilePattern   = regexp.MustCompile("(?s)```yaml\n# (/etc/perch/perch.yaml|perch.yaml in the repository)[^\n]*\n(.*?)```")
+	documentedFilePattern   = regexp.MustCompile("(?s)^# (/etc/perch/perch.yaml|perch.yaml in the repository)[^\n]*\n(.*)")
 )
 
 func TestSchema_AcceptsExamples(t *testing.T) {
@@ -85,7 +86,11 @@ func TestSchema_AcceptsExamples(t *testing.T) {
 		examples["fleet"] = append(examples["fleet"], text, commentedSettingPattern.ReplaceAllString(text, "$1$2"))
 	}
 	for _, page := range readFiles(t, "docs/*.md") {
-		for _, match := range documentedFilePattern.FindAllStringSubmatch(page, -1) {
+		for _, block := range manual.FindBlocks(page, "yaml") {
+			match := documentedFilePattern.FindStringSubmatch(block)
+			if match == nil {
+				continue
+			}
 			name, header, text := "fleet", fleetHeader, match[2]
 			if match[1] == config.DefaultPath {
 				name, header = "agent", agentHeader

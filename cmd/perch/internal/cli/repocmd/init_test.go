@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // What the agent's configuration says of a node decides which overlays are for it. So perch init has to know that, too, without being told.
@@ -21,7 +23,7 @@ func TestInitKnowsTheLabelsOfTheAgent(t *testing.T) {
 		return path
 	}
 	fleet, manifests := filepath.Join(dir, "fleet"), filepath.Join(dir, "manifests")
-	configuration := write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nnode: {labels: {role: control-plane}}\n")
+	configuration := write("perch.yaml", agenttest.Header+"node: {labels: {role: control-plane}}\n")
 	write("manifests/etcd.yaml", etcdPod)
 	run := func(i initOptions) InitResult {
 		t.Helper()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -33,9 +34,7 @@ func newCopiedNode(t *testing.T, settings string) *joinFixture {
 	f.Edit("pods/kube-scheduler.yaml", "--leader-elect=true", "--paused")
 	commit()
 	url, _ := f.Serve("127.0.0.1")
-	f.options.configPath = writeJoinFile(t, dir+"/perch.yaml", fmt.Sprintf(`apiVersion: perch/v1alpha1
-kind: AgentConfiguration
-source: {url: %[1]q, verify: {mode: required, allowedSigners: %[2]s/signers}}
+	f.options.configPath = writeJoinFile(t, dir+"/perch.yaml", fmt.Sprintf(agenttest.Header+`source: {url: %[1]q, verify: {mode: required, allowedSigners: %[2]s/signers}}
 state: {dir: %[2]s/state, volumes: %[3]q}
 secrets: {identities: [%[4]q]}
 %[5]s

@@ -2,7 +2,6 @@ package assembly
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	notices "github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/health"
@@ -37,12 +37,7 @@ func fleetWithPod(t *testing.T) (string, func(image string)) {
 func TestTheFixOfAFailingRevisionIsReportedLast(t *testing.T) {
 	repository, push := fleetWithPod(t)
 	dir := t.TempDir()
-	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n",
-		repository, dir, filepath.Join(dir, "state"))
-	file := filepath.Join(t.TempDir(), "perch.yaml")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := agenttest.WriteConfig(t, t.TempDir(), "source: {url: "+repository+"}", "kubelet: {staticPodPath: "+dir+"}")
 	c, err := config.Load(file)
 	if err != nil {
 		t.Fatal(err)
@@ -94,9 +89,7 @@ func TestAssemble_ReadOnly(t *testing.T) {
 	repository, push := fleetWithPod(t)
 	push("a:1")
 	stateDir := filepath.Join(t.TempDir(), "state")
-	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n",
-		repository, t.TempDir(), stateDir)
-	c, err := config.Parse(filepath.Join(t.TempDir(), "perch.yaml"), []byte(text))
+	c, err := config.Load(agenttest.WriteConfig(t, t.TempDir(), "source: {url: "+repository+"}", "state: {dir: "+stateDir+"}"))
 	if err != nil {
 		t.Fatal(err)
 	}

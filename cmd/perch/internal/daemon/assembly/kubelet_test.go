@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
 func TestNode_RehearsalVolumesInheritSELinuxLabel(t *testing.T) {
-	const text = "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: /fleet}\nnode: {name: cp-1}\nkubelet: {staticPodPath: /manifests}\nhealth: {mode: none}\n"
+	const text = agenttest.Header + "source: {url: /fleet}\nnode: {name: cp-1}\nkubelet: {staticPodPath: /manifests}\nhealth: {mode: none}\n"
 	c, err := config.Parse(filepath.Join(t.TempDir(), "perch.yaml"), []byte(text))
 	if err != nil {
 		t.Fatal(err)

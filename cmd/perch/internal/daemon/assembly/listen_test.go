@@ -15,6 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
 
 // After a boot the agent may start before its address is there, or the file of the secret.
@@ -29,12 +30,7 @@ func TestAWebhookThatCannotBeOpenedYetIsOpenedLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	secret := filepath.Join(dir, "secret")
-	file := filepath.Join(dir, "perch.yaml")
-	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q}\nhealth: {mode: none}\nstate: {dir: %q}\n"+
-		"webhook: {listen: %q, provider: plain, secretFile: %q}\n", repository, t.TempDir(), filepath.Join(dir, "state"), taken.Addr(), secret)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := agenttest.WriteConfig(t, dir, "source: {url: "+repository+"}", fmt.Sprintf("webhook: {listen: %q, provider: plain, secretFile: %q}", taken.Addr(), secret))
 	c, err := config.Load(file)
 	if err != nil {
 		t.Fatal(err)

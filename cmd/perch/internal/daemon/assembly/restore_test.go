@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/standin"
@@ -65,7 +66,7 @@ func confirmStandIns(t *testing.T, stateDir string, programs ...string) {
 func newRestoringConfig(t *testing.T) config.AgentConfiguration {
 	t.Helper()
 	repository, _ := fleetWithPod(t)
-	text := fmt.Sprintf("apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q, healthz: \"http://127.0.0.1:1/healthz\"}\nstate: {dir: %q, volumes: %q}\n",
+	text := fmt.Sprintf(agenttest.Header+"source: {url: %q}\nnode: {name: cp-1}\nkubelet: {staticPodPath: %q, healthz: \"http://127.0.0.1:1/healthz\"}\nstate: {dir: %q, volumes: %q}\n",
 		repository, t.TempDir(), t.TempDir(), t.TempDir())
 	c, err := config.Parse(filepath.Join(t.TempDir(), "perch.yaml"), []byte(text))
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/sirupsen/logrus/hooks/test"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
@@ -15,7 +16,7 @@ func TestSettingsOfARestartedKubeletAreReadAgain(t *testing.T) {
 	address, end := testutil.StartKubelet(t, "sh", "", "127.0.0.1:0", "--hostname-override=before")
 	file := filepath.Join(t.TempDir(), "perch.yaml")
 	write := func(source string) {
-		text := "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\nsource: {url: " + source + "}\nkubelet: {healthz: \"http://" + address + "/healthz\", staticPodPath: /s}\n"
+		text := agenttest.Header + "source: {url: " + source + "}\nkubelet: {healthz: \"http://" + address + "/healthz\", staticPodPath: /s}\n"
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

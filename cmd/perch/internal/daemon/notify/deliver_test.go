@@ -1,17 +1,12 @@
 package notify
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -25,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 )
 
 func TestPayloads(t *testing.T) {
@@ -246,7 +242,7 @@ func TestAnAuthorityOfOnesOwn(t *testing.T) {
 	s.Publish(Memory{}, []Event{event(RolledBack, "m")})
 	eventually(t, "a notification", func() bool { return s.result(Delivered) == 1 })
 
-	other := file(t, "ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority(t)})), 0o644)
+	other := file(t, "ca.crt", certtest.NewCA("other").CertificatePEM(), 0o644)
 	for _, ca := range []string{other, file(t, "none", "nothing", 0o644), file(t, "open", "x", 0o666)} {
 		s := serve(t, t.TempDir(), Config{URL: server.URL, CAFile: ca})
 		s.Publish(Memory{}, []Event{event(RolledBack, "m")})
@@ -255,21 +251,6 @@ func TestAnAuthorityOfOnesOwn(t *testing.T) {
 	if n := len(server.got()); n != 1 {
 		t.Errorf("%d requests to a server that nobody vouches for", n-1)
 	}
-}
-
-// authority is a CA certificate that nobody here uses.
-func authority(t *testing.T) []byte {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return der
 }
 
 func TestTheEnvironmentsProxyIsUsed(t *testing.T) {

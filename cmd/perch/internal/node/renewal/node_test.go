@@ -1,13 +1,10 @@
 package renewal
 
 import (
-	"crypto/ecdsa"
 	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"os"
@@ -17,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/sync/certificates"
 )
 
@@ -34,18 +32,13 @@ type testNode struct {
 	*testing.T
 	dir     string
 	options Options
-	ca      *keyPair
-}
-
-type keyPair struct {
-	certificate *x509.Certificate
-	key         *ecdsa.PrivateKey
+	ca      *certtest.Pair
 }
 
 // request describes a credential before it is issued.
 type request struct {
 	x509.Certificate
-	issuer *keyPair
+	issuer *certtest.Pair
 	curve  elliptic.Curve
 	// chain follows the certificate.
 	chain string
@@ -72,8 +65,8 @@ func newTestNode(t *testing.T) *testNode {
 	n := &testNode{T: t, dir: t.TempDir()}
 	n.options = Options{Node: "cp-1", CertificateDir: n.path("pki"), BackupDir: filepath.Join(n.dir, "backup"), kubeconfigDir: n.path("")}
 	n.ca = n.newCA("cluster")
-	n.write("kubernetes/pki/ca.crt", n.ca.encodeCertificate())
-	n.write("kubernetes/pki/ca.key", n.encodeKey(n.ca))
+	n.write("kubernetes/pki/ca.crt", n.ca.CertificatePEM())
+	n.write("kubernetes/pki/ca.key", n.ca.KeyPEM())
 	n.write("kubeadm", kubeadmScript)
 	n.check(os.Chmod(filepath.Join(n.dir, "kubeadm"), 0o700))
 	t.Setenv("PATH", n.dir+":"+os.Getenv("PATH"))
@@ -96,40 +89,20 @@ func (n *testNode) write(name, content string) {
 	n.check(os.WriteFile(path, []byte(content), 0o600))
 }
 
-func (n *testNode) sign(r *request) *keyPair {
-	key, err := ecdsa.GenerateKey(r.curve, rand.Reader)
-	n.check(err)
-	issuer := r.issuer
-	if issuer == nil {
-		issuer = &keyPair{certificate: &r.Certificate, key: key}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, &r.Certificate, issuer.certificate, key.Public(), issuer.key)
-	n.check(err)
-	certificate, err := x509.ParseCertificate(der)
-	n.check(err)
-	return &keyPair{certificate: certificate, key: key}
+func (n *testNode) sign(r *request) *certtest.Pair {
+	return certtest.NewWithKey(r.Certificate, r.issuer, certtest.NewKey(r.curve))
 }
 
-func (n *testNode) newCA(name string) *keyPair {
+func (n *testNode) newCA(name string) *certtest.Pair {
 	r := &request{curve: elliptic.P256()}
 	r.Certificate = x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	withValidity(3650*day, 2650*day)(r)
 	return n.sign(r)
 }
 
-func (p *keyPair) encodeCertificate() string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.certificate.Raw}))
-}
-
-func (n *testNode) encodeKey(p *keyPair) string {
-	der, err := x509.MarshalECPrivateKey(p.key)
-	n.check(err)
-	return string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))
-}
-
 // issue writes a new credential below dir, and returns it.
 func (n *testNode) issue(dir, name string, options []option) *x509.Certificate {
-	r := &request{issuer: n.ca, curve: elliptic.P256(), roots: n.ca.encodeCertificate(), server: "https://api.example.com"}
+	r := &request{issuer: n.ca, curve: elliptic.P256(), roots: n.ca.CertificatePEM(), server: "https://api.example.com"}
 	r.Certificate = x509.Certificate{
 		Subject:     pkix.Name{CommonName: name, Organization: []string{"group"}},
 		DNSNames:    []string{"api.example.com"},
@@ -142,17 +115,17 @@ func (n *testNode) issue(dir, name string, options []option) *x509.Certificate {
 	}
 	pair := n.sign(r)
 	if !strings.HasSuffix(name, ".conf") {
-		n.write(dir+"/pki/"+name+".crt", pair.encodeCertificate()+r.chain)
-		n.write(dir+"/pki/"+name+".key", n.encodeKey(pair))
-		return pair.certificate
+		n.write(dir+"/pki/"+name+".crt", pair.CertificatePEM()+r.chain)
+		n.write(dir+"/pki/"+name+".key", pair.KeyPEM())
+		return pair.Certificate
 	}
 	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 	n.write(dir+"/"+name, fmt.Sprintf(`current-context: a
 contexts: [{name: a, context: {user: u, cluster: c}}]
 clusters: [{name: c, cluster: {server: %q, certificate-authority-data: %s}}]
 users: [{name: u, user: {client-certificate-data: %s, client-key-data: %s}}]
-`, r.server, encode(r.roots), encode(pair.encodeCertificate()+r.chain), encode(n.encodeKey(pair))))
-	return pair.certificate
+`, r.server, encode(r.roots), encode(pair.CertificatePEM()+r.chain), encode(pair.KeyPEM())))
+	return pair.Certificate
 }
 
 // install puts a credential on the node.

@@ -93,7 +93,7 @@ func TestRun_ComparesLifetimes(t *testing.T) {
 	})
 	startWithCA := func(n *testNode, lifetime time.Duration) option {
 		return func(r *request) {
-			r.NotBefore = n.ca.certificate.NotBefore
+			r.NotBefore = n.ca.Certificate.NotBefore
 			r.NotAfter = r.NotBefore.Add(lifetime)
 		}
 	}
@@ -127,7 +127,7 @@ func TestRun_ComparesLifetimes(t *testing.T) {
 func TestRun_KeepsTrust(t *testing.T) {
 	t.Run("a kubeconfig keeps its CAs", func(t *testing.T) {
 		n := newTestNode(t)
-		roots := n.ca.encodeCertificate() + n.newCA("company").encodeCertificate()
+		roots := n.ca.CertificatePEM() + n.newCA("company").CertificatePEM()
 		n.install("admin.conf", withFinalPeriod, func(r *request) { r.roots = roots })
 		next := n.prepare("admin.conf")
 		n.run("")
@@ -140,7 +140,7 @@ func TestRun_KeepsTrust(t *testing.T) {
 	for _, name := range []string{"apiserver", "admin.conf"} {
 		t.Run(name+" keeps its chain", func(t *testing.T) {
 			n := newTestNode(t)
-			n.install(name, withDueDate, func(r *request) { r.chain = n.ca.encodeCertificate() })
+			n.install(name, withDueDate, func(r *request) { r.chain = n.ca.CertificatePEM() })
 			next := n.prepare(name)
 			n.run("")
 			n.wantCertificate(name, next)

@@ -1,0 +1,83 @@
+package manual
+
+// neededBlocks lists the sections that tests follow, with the number of code blocks in each language that they read. Many of those
+// tests run only at night, so this package checks the list on every change.
+var neededBlocks = map[string]map[string]map[string]int{
+	"README.md": {
+		"Adopt a kubeadm cluster":   {"sh": 3},
+		"When something goes wrong": {"console": 2},
+	},
+	"docs/disaster.md": {
+		"Move etcd's data":      {"sh": 1},
+		"Quorum is lost":        {"sh": 1},
+		"Restore without perch": {"sh": 2},
+		"etcd is full":          {"sh": 1},
+	},
+	"docs/everyday-changes.md": {
+		"Add a Secret": {"sh": 1, "diff": 1},
+		"Add a flag":   {"sh": 0, "diff": 1},
+		"Add a name to the API server's certificate": {"sh": 1},
+		"Add an audit policy":                        {"sh": 0, "diff": 1},
+		"Add another Pod":                            {"sh": 0, "diff": 1},
+		"Add your own check":                         {"diff": 1},
+		"Change a flag":                              {"sh": 0, "diff": 1},
+		"Log in with OIDC":                           {"sh": 0, "diff": 1},
+		"Push a change":                              {"sh": 1},
+		"Rotate the service account key":             {"sh": 2, "diff": 2},
+	},
+	"docs/install.md": {
+		"Archive":                   {"sh": 1},
+		"Check a node":              {"sh": 1},
+		"Download a release":        {"sh": 1},
+		"First start":               {"sh": 1},
+		"Make the repository":       {"sh": 1},
+		"System extension":          {"sh": 1},
+		"Try it without any change": {"sh": 4},
+		"apt":                       {"sh": 1},
+		"dnf":                       {"sh": 1},
+	},
+	"docs/nodes.md": {
+		"A node is dead":       {"sh": 1},
+		"Add a node":           {"sh": 1},
+		"Join from a clone":    {"sh": 3, "yaml": 1},
+		"Join without kubeadm": {"sh": 3},
+		"Remove a node":        {"sh": 2},
+	},
+	"docs/operations.md": {
+		"Change a node's name or address":  {"sh": 3},
+		"Change the agent's configuration": {"sh": 1},
+		"Hold a node":                      {"sh": 1},
+		"Plain kubeadm":                    {"sh": 1, "yaml": 1},
+		"Restart a Pod":                    {"sh": 1},
+		"Retry a revision":                 {"sh": 1},
+		"Roll back":                        {"sh": 1},
+		"See where a node stands":          {"sh": 1},
+	},
+	"docs/pull-requests.md": {
+		"Check a change": {"sh": 1},
+	},
+	"docs/rollouts.md": {
+		"Set up":          {"sh": 2},
+		"Steer a rollout": {"sh": 1},
+	},
+	"docs/runbook.md": {
+		"The cluster's address does not answer": {"sh": 3},
+	},
+	"docs/secrets.md": {
+		"Rotate a node's key": {"sh": 1},
+		"Encryption at rest":  {"sh": 2},
+		"Set up":              {"yaml": 1},
+	},
+	"docs/several-clusters.md": {
+		"Add a cluster":           {"sh": 2},
+		"Change several clusters": {"diff": 1, "sh": 1},
+		"Upgrade one cluster":     {"sh": 1},
+	},
+	"docs/special-cases.md": {
+		"Sample values": {"sh": 1},
+	},
+	"docs/upgrade.md": {
+		"Upgrade by hand": {"sh": 7},
+		"kube-vip":        {"yaml": 1},
+	},
+}
