@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -22,6 +23,9 @@ const (
 	// A node at a barrier checks the others less often the longer it has waited, within these bounds.
 	minBarrierInterval = 5 * time.Second
 	maxBarrierInterval = 30 * time.Second
+	// eagerBarrierTimeout is how long an etcd node keeps to the lower bound. Such nodes are few, and go in a fixed order, so
+	// all of them wait for the one that has been at the barrier the longest.
+	eagerBarrierTimeout = 10 * time.Minute
 	// openBarrierTTL is how long an open barrier is not checked again while the node waits for a rollout slot.
 	openBarrierTTL = time.Minute
 	// barrierWarningTTL is how long a node warns after it has passed a barrier out of order.
@@ -116,6 +120,9 @@ func (g *barrierGate) checkStep(ctx context.Context, req *request, commit PollRe
 		}
 		if holder != nil {
 			interval := min(max(time.Since(g.last.firstCheckedAt)/4, minBarrierInterval), maxBarrierInterval)
+			if time.Since(g.last.firstCheckedAt) < eagerBarrierTimeout && slices.ContainsFunc(commit.Revision.Manifests, manifestset.RunsEtcd) {
+				interval = minBarrierInterval
+			}
 			reason := barrier.DescribeWait(commit.Revision.Commit, *holder)
 			return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckBarrier, Reason: reason, RetryAt: time.Now().Add(interval)}}
 		}
