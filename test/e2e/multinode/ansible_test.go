@@ -63,7 +63,7 @@ func (w *world) newAnsible(ctx context.Context) *ansible {
 		"ansible_become":                       false,
 		"maintenance_kubeconfig":               w.Kubeconfig,
 		"maintenance_timeout_seconds":          600,
-		"maintenance_ignored_preflight_errors": []string{"all"},
+		"maintenance_ignored_preflight_errors": []string{"SystemVerification", "ImagePull", "CoreDNSUnsupportedPlugins", "CoreDNSMigration"},
 		"maintenance_install_tasks":            filepath.Join(a.dir, "install.yaml"),
 		"maintenance_reboot_tasks":             filepath.Join(a.dir, "restart.yaml"),
 		"maintenance_restart_kubelet_tasks":    filepath.Join(a.dir, "restart.yaml"),

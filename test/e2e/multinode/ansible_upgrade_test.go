@@ -90,7 +90,7 @@ func TestPlaybook_UpgradesWithoutPerch(t *testing.T) {
 	})
 }
 
-// gracefulKubeadmSettings gives kubeadm the flags of the graceful component. The nodes have no network for the add-ons.
+// gracefulKubeadmSettings gives kubeadm the flags of the graceful component. The nodes have no images for new add-ons.
 const gracefulKubeadmSettings = `kind: ClusterConfiguration
 proxy: {disabled: true}
 dns: {disabled: true}
@@ -124,6 +124,7 @@ func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
 func startKubeadmClusterWith(ctx context.Context, t *testing.T, options cluster.Options) *world {
 	t.Helper()
 	options.Kubeadm = true
+	options.HasPodNetwork = true // Otherwise kubeadm waits a minute for the Job of each preflight check.
 	options.Kubelet = node.OldKubelet
 	w := &world{t: t, Cluster: cluster.Start(t, options)}
 	if options.InUse {

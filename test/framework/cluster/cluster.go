@@ -43,6 +43,8 @@ type Options struct {
 	// InUse makes a virtual address the endpoint, and gives the nodes a Pod network. Manifests then include the example's
 	// keepalived and haproxy, which replace Balancer. StartWorkloads adds the rest of a cluster that is in use.
 	InUse bool
+	// HasPodNetwork gives each node a network for its own Pods, even without InUse.
+	HasPodNetwork bool
 }
 
 // Cluster is three nodes, wired together. Their manifest folders are empty until Boot, or until an agent fills them.
@@ -154,7 +156,7 @@ func (c *Cluster) address(i int) string { return c.Switch.Address(11 + i) }
 
 func (c *Cluster) join(ctx context.Context, i int, m node.Membership) error {
 	m.IP = c.address(i)
-	if c.options.InUse {
+	if c.options.InUse || c.options.HasPodNetwork {
 		m.PodSubnet = podSubnet(i)
 	}
 	n, err := node.New(ctx, node.Options{Name: Names[i], Member: &m, Kubelet: c.options.Kubelet, Images: c.options.Images, Kubeadm: c.options.Kubeadm})

@@ -44,6 +44,7 @@ func (n *Node) addonImages() []Image {
 		},
 		{Name: KubeProxyImage, Root: p.addon("kube-proxy"), Entrypoint: []string{"kube-proxy"}},
 		{Name: CoreDNSImage, Root: p.addon("coredns"), Entrypoint: []string{"coredns"}},
+		{Name: "registry.k8s.io/pause:3.10.2", Program: p.helper("pause"), As: "pause"}, // kubeadm 1.37 runs it in a Job before an upgrade.
 		{Name: WorkloadImage, Program: p.helper("workload"), As: "workload"},
 	}
 }

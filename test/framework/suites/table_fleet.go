@@ -64,13 +64,13 @@ func fleetShards() []Shard {
 			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringMinorUpgrade", "adopt")},
 		},
 		Shard{
-			Name: "fleet-playbook", setup: []string{buildComponents + " kubernetes-1.36"},
+			Name: "fleet-playbook", setup: []string{buildComponents + " kubernetes-1.36", buildComponents + " addons"},
 			tests: []string{"TestPlaybook_UpgradesWithPerch", "TestPlaybook_UpgradesWithoutEmulation"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithPerch", "it_stops_before_kubeadm_installs_kube-proxy")},
 		},
 		Shard{
-			Name: "fleet-playbook-plain", setup: []string{buildComponents + " kubernetes-1.36"}, tests: []string{"TestPlaybook_UpgradesWithoutPerch"},
+			Name: "fleet-playbook-plain", setup: []string{buildComponents + " kubernetes-1.36", buildComponents + " addons"}, tests: []string{"TestPlaybook_UpgradesWithoutPerch"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithoutPerch", "prepare")},
 		},
