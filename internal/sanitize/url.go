@@ -9,7 +9,8 @@ import (
 const Mask = "xxxxx"
 
 var (
-	schemePattern = regexp.MustCompile(`^\s*[A-Za-z][A-Za-z0-9+.-]*://`)
+	schemePattern      = regexp.MustCompile(`^\s*[A-Za-z][A-Za-z0-9+.-]*://`)
+	hostAndPathPattern = regexp.MustCompile(`^[\w.-]+(:\d+)?/[^@]*$`)
 	// digestPattern matches the at sign of an image's digest, which does not end a user name.
 	digestPattern = regexp.MustCompile(`@sha(256|512):[^@]*$`)
 )
@@ -23,7 +24,10 @@ func URL(raw, mask string) string {
 	at := strings.LastIndex(digestPattern.ReplaceAllString(rest, ""), "@")
 	query := strings.IndexAny(rest, "?#")
 	if query >= 0 && query < at { // Either the password contains a question mark, or the query an at sign.
-		return Mask
+		if !hostAndPathPattern.MatchString(rest[:query]) {
+			return Mask
+		}
+		at = -1
 	}
 	var maskedUser, maskedQuery string
 	if query >= 0 {

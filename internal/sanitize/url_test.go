@@ -10,6 +10,7 @@ func TestURL_HidesEverySecret(t *testing.T) {
 		{"HTTPS://user:se/c@ret@example.com", "HTTPS://xxxxx@example.com", "HTTPS://example.com"},
 		{"user:sec://ret@example.com:a.git", "xxxxx@example.com:a.git", "example.com:a.git"},
 		{"https://user:sec?ret@example.com", "xxxxx", "xxxxx"},
+		{"https://example.com/a?user=a@b", "https://example.com/a?xxxxx", "https://example.com/a"},
 		{"docker://user:secret@example.com/a@sha256:12", "docker://xxxxx@example.com/a@sha256:12", "docker://example.com/a@sha256:12"},
 	} {
 		if masked, omitted := URL(test.raw, Mask), URL(test.raw, ""); masked != test.masked || omitted != test.omitted {
