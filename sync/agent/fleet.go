@@ -76,7 +76,7 @@ func (f *fleetLink) checkBlocked(ctx context.Context, desired state.Revision) er
 
 // report publishes the node's status to the fleet, and releases its slot if the change has finished.
 func (f *fleetLink) report(ctx context.Context) {
-	if !f.isEnabled() || ctx.Err() != nil { // The status takes requests to assemble.
+	if !f.isEnabled() || ctx.Err() != nil {
 		return
 	}
 	f.nextReport = time.Time{}

@@ -123,9 +123,9 @@ func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool)
 	return nil
 }
 
-// replacePods replaces the contents of the cache, which counts as an interruption of any previous stream. A Pod whose
+// replacePods replaces the contents of the cache, which counts as an interruption of any previous stream. A ready Pod whose
 // status the kubelet has lost keeps its previous status, because switching to perch's own probes would restart the
-// soak.
+// soak. Any other Pod needs those probes, or it would stay unready until the kubelet syncs it again.
 func (w *PodWatch) replacePods(pods []*corev1.Pod) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
@@ -140,7 +140,7 @@ func (w *PodWatch) replacePods(pods []*corev1.Pod) {
 	w.err = nil
 	w.polledAt = time.Now()
 	for _, pod := range pods {
-		if old := previous[pod.UID]; old != nil && IsStatusMissing(pod) {
+		if old := previous[pod.UID]; old != nil && isReady(old) && IsStatusMissing(pod) {
 			pod.Status = old.Status
 		}
 		w.pods[pod.UID] = pod

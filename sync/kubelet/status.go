@@ -1,6 +1,10 @@
 package kubelet
 
-import corev1 "k8s.io/api/core/v1"
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+)
 
 // IsStatusMissing reports whether the kubelet has a Pod but no status for its containers. This is normal for a new Pod
 // that has no sandbox yet.
@@ -11,4 +15,8 @@ import corev1 "k8s.io/api/core/v1"
 func IsStatusMissing(pod *corev1.Pod) bool {
 	hasContainerStatuses := len(pod.Status.InitContainerStatuses) > 0 || len(pod.Status.ContainerStatuses) > 0
 	return pod.Status.Phase == corev1.PodPending && !hasContainerStatuses
+}
+
+func isReady(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue })
 }

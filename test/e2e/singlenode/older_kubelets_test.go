@@ -36,6 +36,7 @@ func TestReplacement_Downtime(t *testing.T) {
 
 func (s kubeadmStack) measureReplacements(r *rig) {
 	ttl := func(round int) string { return fmt.Sprintf("--event-ttl=%dh", round+1) }
+	r.configure("deadline: 3m, soak: 3s, rehearse: false") // A rehearsal causes no downtime, but would slow down the other node.
 	r.start()
 	r.changes(s.apiServer, "Shorten API server restarts", func() {
 		r.addFlag(apiserverFile, "kube-apiserver", "--shutdown-watch-termination-grace-period=2s")
