@@ -216,6 +216,9 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		h.Node = &hold
 	}, fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until you run `perch release`", target.Short(), target.ShortCommit()))
 	result.Target = &target
+	if commits := stored.Facts.Revision(target.Digest).Commits; len(commits) > 0 && commits[len(commits)-1] != target.Commit {
+		result.Message += fmt.Sprintf("; the later commit %.12s has the same Pods", commits[len(commits)-1])
+	}
 	if regression := n.findRegression(stored); regression != nil && regression.Digest != target.Digest {
 		result.Message += fmt.Sprintf("; commit %s is suspect, so the rollback blocks it until you push a fix or run `perch retry`", stored.Confirmed.ShortCommit())
 	}

@@ -181,10 +181,8 @@ func (v statusView) suggestNextStep() string {
 	}
 	if v.isWaitingFor(lifecycle.CheckPodHold) {
 		// Suggest releasing only the Pod that blocks the revision. Other operators may rely on the remaining holds.
-		for pod := range v.HeldPods {
-			if pod == v.Wait.HeldPod || (v.Wait.HeldPod == "" && len(v.HeldPods) == 1) { // Released agents record no Pod.
-				return "perch release --pod " + pod
-			}
+		if _, isHeld := v.HeldPods[v.Wait.HeldPod]; isHeld {
+			return "perch release --pod " + v.Wait.HeldPod
 		}
 	}
 	switch {

@@ -136,7 +136,7 @@ var statuses = map[string]status.Node{
 	"held-pod": standing(func(s *status.Node) {
 		s.HeldPods = map[string]state.Hold{"kube-system/etcd": {Reason: "backup runs", Since: golden.TimeAgo(20 * time.Minute)}}
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb waits as a whole, since it changes Pod kube-system/etcd, which is held since 2026-03-01T02:40:00Z: backup runs; `perch release --pod kube-system/etcd` lets it go on")
-		s.LastSync.Wait = &state.Wait{Check: "podHold", Reason: s.LastSync.Error}
+		s.LastSync.Wait = &state.Wait{Check: "podHold", Reason: s.LastSync.Error, HeldPod: "kube-system/etcd"}
 	}),
 	"window": standing(func(s *status.Node) {
 		s.LastSync = polled("Held", golden.NewRevision, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits for a maintenance window, which opens at 2026-03-07 02:00 CET")
