@@ -13,10 +13,10 @@ GO_DIRS := cmd sync render gitsrc nodeselect internal examples packaging test
 export CGO_ENABLED := 0
 flags := -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
-export PERCH := $(CURDIR)/bin/perch
+export PERCH ?= $(CURDIR)/bin/perch
 
 .DEFAULT_GOAL := help
-.PHONY: help release repositories release-check suites shard-names vulncheck build test test-product test-program test-parity simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
+.PHONY: help release repositories release-check suites shard-names vulncheck build test test-product test-program test-servers test-long simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -27,17 +27,38 @@ build: ## Build the static binary bin/perch
 needs-%: # Check the prerequisites before compiling anything.
 	@test/needs.sh $*
 
+# `make test` leaves these packages to the shards unit-*, which every change has to pass too. The first need sshd, Prometheus or gh.
+server_tests := gitsrc gitsrc/access gitsrc/remote examples test/framework/gitrig test/integration/attack test/integration/monitoring
+long_tests := cmd/perch/internal/simulator cmd/perch/internal/repo/scaffold
+other_tests = $$($(GO) list ./... | grep -vxF $(foreach dir,$(server_tests) $(long_tests),-e github.com/perch-gitops/perch/$(dir)))
+
 AT_ONCE ?= 2
-test: needs-test build ## Run the tests that need no kubelet (installs prerequisites as root on Debian; use AT_ONCE=1 on a busy machine)
-	@$(MAKE) --no-print-directory -j $(AT_ONCE) test-product test-program test-parity
+# The product's tests mostly wait, so many run in parallel. A larger heap saves a third of the time spent on YAML.
+test_product = GOGC=400 $(GO) test -p $$(($(AT_ONCE) * $$(getconf _NPROCESSORS_ONLN))) -parallel 16 -timeout 40m -run '$(value RUN)'
+# The test cache does not track the binary that is built from the main module.
+test_program = cd test && $(GO) test -count=1 -timeout 40m -short -run '$(value RUN)'
 
-test-product: # These tests mostly wait, so run many in parallel. A larger heap saves a third of the time spent on YAML.
-	GOGC=400 $(GO) test -p $$(($(AT_ONCE) * $$(getconf _NPROCESSORS_ONLN))) -parallel 16 -timeout 40m ./...
+test: $(if $(PKG),,needs-test build) ## Run the short tests that need no server, or only those in one directory: PKG=./sync/guard RUN=TestName
+ifdef PKG # Without PERCH, a test that needs the program builds it.
+	$(if $(filter file,$(origin PERCH)),PERCH=) $(GO) test -C $(PKG) -count=1 -run '$(value RUN)' .
+else
+	@$(MAKE) --no-print-directory -j $(AT_ONCE) test-product test-program
+	@echo 'Not run: $(server_tests) $(long_tests) test/conformance/parity'
+	@echo "To run those, use PKG, or: make release-check SHARDS='unit-*'"
+endif
 
-test-program: # Disable the test cache, which does not track the binary built from the main module.
-	cd test && $(GO) test -count=1 -timeout 40m -short ./...
+test-product:
+	@$(test_product) $(other_tests)
 
-test-parity: # Compare podcheck with the kubelet's file source.
+test-program:
+	@$(test_program) $(other_tests)
+
+test-servers: needs-servers
+	$(test_product) $(addprefix ./,$(filter-out test/%,$(server_tests)))
+	$(test_program) $(patsubst test/%,./%,$(filter test/%,$(server_tests)))
+
+test-long: # The second command compares podcheck with the kubelet's file source.
+	$(test_product) $(addprefix ./,$(long_tests))
 	cd test/conformance/parity && $(GO) test -count=1 .
 
 # These targets run shards from test/framework/suites/table.go. CONTRIBUTING.md describes the variables.

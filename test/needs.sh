@@ -1,23 +1,24 @@
 #!/usr/bin/env bash
 # Makes sure that a machine has what a part of the tests needs, before anything is compiled. As root on Debian it installs what is missing, and says so.
-# Usage: needs.sh demo|test|e2e|package|ci|lint|release|repositories|podman|vm   Each part up to ci includes the ones before it.
+# Usage: needs.sh demo|test|servers|e2e|package|ci|lint|release|repositories|podman|vm   Each part up to ci includes the ones before it.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin # where sshd is, whoever asks
 
 # command=package, or path=package for a library: for each part what it needs besides Go
 declare -A needs=(
   [demo]='git make=make'
-  [test]='sshd=openssh-server ssh=openssh-client gpg=gnupg curl gh openssl prometheus promtool=prometheus prometheus-node-exporter man=man-db'
+  [test]='ssh-keygen=openssh-client gpg=gnupg curl openssl'
+  [servers]='sshd=openssh-server gh prometheus promtool=prometheus prometheus-node-exporter'
   [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age zstd strace'
   [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools apt-ftparchive=apt-utils createrepo_c=createrepo-c dnf ansible-playbook=ansible-core /usr/lib/python3/dist-packages/apt=python3-apt'
-  [ci]='gcc lintian rpmlint cpio shellcheck ansible-lint'
+  [ci]='man=man-db gcc lintian rpmlint cpio shellcheck ansible-lint'
   [podman]='podman runc'
   [vm]='debootstrap qemu-system-x86_64=qemu-system-x86 qemu-img=qemu-utils mke2fs=e2fsprogs ssh-keygen=openssh-client'
   [lint]='git shellcheck ansible-lint'
   [release]='git dpkg-deb=dpkg mksquashfs=squashfs-tools'
   [repositories]='gpg=gnupg dpkg-deb=dpkg apt-ftparchive=apt-utils rpmsign=rpm createrepo_c=createrepo-c'
 )
-parts=(demo test e2e package ci)
+parts=(demo test servers e2e package ci)
 
 if [ $# != 1 ] || [ -z "${needs[$1]:-}" ]; then
   echo "usage: needs.sh ${parts[*]} lint release repositories podman vm" >&2
@@ -44,4 +45,18 @@ if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
 fi
 echo "==> installing what is missing on this machine: ${missing[*]}" >&2
 export DEBIAN_FRONTEND=noninteractive
-$install -q -y >/dev/null 2>&1 || { apt-get update -q >&2 && $install -q -y >&2; }
+
+# Debian starts the service of a new package unless policy-rc.d forbids that (invoke-rc.d(8)), and enables it unless a preset does
+# (systemd.preset(5)). Two runs must not remove each other's files.
+exec 9<"$0" && flock 9
+policy=/usr/sbin/policy-rc.d preset=/run/systemd/system-preset/00-perch-tests.preset
+restore() {
+  rm -f "$policy" "$preset"
+  [ ! -e "$policy.perch" ] || mv "$policy.perch" "$policy"
+}
+[ ! -e "$policy" ] || [ -e "$policy.perch" ] || mv "$policy" "$policy.perch"
+trap restore EXIT
+printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod +x "$policy"
+mkdir -p "${preset%/*}" && echo 'disable *' >"$preset"
+install+=' -q -y -o DPkg::Lock::Timeout=600'
+$install >/dev/null 2>&1 || { apt-get update -q >&2 && $install >&2; }

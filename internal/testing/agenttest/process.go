@@ -35,8 +35,14 @@ func Command(config string) *exec.Cmd { return &exec.Cmd{Path: Perch(), Args: Ar
 
 // Run starts an agent whose environment has only PATH, HOME and the given variables. It appends its log to config.log.
 func Run(t testing.TB, config string, env ...string) *Process {
+	return RunProgram(t, Perch(), config, env...)
+}
+
+// RunProgram is like Run for another build of perch.
+func RunProgram(t testing.TB, program, config string, env ...string) *Process {
 	t.Helper()
 	command := Command(config)
+	command.Path = program
 	command.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + filepath.Dir(config)}, env...)
 	return start(t, command, config+".log")
 }

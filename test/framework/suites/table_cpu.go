@@ -5,6 +5,18 @@ import (
 	"slices"
 )
 
+// unitShards run the tests that `make test` omits because they need a server or take long. They are the same at every size.
+func unitShards() []Shard {
+	target := func(name string) Shard {
+		all := variant{args: "make test-" + name + " AT_ONCE=1"}
+		return Shard{Name: "unit-" + name, kind: script, full: all, smoke: all, quick: &all}
+	}
+	return []Shard{target("servers"), target("long"), {
+		Name: "unit-setup-ssh", module: "test", packages: []string{"integration/scripts"}, tag: "e2e",
+		tests: []string{"TestSetup_FailsIfTheServiceLacksTheShellsAccess"}, quick: &variant{},
+	}}
+}
+
 // cpuShards need no server.
 func cpuShards() []Shard {
 	const (
@@ -67,7 +79,7 @@ func cpuShards() []Shard {
 				smoke: variant{tests: []string{"TestFilesOfTheRealSopsAreReadToTheByte"}},
 			},
 			{
-				// `make test` runs this package with -short, which omits the attacks that exhaust a limit on time or size.
+				// The shard unit-servers runs this package with -short, which omits the attacks that exhaust a limit on time or size.
 				Name: "attack", module: "test", packages: []string{"integration/attack"},
 				smoke: variant{tests: subtests("TestNoAttackChangesTheNode", "rewrites")},
 				quick: &variant{tests: subtests("TestNoAttackChangesTheNode", "packs", "slow_packs", "sizes", "yaml", "renders")},
@@ -93,7 +105,7 @@ func cpuShards() []Shard {
 }
 
 // simulatorShards explore new seeds at full size: each day has a million, which begin with its date. At quick size they play
-// fixed seeds that follow those of `make test`, and every seed that has failed before.
+// fixed seeds that follow those of unit-long, and every seed that has failed before.
 func simulatorShards() []Shard {
 	const (
 		count, seeds = 8, 100_000 / 8

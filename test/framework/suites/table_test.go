@@ -75,7 +75,7 @@ func TestTable_CoversEveryTest(t *testing.T) {
 	checked := 0
 	for _, test := range tests {
 		if !strings.HasPrefix(test.name, "Fuzz") && test.isBuiltWith(t, "") {
-			continue // `make test` runs it.
+			continue // `make test` runs it, or one of the shards unit-*.
 		}
 		checked++
 		isCovered := slices.ContainsFunc(Table(), func(shard Shard) bool {

@@ -24,9 +24,10 @@ import (
 
 // agent is a running `perch run` on a node without a kubelet.
 type agent struct {
-	t   testing.TB
-	dir string
-	env []string
+	t     testing.TB
+	dir   string
+	env   []string
+	owner testing.TB // The agent runs for as long as this test, even if a subtest restarts it.
 	*agenttest.Process
 	asking http.Client // over the agent's socket
 }
@@ -34,7 +35,7 @@ type agent struct {
 // start starts an agent with this source in its configuration, in YAML's flow style.
 func start(t testing.TB, source string, env ...string) *agent {
 	t.Helper()
-	a := &agent{t: t, dir: shortDir(t), env: env}
+	a := &agent{t: t, owner: t, dir: shortDir(t), env: env}
 	a.configure(source)
 	a.asking.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", a.socket())
@@ -46,7 +47,7 @@ func start(t testing.TB, source string, env ...string) *agent {
 // begin starts the process.
 func (a *agent) begin() {
 	a.t.Helper()
-	a.Process = agenttest.Run(a.t, a.config(), a.env...)
+	a.Process = agenttest.Run(a.owner, a.config(), a.env...)
 	// Should an attack get through, it is the agent that ends, and not this machine.
 	if err := unix.Prlimit(a.Pid, unix.RLIMIT_AS, &unix.Rlimit{Cur: 4 << 30, Max: 4 << 30}, nil); err != nil {
 		a.t.Fatal(err)

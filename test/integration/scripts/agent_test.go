@@ -82,7 +82,7 @@ type process struct{ *agenttest.Process }
 
 // run starts an agent, which is ended with the test.
 func (s *site) run(config string, env ...string) *process {
-	return &process{agenttest.Run(s.t, filepath.Join(s.work, config), env...)}
+	return &process{agenttest.RunProgram(s.t, filepath.Join(s.bin, "perch"), filepath.Join(s.work, config), env...)}
 }
 
 func (p *process) signal(signal os.Signal) { _ = p.Signal(signal) } // It may have exited.

@@ -126,17 +126,16 @@ func (n *setupNode) wantNoManifests() {
 func TestSetup_Scenarios(t *testing.T) {
 	bin := buildSetupTools(t)
 	for name, scenario := range map[string]func(*setupNode){
-		"adopts a node and is idempotent":               adoptsIdempotently,
-		"does not start an agent that would add a Pod":  waitsForStart,
-		"never bootstraps etcd without its flag":        forbidsBootstrap,
-		"protects a replaced node if Git is down":       protectsWithoutGit,
-		"starts nothing before the node has joined":     waitsForJoin,
-		"keeps the settings of a running agent":         keepsWorkingSettings,
-		"detects the settings of a control plane node":  detectsControlPlane,
-		"authenticates to Git":                          authenticates,
-		"rejects invalid input":                         rejectsInput,
-		"leaves the service of another configuration":   leavesOtherService,
-		"fails if the service lacks the shell's access": reportsFirstSync,
+		"adopts a node and is idempotent":              adoptsIdempotently,
+		"does not start an agent that would add a Pod": waitsForStart,
+		"never bootstraps etcd without its flag":       forbidsBootstrap,
+		"protects a replaced node if Git is down":      protectsWithoutGit,
+		"starts nothing before the node has joined":    waitsForJoin,
+		"keeps the settings of a running agent":        keepsWorkingSettings,
+		"detects the settings of a control plane node": detectsControlPlane,
+		"authenticates to Git":                         authenticates,
+		"rejects invalid input":                        rejectsInput,
+		"leaves the service of another configuration":  leavesOtherService,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -302,16 +301,6 @@ func leavesOtherService(n *setupNode) {
 	n.perch("setup --url "+n.url, 6)
 	n.perch("setup --start", 0, "perch run --config "+n.work+"/perch.yaml")
 	n.wantUnit("inactive", "enabled")
-}
-
-func reportsFirstSync(n *setupNode) {
-	server := gittest.StartSSHD(n.t, 2)
-	keys := server.WriteClientFiles(n.t)
-	n.installPod()
-	// Only this shell has the SSH agent.
-	says(n.t, n.sh(fmt.Sprintf(`ssh-agent bash -c 'ssh-add -q %[1]s/key; perch setup --config $PWD/perch.yaml --url %[2]s --known-hosts-file %[1]s/known_hosts || echo "exit code $?"'`,
-		keys, server.URL(n.url))), "PASS  git", "does not inherit this shell's environment", "exit code 1")
-	n.perch("setup --ssh-key-file "+keys+"/key", 0, "No Pod was restarted.")
 }
 
 func TestSetup_RunsAsInstallDocumentsIt(t *testing.T) {
