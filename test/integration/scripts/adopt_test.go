@@ -39,6 +39,8 @@ func TestREADME_AdoptsRecordedManifests(t *testing.T) {
 	if out := run("fleet", pushChange+"perch validate .\n"); strings.Contains(out, "is down") {
 		t.Errorf("with the flag perch validate printed\n%s", out)
 	}
+	_, table, _ := strings.Cut(manual.Section(t, "README.md", "Adopt a kubeadm cluster"), "\n| Pod |")
+	says(t, run("fleet", "perch diff HEAD~ HEAD . -o markdown || test $? = 6\n"), "| Pod |"+strings.TrimRight(table, "\n")+"\n")
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
 		if out := run(node, "perch plan || test $? = 6\n"); !strings.Contains(out, "\nDowntime: "+down+".\n") || !strings.Contains(out, "Pods to restart: 1, to start: 0, to stop: 0") {
 			t.Errorf("on %s perch plan printed\n%s", node, out)
