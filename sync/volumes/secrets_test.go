@@ -2,6 +2,7 @@ package volumes_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,7 +86,7 @@ func TestAFolderIsCheckedWithoutTheKey(t *testing.T) {
 	if found, _, err := d.Differences(f); len(found) > 0 || err != nil {
 		t.Errorf("without the key it differs from itself: %q, %v", found, err)
 	}
-	if err := os.WriteFile(file, []byte(strings.ToUpper(want)), 0o400); err != nil {
+	if err := errors.Join(os.Remove(file), os.WriteFile(file, []byte(strings.ToUpper(want)), 0o400)); err != nil {
 		t.Fatal(err)
 	}
 	if found, _, err := d.Differences(f); strings.Join(found, "") != `"config.yaml" has different content` || err != nil {

@@ -8,12 +8,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-
-	"github.com/perch-gitops/perch/internal/testing/agenttest"
 )
-
-// perch is the program under test, built once.
-var perch = agenttest.Perch()
 
 const examples = "../../../examples/monitoring"
 
