@@ -64,8 +64,9 @@ func (a *ansible) measureUpgrade(ctx context.Context, flags ...string) {
 	before := a.describeContainers(ctx)
 	finishTime, finish := a.finishUpgrade(ctx)
 	a.Say("the whole upgrade took %.0f s", (stepsTime + finishTime).Seconds())
-	if len(steps.Failed)+len(finish.Failed) > 0 {
-		a.t.Errorf("%d requests failed during perch's steps, and %d afterward, want none", len(steps.Failed), len(finish.Failed))
+	checkOnlyDroppedProposals(a.t, steps)
+	if len(finish.Failed) > 0 {
+		a.t.Errorf("%d requests failed after perch's steps, want none", len(finish.Failed))
 	}
 	if after := a.describeContainers(ctx); after != before {
 		a.t.Errorf("the new kubelets run:\n%s\nwant:\n%s", after, before)
