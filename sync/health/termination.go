@@ -105,7 +105,7 @@ func (n *Node) replaceAndAwaitSandbox(ctx context.Context, watch *kubelet.PodWat
 			stoppedAt = time.Now()
 		}
 	}
-	return false, nil
+	return false, nil //nolint:nilerr // The write has succeeded, and only its effect is unobserved.
 }
 
 // listSandboxesIfTerminable returns all sandboxes with a Pod's name, or nil unless the Pod's own is the only ready one and the

@@ -135,8 +135,8 @@ func TestWithoutAGoodCertificateNothingListens(t *testing.T) {
 		{"another key", func(_, path string) { write(t, path, other, 0o600) }, "keyFile"},     //nolint:errcheck // the same
 		{"rubbish", func(crt, _ string) { write(t, crt, []byte("x"), 0o644) }, "tls.crt"},     //nolint:errcheck // the same
 		{"a folder", func(_, key string) { os.Remove(key); os.Mkdir(key, 0o700) }, "keyFile"}, //nolint:errcheck // the same
-		{"a pipe", func(_, key string) { os.Remove(key); syscall.Mkfifo(key, 0o600) }, "keyFile"},
-		{"a pipe for a certificate", func(crt, _ string) { os.Remove(crt); syscall.Mkfifo(crt, 0o600) }, "regular"},
+		{"a pipe", func(_, key string) { os.Remove(key); _ = syscall.Mkfifo(key, 0o600) }, "keyFile"},
+		{"a pipe for a certificate", func(crt, _ string) { os.Remove(crt); _ = syscall.Mkfifo(crt, 0o600) }, "regular"},
 		{"too much", func(crt, _ string) { write(t, crt, make([]byte, 1<<20), 0o644) }, "exceeds"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
