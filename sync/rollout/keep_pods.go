@@ -33,12 +33,16 @@ func (r *Rollout) keepPods(ctx context.Context, installed render.Manifests) map[
 // checkKeepable excludes every Pod that an operator may be about to edit, because the kubelet ignores edits of a file with a UID.
 func (r *Rollout) checkKeepable(m render.Manifest, isHealthy bool) error {
 	confirmed := r.edits.loadConfirmed().Of(m.File)
-	_, isHeld := r.store.Holds().Pods[m.String()]
+	holds := r.store.Holds()
+	isHeldForRepair := holds.Node != nil && !holds.Node.IsMaintenance && !holds.Node.IsRollback()
+	_, isHeld := holds.Pods[m.String()]
 	switch {
 	case confirmed == nil:
 		return errors.New("perch does not manage it")
 	case confirmed.Digest != m.Digest || (m.Stamp.Digest != "" && m.Stamp.Digest != m.Digest):
 		return errors.New("its manifest was edited")
+	case isHeldForRepair: // The hold has arrived during the wait at the gate.
+		return errors.New("an operator has held the node")
 	case isHeld:
 		return errors.New("it is held")
 	case !isHealthy:

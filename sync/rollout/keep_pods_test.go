@@ -63,6 +63,9 @@ func TestKeepPods_OnlyWarnsAboutOtherPods(t *testing.T) {
 		"is held": func(m *machine) {
 			m.hold(func(h *state.Holds) { h.Pods = map[string]state.Hold{m.read("web.yaml").String(): {}} })
 		},
+		"has held the node": func(m *machine) {
+			m.hold(func(h *state.Holds) { h.Node = &state.Hold{Reason: "repair"} })
+		},
 		"mirror Pod": func(m *machine) { m.Mirrors = rollout.UnknownMirrors{} },
 		"no sandbox": func(m *machine) {
 			m.Node = updating{node{of: m}, func(render.Manifest) (string, error) { return "", errors.New("no sandbox") }}

@@ -9,7 +9,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// redactSource masks the secrets in the address of a repository. The login name of an SSH address is none.
+// redactSource masks the secrets in the address of a repository. The login name of an SSH address is not a secret.
 func redactSource(raw string) string {
 	address, err := remote.Parse(raw)
 	hasHTTPUser := address.Scheme != "ssh" && address.User != ""
