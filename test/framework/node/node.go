@@ -165,10 +165,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err := n.makeCredentials(ctx); err != nil {
 		return err
 	}
-	if err := n.StartContainerd(ctx); err != nil {
-		return err
-	}
-	if err := n.ImportImages(ctx, n.wantedImages()...); err != nil {
+	if err := n.startContainerdWithImages(ctx); err != nil {
 		return err
 	}
 	return n.StartKubelet(ctx)

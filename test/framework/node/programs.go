@@ -81,13 +81,18 @@ func buildHelpers(ctx context.Context, module string, cache programs) error {
 		return err
 	}
 	defer os.RemoveAll(fresh)
+	names := []string{"app", "pause", "workload", "keeper"}
+	for _, name := range names {
+		// Go does not link a program again if its output is up to date. A missing one is built.
+		_ = exec.CommandContext(ctx, "cp", cache.helper(name), fresh).Run() //nolint:gosec // The paths are in the tests' cache.
+	}
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", fresh+"/", "./framework/app", "./framework/pause", "./framework/workload", "./framework/node/keeper")
 	build.Dir = module
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the helpers: %w\n%s", err, out)
 	}
-	for _, name := range []string{"app", "pause", "workload", "keeper"} {
+	for _, name := range names {
 		if err := os.Rename(filepath.Join(fresh, name), cache.helper(name)); err != nil {
 			return err
 		}
