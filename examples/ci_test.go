@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // pipelines are the scripts of both examples, and the variables that their hosts set.
@@ -90,12 +90,8 @@ func pipelines(t *testing.T, perch string) map[string]pipeline {
 func serveRelease(t *testing.T, perch string) string {
 	t.Helper()
 	root := t.TempDir()
-	pack := exec.Command("bash", "-ec", `mkdir bin v0.7.0; ln -s "$0" bin/perch; cd v0.7.0
-		tar -C .. -chf - bin | gzip -1 > perch_0.7.0_linux_amd64.tar.gz; sha256sum -- *.tar.gz > SHA256SUMS`, perch)
-	pack.Dir = root
-	if out, err := pack.CombinedOutput(); err != nil {
-		t.Fatalf("pack the release: %v\n%s", err, out)
-	}
+	testutil.In(t, root).Run("bash", "-ec", `mkdir bin v0.7.0; ln -s "$0" bin/perch; cd v0.7.0
+		tar -C .. -chf - bin | gzip -1 > perch_0.7.0_linux_amd64.tar.gz; sha256sum -- *.tar.gz > SHA256SUMS`, perch).Want(0)
 	server := httptest.NewServer(http.FileServer(http.Dir(root)))
 	t.Cleanup(server.Close)
 	return server.URL
@@ -126,15 +122,13 @@ func (p pipeline) run(t *testing.T, dir string) error {
 	if err := os.WriteFile(filepath.Join(tools, "docker"), []byte(docker), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	command := exec.Command("bash", "-e", "-o", "pipefail", "-c", strings.Join(p.script, "\n"))
-	command.Dir = dir
-	command.Env = append(os.Environ(), "WORKSPACE="+dir, "CI_PROJECT_DIR="+dir, "TMPDIR="+t.TempDir(), "PATH="+tools+":"+os.Getenv("PATH"))
+	env := []string{"WORKSPACE=" + dir, "CI_PROJECT_DIR=" + dir, "TMPDIR=" + t.TempDir(), testutil.Path(tools)}
 	for key, value := range p.env {
-		command.Env = append(command.Env, key+"="+value)
+		env = append(env, key+"="+value)
 	}
-	out, err := command.CombinedOutput()
-	t.Logf("%s", out)
-	return err
+	result := testutil.In(t, dir, env...).Run("bash", "-e", "-o", "pipefail", "-c", strings.Join(p.script, "\n"))
+	t.Log(result.Output)
+	return result.Err
 }
 
 func (p pipeline) wantComment(t *testing.T, want string) {

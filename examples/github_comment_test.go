@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,6 +15,8 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 type gitHubComment struct {
@@ -131,15 +132,11 @@ func (p *pullRequest) postSummary(t *testing.T, summary string, env ...string) {
 	if err := os.WriteFile(filepath.Join(dir, "perch.md"), []byte(summary), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(t.Context(), "bash", "-ec", steps[i].Run)
-	command.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "RUNNER_TEMP=" + dir}
+	defaults := []string{testutil.Path(), "HOME=" + dir, "RUNNER_TEMP=" + dir}
 	for key, value := range p.env {
-		command.Env = append(command.Env, key+"="+value)
+		defaults = append(defaults, key+"="+value)
 	}
-	command.Env = append(command.Env, env...)
-	if out, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	testutil.Isolated(t, "", append(defaults, env...)...).Run("bash", "-ec", steps[i].Run).Want(0)
 }
 
 func TestGitHubWorkflow_UpdatesOnlyItsOwnComment(t *testing.T) {

@@ -2,13 +2,13 @@ package examples
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 func TestMonorepo_ChangesSeveralClusters(t *testing.T) {
@@ -20,10 +20,8 @@ func TestMonorepo_ChangesSeveralClusters(t *testing.T) {
 	clone.CommitAll("Add the clusters")
 	expectOutput := func(script, want string) {
 		t.Helper()
-		command := exec.CommandContext(t.Context(), "bash", "-c", script)
-		command.Dir = clone.Dir
-		command.Env = append(os.Environ(), "PATH="+filepath.Dir(perch)+":"+os.Getenv("PATH"))
-		if out, _ := command.CombinedOutput(); !strings.Contains(string(out), want) { // Both commands report a difference in their exit code.
+		out := testutil.In(t, clone.Dir, testutil.Path(filepath.Dir(perch))).Run("bash", "-c", script).Output
+		if !strings.Contains(out, want) { // Both commands report a difference in their exit code.
 			t.Errorf("the output of %s lacks %q:\n%s", script, want, out)
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -21,15 +21,12 @@ func TestEveryFieldAndFlagHasItsPlaceInTheDocuments(t *testing.T) {
 		"fleet-file.md":   fields(reflect.TypeFor[nodeselect.Fleet](), ""),
 		"cli.md":          usages(newRootCommand()),
 	} {
-		text, err := os.ReadFile("../../docs/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := manual.Read(t, "docs/"+page)
 		if len(all) < 15 {
 			t.Errorf("only %d are to be in %s: %q", len(all), page, all)
 		}
 		for _, one := range all {
-			if !strings.Contains(string(text), "`"+one+"`") && !strings.Contains(string(text), "`"+one+" ") {
+			if !strings.Contains(text, "`"+one+"`") && !strings.Contains(text, "`"+one+" ") {
 				t.Errorf("docs/%s does not name %s", page, one)
 			}
 		}

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -61,10 +61,7 @@ func TestWarnings_ReachEveryOutput(t *testing.T) {
 	for deadline := time.Now().Add(time.Minute); !strings.Contains(sent, last) && time.Now().Before(deadline); sent, _ = read() {
 		time.Sleep(10 * time.Millisecond)
 	}
-	manual, err := os.ReadFile("../../docs/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := manual.Read(t, "docs/monitoring.md")
 	nodeStatus, metrics := s.run("status"), s.metrics()
 	fleetStatus := s.run("fleet", "status", "--kubeconfig", filepath.Join(s.dir, "kubeconfig"))
 	for _, kind := range state.WarningKinds {
@@ -73,7 +70,7 @@ func TestWarnings_ReachEveryOutput(t *testing.T) {
 			"perch fleet status": {fleetStatus, "cp-1: " + describeWarning(kind)},
 			"the metrics":        {metrics, fmt.Sprintf("perch_warnings{kind=%q} 1", kind)},
 			"the notifications":  {sent, describeWarning(kind)},
-			"the manual":         {string(manual), "`" + string(kind) + "`"},
+			"the manual":         {page, "`" + string(kind) + "`"},
 		} {
 			if !strings.Contains(output.text, output.want) {
 				t.Errorf("%q is missing from %s:\n%s", output.want, name, output.text)

@@ -1,7 +1,6 @@
 package agent_test
 
 import (
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/signature"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -161,9 +161,7 @@ func TestAgent_NamesAStepByItsLastChange(t *testing.T) {
 func TestAgent_TrustsAStepByItsContent(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	script := `ssh-keygen -q -t ed25519 -N '' -f "$0" && echo "* $(cat "$0.pub")" > "$0.allowed"`
-	if out, err := exec.Command("sh", "-c", script, key).CombinedOutput(); err != nil {
-		t.Fatalf("create a key: %v\n%s", err, out)
-	}
+	testutil.Run(t, "sh", "-c", script, key).Want(0)
 	for name, c := range map[string]struct {
 		// The step is followed by an unrelated commit, and then by a barrier line that is no trailer.
 		signsStep, signsUnrelated, isUnrelatedMinimum, isTrusted bool

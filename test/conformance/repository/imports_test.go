@@ -3,10 +3,11 @@ package repository
 
 import (
 	"encoding/json"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 const module = "github.com/perch-gitops/perch/"
@@ -135,14 +136,9 @@ type listed struct {
 
 func list(t *testing.T) []listed {
 	t.Helper()
-	command := exec.Command("go", "list", "-deps", "-json=ImportPath,Imports,Deps", "./...")
-	command.Dir = "../../.."
-	out, err := command.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := testutil.In(t, "../../..").Query("go", "list", "-deps", "-json=ImportPath,Imports,Deps", "./...").Want(0)
 	var packages []listed
-	for decoder := json.NewDecoder(strings.NewReader(string(out))); decoder.More(); {
+	for decoder := json.NewDecoder(strings.NewReader(out)); decoder.More(); {
 		var p listed
 		if err := decoder.Decode(&p); err != nil {
 			t.Fatal(err)

@@ -2,13 +2,13 @@ package repository
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 var (
@@ -20,14 +20,9 @@ var (
 // documents are the pages that people read, by their paths from the root.
 func documents(t *testing.T) map[string]string {
 	t.Helper()
-	list := exec.Command("git", "ls-files", "*.md")
-	list.Dir = "../../.."
-	out, err := list.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := testutil.In(t, "../../..").Query("git", "ls-files", "*.md").Want(0)
 	pages := map[string]string{}
-	for name := range strings.FieldsSeq(string(out)) {
+	for name := range strings.FieldsSeq(out) {
 		text, err := os.ReadFile(filepath.Join("../../..", name))
 		if err != nil {
 			t.Fatal(err)

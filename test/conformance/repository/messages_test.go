@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
 // joined is where a long text goes on in the next line of the code.
@@ -15,11 +17,8 @@ var joined = regexp.MustCompile(`" \+\s*"`)
 // Who pastes a message into a search finds it only if it is written as the program says it.
 func TestEveryMessageOfTroubleshootingIsWhatTheProgramSays(t *testing.T) {
 	code := productCode(t)
-	page, err := os.ReadFile("../../../docs/runbook.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ours, others, found := strings.Cut(string(page), "\n## Messages of other programs\n")
+	page := manual.Read(t, "docs/runbook.md")
+	ours, others, found := strings.Cut(page, "\n## Messages of other programs\n")
 	if !found || others == "" {
 		t.Fatal("the page does not say which messages are those of other programs")
 	}

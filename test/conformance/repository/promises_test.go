@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/suites"
 )
 
@@ -20,12 +21,9 @@ var (
 // Every promise of docs/development/guarantees.md names tests that there are, and one at least that each change has to pass.
 func TestEachPromiseIsHeldByATestThatEachChangePasses(t *testing.T) {
 	each, release := testCode(t)
-	page, err := os.ReadFile("../../../docs/development/guarantees.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := manual.Read(t, "docs/development/guarantees.md")
 	rows := 0
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(page) {
 		columns := strings.Split(line, "|")
 		if len(columns) != 4 || strings.Contains(columns[2], "held by") || strings.HasPrefix(columns[1], "--") {
 			continue

@@ -1,33 +1,23 @@
 package repository
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // runScript runs a shell script without the user's Git configuration, and returns its output.
 func runScript(t *testing.T, dir, script string) string {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
-	command.Dir = dir
-	command.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1",
-		"GIT_AUTHOR_NAME=tester", "GIT_COMMITTER_NAME=tester", "EMAIL=tester@example.com")
-	output, err := command.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, output)
-	}
-	return strings.TrimSpace(string(output))
+	return strings.TrimSpace(testutil.In(t, dir, "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1",
+		"GIT_AUTHOR_NAME=tester", "GIT_COMMITTER_NAME=tester", "EMAIL=tester@example.com").Script(script).Want(0))
 }
 
 func TestDescribeScript_NamesEveryTree(t *testing.T) {
-	packaging, err := filepath.Abs("../../../packaging")
-	if err != nil {
-		t.Fatal(err)
-	}
+	packaging := filepath.Join(testutil.FindRoot(), "packaging")
 	dir := t.TempDir()
 	runScript(t, dir, "mkdir -p packaging cmd/perch; cp '"+packaging+"/describe.sh' packaging; echo v1.2.0 > cmd/perch/VERSION")
 	const commit = "git add -A; git commit -q --allow-empty -m change"
@@ -49,10 +39,7 @@ func TestDescribeScript_NamesEveryTree(t *testing.T) {
 }
 
 func TestBuildScript_WarnsInAnUntaggedShallowClone(t *testing.T) {
-	packaging, err := filepath.Abs("../../../packaging")
-	if err != nil {
-		t.Fatal(err)
-	}
+	packaging := filepath.Join(testutil.FindRoot(), "packaging")
 	dir := t.TempDir()
 	runScript(t, dir, "git init -q origin; cd origin; mkdir -p packaging cmd/perch; cp '"+packaging+"'/*.sh packaging; "+
 		"echo v1.2.0 > cmd/perch/VERSION; git add -A; git commit -q -m one; git commit -q --allow-empty -m two")

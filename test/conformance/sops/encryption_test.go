@@ -5,7 +5,6 @@ package sops
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sops"
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -82,12 +82,9 @@ func (r clusterRepo) commitConfig(text, rule string) {
 
 // shell runs a command at the root of the clone, with the directory of the cluster as $1.
 func (r clusterRepo) shell(script string) (output string, code int) {
-	command := exec.CommandContext(r.Context(), "bash", "-c", script, "bash", r.dir)
-	command.Dir = r.git.Dir
-	command.Env = append(slices.Clone(gittest.Env), "PATH="+filepath.Dir(r.perch)+":"+filepath.Dir(r.program)+":"+os.Getenv("PATH"),
-		"HOME="+r.keys, "SOPS_AGE_KEY_FILE="+filepath.Join(r.keys, "age.txt"))
-	out, _ := command.CombinedOutput()
-	return string(out), command.ProcessState.ExitCode()
+	env := append(slices.Clone(gittest.Env), testutil.Path(filepath.Dir(r.perch), filepath.Dir(r.program)), "HOME="+r.keys, "SOPS_AGE_KEY_FILE="+filepath.Join(r.keys, "age.txt"))
+	result := testutil.Isolated(r, r.git.Dir, env...).Run("bash", "-c", script, "bash", r.dir)
+	return result.Output, result.Code
 }
 
 // step runs a command and the commit that it prints, which must be complete and valid.

@@ -8,12 +8,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/sops"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
 )
 
@@ -75,17 +75,8 @@ func (r *rig) sops(args ...string) []byte {
 // run runs a program in the rig's directory and environment, with sops in its PATH.
 func (r *rig) run(program string, args ...string) []byte {
 	r.Helper()
-	command := exec.CommandContext(r.Context(), program, args...)
-	command.Dir = r.dir
-	command.Env = []string{"PATH=" + filepath.Dir(r.program) + ":" + os.Getenv("PATH"), "HOME=" + r.dir, "EDITOR=sed -i s/hunter2/hunter3/",
-		"SOPS_AGE_KEY_FILE=" + filepath.Join(r.keys, "age.txt")}
-	var complaint bytes.Buffer
-	command.Stderr = &complaint
-	out, err := command.Output()
-	if err != nil {
-		r.Fatalf("%s %s: %v\n%s", filepath.Base(program), strings.Join(args, " "), err, complaint.String())
-	}
-	return out
+	return []byte(testutil.Isolated(r, r.dir, testutil.Path(filepath.Dir(r.program)), "HOME="+r.dir, "EDITOR=sed -i s/hunter2/hunter3/",
+		"SOPS_AGE_KEY_FILE="+filepath.Join(r.keys, "age.txt")).Query(program, args...).Want(0))
 }
 
 // same wants a file to be read as sops reads it, by each of the keys, and returns its digest.

@@ -4,12 +4,12 @@ package kubeadm
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/sops"
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
 )
 
@@ -36,12 +36,7 @@ func (u *upgraded) sops(args ...string) {
 	u.Helper()
 	program, err := built.Sops()
 	u.must(err)
-	command := exec.CommandContext(u.Context(), program, args...)
-	command.Dir = u.git.Dir
-	command.Env = []string{"HOME=" + u.n.Dir, "SOPS_AGE_KEY_FILE=" + u.keyFile()}
-	if output, err := command.CombinedOutput(); err != nil {
-		u.Fatalf("sops %s: %v\n%s", args[0], err, output)
-	}
+	testutil.Isolated(u, u.git.Dir, "HOME="+u.n.Dir, "SOPS_AGE_KEY_FILE="+u.keyFile()).Run(program, args...).Want(0)
 }
 
 // enableEncryptionAndAudit rolls out the two examples together with any other edits, and creates the canary Secret.

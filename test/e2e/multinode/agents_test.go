@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
@@ -37,7 +38,7 @@ func TestAgentsBringTheNodesUp(t *testing.T) {
 		startAgent(t, c, m, repository)
 	}
 	commit := repository.Push("three nodes")
-	await(t, 8*time.Minute, "all three run the first commit", func() bool { return runs(c, commit) })
+	testutil.Await(t, 8*time.Minute, "all three run the first commit", func() bool { return runs(c, commit) })
 	if err := c.AwaitWell(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,7 @@ func TestAgentsBringTheNodesUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range c.Nodes {
-		await(t, 2*time.Minute, m.Name+" tells its Node what it runs", func() bool {
+		testutil.Await(t, 2*time.Minute, m.Name+" tells its Node what it runs", func() bool {
 			var n corev1.Node
 			return c.Do(ctx, "GET", "/api/v1/nodes/"+m.Name, nil, &n) == nil && n.Annotations["perch/commit"] == commit
 		})
@@ -99,13 +100,4 @@ func runs(c *cluster.Cluster, commit string) bool {
 		}
 	}
 	return true
-}
-
-func await(t *testing.T, within time.Duration, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(within); !is(); time.Sleep(250 * time.Millisecond) {
-		if time.Now().After(end) || t.Context().Err() != nil {
-			t.Fatalf("not within %s: %s", within, what)
-		}
-	}
 }

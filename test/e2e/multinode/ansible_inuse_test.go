@@ -15,6 +15,7 @@ import (
 
 	policyv1 "k8s.io/api/policy/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/cluster"
@@ -40,7 +41,7 @@ func TestPlaybook_UpgradesAClusterInUse(t *testing.T) {
 		a.moreArgs = []string{"-e", `{"maintenance_drain_args": ["--delete-emptydir-data", "--force"]}`} // The client Pod has no controller.
 		defer wait.Go(ctx, func(ctx context.Context) { w.watchDisruptionBudget(ctx, t) })()
 		a.prepareUpgrade(ctx)
-		a.mergeUpgradeSteps(ctx, []string{"upgrade", "--to", node.KubernetesVersion, "--no-emulation"})
+		a.mergeUpgradeSteps([]string{"upgrade", "--to", node.KubernetesVersion, "--no-emulation"})
 		if requests, err := w.ReadServiceRequests(); err != nil || len(requests.Failures) > 0 {
 			t.Errorf("the client Pod has failed during perch's step: %v, %q", err, requests.Failures)
 		}
@@ -103,10 +104,7 @@ cat >playbook.yaml <<'END'
 END
 ansible-playbook --vault-password-file password playbook.yaml
 cat perch.yaml`
-	variables, err := filepath.Abs("../../../examples/ansible/roles/perch/vars/main.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	variables := filepath.Join(testutil.FindRoot(), "examples/ansible/roles/perch/vars/main.yaml")
 	command := exec.CommandContext(t.Context(), "sh", "-ec", fmt.Sprintf(script, variables)) //nolint:gosec // The script is the test's.
 	command.Dir = t.TempDir()
 	command.Env = append(os.Environ(), "LC_ALL=C.UTF-8", "ANSIBLE_HOME="+command.Dir)

@@ -4,11 +4,9 @@ package multinode
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/clients"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -52,7 +51,7 @@ func (a *ansible) measureUpgrade(ctx context.Context, flags ...string) {
 	var stepsTime time.Duration
 	steps := a.observeClients(ctx, func() {
 		started := time.Now()
-		a.mergeUpgradeSteps(ctx, append(a.prepareUpgrade(ctx), flags...))
+		a.mergeUpgradeSteps(append(a.prepareUpgrade(ctx), flags...))
 		stepsTime = time.Since(started)
 	})
 	for _, m := range a.Nodes {
@@ -164,9 +163,7 @@ func (w *world) adoptKubeadmCluster(ctx context.Context) {
 	for _, m := range w.Nodes {
 		args = append(args, "--from", m.Name+"="+m.StaticPodPath())
 	}
-	if output, err := exec.CommandContext(ctx, perch, args...).CombinedOutput(); err != nil { //nolint:gosec // The arguments are the test's.
-		w.t.Fatalf("perch init: %v\n%s", err, output)
-	}
+	testutil.Run(w.t, perch, args...).Want(0)
 	w.commit = w.git.CommitAll("Adopt the control plane")
 	w.schedule = "@every 30s"
 	w.health = "deadline: 5m, soak: 30s"
@@ -201,24 +198,15 @@ func (a *ansible) prepareUpgrade(ctx context.Context) []string {
 }
 
 // mergeUpgradeSteps commits all steps at once, because the barriers keep them in order, and waits for the last one.
-func (a *ansible) mergeUpgradeSteps(ctx context.Context, args []string) {
+func (a *ansible) mergeUpgradeSteps(args []string) {
 	a.t.Helper()
 	for {
-		upgrade := exec.CommandContext(ctx, perch, append(args, a.git.Dir, "-o", "json")...) //nolint:gosec // The arguments are the test's.
-		upgrade.Stderr = os.Stderr
-		output, err := upgrade.Output()
 		var result struct{ Commit string }
-		if err := errors.Join(err, json.Unmarshal(output, &result)); err != nil {
-			a.t.Fatalf("perch %s: %v\n%s", args, err, output)
-		}
+		testutil.In(a.t, "").Query(perch, append(args, a.git.Dir, "-o", "json")...).Decode(&result).Want(0)
 		if result.Commit == "" {
 			break
 		}
-		commit := exec.CommandContext(ctx, "sh", "-c", result.Commit) //nolint:gosec // The user runs this command too.
-		commit.Env = append(os.Environ(), gittest.Env...)
-		if output, err := commit.CombinedOutput(); err != nil {
-			a.t.Fatalf("%s: %v\n%s", result.Commit, err, output)
-		}
+		testutil.In(a.t, "", gittest.Env...).Run("sh", "-c", result.Commit).Want(0)
 	}
 	a.awaitAll(a.git.Head(), 25*time.Minute)
 }

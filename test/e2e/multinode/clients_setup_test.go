@@ -7,13 +7,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/clients"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -105,9 +105,7 @@ func (w *world) importManifests(ctx context.Context) {
 		}
 		args = append(args, "--from", m.Name+"="+dir)
 	}
-	if output, err := exec.CommandContext(ctx, perch, args...).CombinedOutput(); err != nil {
-		w.t.Fatalf("perch init: %v\n%s", err, output)
-	}
+	testutil.Run(w.t, perch, args...).Want(0)
 }
 
 // enableComponents adds the line to the base that the components' headers suggest.
@@ -132,21 +130,13 @@ func (w *world) enableComponents(s settings) {
 // render returns the manifests of a node in the work tree, by file name.
 func (w *world) render(m *cluster.Member) map[string]string {
 	w.t.Helper()
-	command := exec.Command(perch, "render", w.git.Dir, "--node", m.Name, "-o", "json")
-	command.Stderr = os.Stderr
-	output, err := command.Output()
-	if err != nil {
-		w.t.Fatalf("perch render: %v", err)
-	}
 	var rendered struct {
 		Manifests []struct {
 			File    string
 			Content json.RawMessage
 		}
 	}
-	if err := json.Unmarshal(output, &rendered); err != nil {
-		w.t.Fatal(err)
-	}
+	testutil.In(w.t, "").Query(perch, "render", w.git.Dir, "--node", m.Name, "-o", "json").Decode(&rendered).Want(0)
 	manifests := map[string]string{}
 	for _, manifest := range rendered.Manifests {
 		manifests[manifest.File] = string(manifest.Content)

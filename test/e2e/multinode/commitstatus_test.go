@@ -5,13 +5,13 @@ package multinode
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 	"github.com/perch-gitops/perch/test/framework/gitea"
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -35,7 +35,7 @@ func TestCommitStatus_OnGitea(t *testing.T) {
 	awaitStatus := func(t *testing.T, commit, want string) (got string) {
 		t.Helper()
 		defer func() { t.Logf("statuses of %.12s: %q", commit, server.Statuses(commit, statusName)) }()
-		await(t, 8*time.Minute, "the status is "+want, func() bool {
+		testutil.Await(t, 8*time.Minute, "the status is "+want, func() bool {
 			got = server.Latest(commit, statusName)
 			return strings.HasPrefix(got, want)
 		})
@@ -132,11 +132,6 @@ func (w *world) startAgentOnGitea(m *cluster.Member, server *gitea.Server, isRep
 // runFleetWait runs `perch fleet wait` in the repository, and requires an exit code and a part of the output.
 func (w *world) runFleetWait(t *testing.T, commit string, exitCode int, text string) {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), perch, "fleet", "wait", commit, "--timeout", "10m", "--kubeconfig", w.Kubeconfig, "--config", filepath.Join(t.TempDir(), "none.yaml"))
-	command.Dir = w.git.Dir
-	output, err := command.CombinedOutput()
-	t.Logf("perch fleet wait %.12s:\n%s", commit, output)
-	if command.ProcessState.ExitCode() != exitCode || !strings.Contains(string(output), text) {
-		t.Fatalf("perch fleet wait: %v, want exit code %d and %q", err, exitCode, text)
-	}
+	result := testutil.In(t, w.git.Dir).Run(perch, "fleet", "wait", commit, "--timeout", "10m", "--kubeconfig", w.Kubeconfig, "--config", filepath.Join(t.TempDir(), "none.yaml"))
+	t.Logf("perch fleet wait %.12s:\n%s", commit, result.Want(exitCode, text))
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
@@ -50,7 +50,7 @@ func TestREADME_AdoptsThreeNodes(t *testing.T) {
 
 func (a *adoption) adopt(ctx context.Context, t *testing.T, createRepository, setUpNode string) {
 	before := a.describeContainers(ctx)
-	a.runOnLaptop(ctx, ".", createRepository)
+	a.runOnLaptop(".", createRepository)
 	a.runOnNode(ctx, a.Nodes[0], strings.TrimSpace(setUpNode)+" --dry-run", "create ClusterRoleBinding perch-node-cp-1", "would be started")
 	if err := a.Do(ctx, "GET", "/api/v1/namespaces/perch-system", nil, nil); err == nil {
 		t.Error("the dry run created the namespace")
@@ -71,7 +71,7 @@ func (a *adoption) readHead() string { return strings.TrimSpace(a.repository.Git
 func (a *adoption) rollOut(ctx context.Context, t *testing.T, pushChange string) {
 	observers := a.Observe()
 	fewestBackends := a.watchBackends()
-	a.runOnLaptop(ctx, "fleet", pushChange)
+	a.runOnLaptop("fleet", pushChange)
 	a.awaitCommit(ctx, a.readHead(), 12*time.Minute)
 	if fewest := fewestBackends(); fewest < 2 {
 		t.Errorf("the load balancer had only %d backends, want at least 2", fewest)
@@ -101,7 +101,7 @@ func (a *adoption) enrollFromLaptop(ctx context.Context, m *cluster.Member, setU
 	})
 	output := a.runOnNode(ctx, m, setUpNode, "until a cluster administrator enrolls it")
 	lines := strings.Split(strings.TrimSpace(output), "\n")
-	a.runOnLaptop(ctx, ".", lines[len(lines)-1])
+	a.runOnLaptop(".", lines[len(lines)-1])
 	a.await(time.Minute, "perch check passes again", func() bool {
 		_, err := a.tryOnNode(ctx, m, "perch check")
 		return err == nil
@@ -189,21 +189,14 @@ func (a *adoption) prepareNode(ctx context.Context, m *cluster.Member) {
 }
 
 // runOnLaptop runs commands outside of the nodes, in a directory that is relative to the operator's home.
-func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) string {
+func (a *adoption) runOnLaptop(dir, commands string) string {
 	a.t.Helper()
 	const prelude = `ssh() { local host=$1; shift; nsenter -t "$(cat "$HOME/$host.pid")" -m -n sh -c 'sudo() { "$@"; }; '"$*"; }` + "\n"
-	command := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", prelude+strings.ReplaceAll(commands, exampleURL, a.url)) //nolint:gosec // The commands are the README's.
-	command.Dir = filepath.Join(a.laptop, dir)
-	command.Env = []string{
-		"HOME=" + a.laptop, "KUBECONFIG=" + a.Kubeconfig, "PATH=" + a.bin[a.Nodes[0]] + ":" + os.Getenv("PATH"),
-		"GIT_AUTHOR_NAME=ada", "GIT_COMMITTER_NAME=ada", "EMAIL=ada@example.com",
-	}
-	output, err := command.CombinedOutput()
+	laptop := testutil.Isolated(a.t, filepath.Join(a.laptop, dir), "HOME="+a.laptop, "KUBECONFIG="+a.Kubeconfig, testutil.Path(a.bin[a.Nodes[0]]),
+		"GIT_AUTHOR_NAME=ada", "GIT_COMMITTER_NAME=ada", "EMAIL=ada@example.com")
+	output := laptop.Script(prelude + strings.ReplaceAll(commands, exampleURL, a.url)).Want(0)
 	a.Say("laptop$ %s\n%s", strings.TrimSpace(commands), output)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return string(output)
+	return output
 }
 
 // runOnNode runs commands that must succeed and print the given texts.

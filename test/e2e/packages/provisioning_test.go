@@ -7,11 +7,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 const (
@@ -45,11 +46,7 @@ func serveReleases(r *rig) string {
 	r.Helper()
 	dist := r.TempDir()
 	for _, version := range []string{olderVersion, newerVersion} {
-		assemble := exec.CommandContext(r.Context(), filepath.Join(repositoryRoot, "packaging/assemble.sh"),
-			version, filepath.Join(workshop, version), filepath.Join(dist, version))
-		if out, err := assemble.CombinedOutput(); err != nil {
-			r.Fatalf("assemble %s: %v\n%s", version, err, out)
-		}
+		testutil.Run(r, filepath.Join(repositoryRoot, "packaging/assemble.sh"), version, filepath.Join(workshop, version), filepath.Join(dist, version)).Want(0)
 	}
 	listener, err := r.g.Listen("127.0.0.1:0")
 	if err != nil {

@@ -3,14 +3,12 @@
 package packages
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/test/framework/node"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // lastRelease and lastReleaseVersion are the commit and the version of the newest release.
@@ -46,21 +44,9 @@ func buildReleasedDeb(t *testing.T) string {
 // buildLastRelease builds the packages of lastRelease with the scripts of that commit, and returns their directory.
 func buildLastRelease(t *testing.T, version string) string {
 	t.Helper()
-	module, err := node.ModuleRoot(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	source, dist := t.TempDir(), t.TempDir()
-	for _, argv := range [][]string{
-		{"git", "clone", "--quiet", "--shared", "--no-checkout", filepath.Dir(module), source},
-		{"git", "-C", source, "checkout", "--quiet", lastRelease},
-		{filepath.Join(source, "packaging", "build.sh"), dist},
-	} {
-		command := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
-		command.Env = append(os.Environ(), "VERSION="+version, "COMMIT=", "ARCHES="+runtime.GOARCH)
-		if out, err := command.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", command, err, out)
-		}
-	}
+	testutil.Run(t, "git", "clone", "--quiet", "--shared", "--no-checkout", testutil.FindRoot(), source).Want(0)
+	testutil.Run(t, "git", "-C", source, "checkout", "--quiet", lastRelease).Want(0)
+	testutil.In(t, "", "VERSION="+version, "COMMIT=", "ARCHES="+runtime.GOARCH).Run(filepath.Join(source, "packaging", "build.sh"), dist).Want(0)
 	return dist
 }

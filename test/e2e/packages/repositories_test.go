@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // packageManager holds the commands and messages in which apt and dnf differ. Its name is a heading of docs/install.md.
@@ -256,13 +257,6 @@ func (p *publisher) run(t *testing.T, script string) string {
 
 // try runs a script in the publisher's directory, with its keyring. SOURCE is the root of the source tree.
 func (p *publisher) try(t *testing.T, script string) (string, error) {
-	source, err := filepath.Abs(repositoryRoot)
-	if err != nil {
-		return "", err
-	}
-	command := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
-	command.Dir = p.dir
-	command.Env = append(os.Environ(), "SOURCE="+source, "GNUPGHOME="+filepath.Join(p.dir, "gnupg"), "MAKEFLAGS=")
-	output, err := command.CombinedOutput()
-	return strings.TrimSpace(string(output)), err
+	result := testutil.In(t, p.dir, "SOURCE="+testutil.FindRoot(), "GNUPGHOME="+filepath.Join(p.dir, "gnupg"), "MAKEFLAGS=").Script(script)
+	return strings.TrimSpace(result.Output), result.Err
 }

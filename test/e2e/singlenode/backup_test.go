@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -72,28 +72,13 @@ func newBackupStage(t *testing.T, options node.Options) (*rig, *backupStage) {
 // runTool runs a program in dir, and returns its output.
 func (r *rig) runTool(dir string, words ...string) string {
 	r.Helper()
-	command := exec.CommandContext(r.Context(), words[0], words[1:]...)
-	command.Dir = dir
-	var stderr bytes.Buffer
-	command.Stderr = &stderr
-	out, err := command.Output()
-	if err != nil {
-		r.Fatalf("%q: %v\n%s", words, err, &stderr)
-	}
-	return string(out)
+	return testutil.In(r, dir).Query(words[0], words[1:]...).Want(0)
 }
 
 // perchJSON runs perch with JSON output, decodes that into result, and returns the exit code.
 func (r *rig) perchJSON(result any, args ...string) int {
 	r.Helper()
-	command := exec.CommandContext(r.Context(), binary, append(args, "-o", "json", "--config", r.config)...)
-	var stderr bytes.Buffer
-	command.Stderr = &stderr
-	out, _ := command.Output() // The exit code is returned.
-	if err := json.Unmarshal(out, result); err != nil {
-		r.Fatalf("perch %q exited with %d: %v\n%s%s", args, command.ProcessState.ExitCode(), err, out, &stderr)
-	}
-	return command.ProcessState.ExitCode()
+	return testutil.In(r, "").Query(binary, append(args, "-o", "json", "--config", r.config)...).Decode(result).Code
 }
 
 func (s *backupStage) takeBackup(r *rig) {

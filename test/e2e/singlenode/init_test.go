@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/fleet"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -28,11 +28,8 @@ func TestAKubeadmNodeIsTakenOverWithoutARestart(t *testing.T) {
 	before := r.running()
 	r.tl.Add("test   before: %s", before)
 
-	out, err := exec.Command(binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir).CombinedOutput()
-	if err != nil {
-		t.Fatalf("perch init: %v\n%s", err, out)
-	}
-	r.tl.Add("test   perch init: %s", strings.SplitN(string(out), "\n", 2)[0])
+	out := testutil.Run(r, binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir).Want(0)
+	r.tl.Add("test   perch init: %s", strings.SplitN(out, "\n", 2)[0])
 	if code, said := r.perch("plan"); code == 0 {
 		t.Fatalf("perch plan has a plan before there is a commit: %s", said)
 	}
@@ -187,10 +184,6 @@ func (r *rig) mirrors(ctx context.Context) (map[string]string, error) {
 // perch runs a command with the rig's configuration, and returns its exit code and what it said.
 func (r *rig) perch(args ...string) (int, string) {
 	r.Helper()
-	command := exec.Command(binary, append(args, "--config", r.config)...)
-	out, err := command.CombinedOutput()
-	if command.ProcessState == nil {
-		r.Fatal(err)
-	}
-	return command.ProcessState.ExitCode(), string(out)
+	result := testutil.Run(r, binary, append(args, "--config", r.config)...)
+	return result.Code, result.Output
 }

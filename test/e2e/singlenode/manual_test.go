@@ -3,29 +3,18 @@
 package singlenode
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // runInClone runs a script in a clone, and returns its output.
 func (r *rig) runInClone(clone *gittest.Repo, script string) string {
 	r.Helper()
-	bin, err := filepath.Abs(filepath.Dir(binary))
-	if err != nil {
-		r.Fatal(err)
-	}
-	command := exec.CommandContext(r.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
-	command.Dir = clone.Dir
-	command.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
-	out, err := command.CombinedOutput()
+	out := testutil.In(r, clone.Dir, testutil.Path(filepath.Dir(binary))).Run("bash", "-e", "-o", "pipefail", "-c", script).Want(0)
 	r.tl.Add("test   %s\n%s", script, out)
-	if err != nil {
-		r.Fatalf("%s: %v", script, err)
-	}
-	return string(out)
+	return out
 }
 
 // cloneRepository returns a clone that can push to the node's repository.

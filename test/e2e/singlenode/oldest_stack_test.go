@@ -4,7 +4,6 @@ package singlenode
 
 import (
 	"maps"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -56,10 +56,7 @@ func (s kubeadmStack) testAdoption(r *rig) {
 	before := r.running()
 	manifests := r.manifests()
 	began := time.Now()
-	out, err := exec.Command(binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir).CombinedOutput()
-	if err != nil {
-		r.Fatalf("perch init: %v\n%s", err, out)
-	}
+	testutil.Run(r, binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir).Want(0)
 	commit := r.pushed("Adopt the node")
 	if code, out := r.perch("plan"); code != 0 || !strings.Contains(out, "No changes.") {
 		r.Fatalf("perch plan exited with %d, want 0 and no changes:\n%s", code, out)

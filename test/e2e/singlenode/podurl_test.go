@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -38,10 +38,7 @@ func TestPodsOfAStaticPodURLAreTakenOver(t *testing.T) {
 	}
 	r.until(time.Minute, "the Pod of the URL serves", serves)
 
-	out, err := exec.CommandContext(r.Context(), binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir, "--static-pod-url", server.URL).CombinedOutput()
-	if err != nil {
-		t.Fatalf("perch init: %v\n%s", err, out)
-	}
+	testutil.Run(r, binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir, "--static-pod-url", server.URL).Want(0)
 	commit := r.git.CommitAll("take over what the URL has")
 	r.start()
 	r.until(time.Minute, "perch leaves it to the URL", func() bool {

@@ -16,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -261,9 +262,7 @@ func useTyphoonSettings(r *rig) {
 	const nobody = 65534
 	pki := filepath.Join(r.n.Dir, "typhoon-pki")
 	script := `cp -r "$0" "$1" && chown -R "$2:$2" "$1"`
-	if out, err := exec.CommandContext(r.Context(), "sh", "-c", script, r.n.PKI, pki, fmt.Sprint(nobody)).CombinedOutput(); err != nil {
-		r.Fatalf("copy the certificates: %v\n%s", err, out)
-	}
+	testutil.Run(r, "sh", "-c", script, r.n.PKI, pki, fmt.Sprint(nobody)).Want(0)
 	r.editPod("kube-apiserver", func(pod *corev1.Pod, c *corev1.Container) {
 		pod.Labels = map[string]string{"k8s-app": "kube-apiserver", "tier": "control-plane"}
 		pod.Spec.SecurityContext.RunAsNonRoot = new(true)

@@ -22,6 +22,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -169,18 +170,10 @@ func (r *rig) end(with syscall.Signal) {
 // once runs perch once and returns its exit code and what it said.
 func (r *rig) once() (int, string) {
 	r.Helper()
-	command := exec.Command(binary, "once", "--log-format", "json", "--config", r.config)
-	said := &strings.Builder{}
-	command.Stderr = said
-	err := command.Run()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		r.Fatal(err)
-	}
-	done := make(chan struct{})
-	r.followLog(strings.NewReader(said.String()), done)
-	r.tl.Add("test   perch once exits with %d", command.ProcessState.ExitCode())
-	return command.ProcessState.ExitCode(), said.String()
+	result := testutil.In(r, "").Query(binary, "once", "--log-format", "json", "--config", r.config)
+	r.followLog(strings.NewReader(result.Stderr), make(chan struct{}))
+	r.tl.Add("test   perch once exits with %d", result.Code)
+	return result.Code, result.Stderr
 }
 
 // status is what perch status -o json promises to scripts.

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/sops"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -73,11 +73,7 @@ func (r *rig) putEncrypted(file, plaintext string) {
 	if err != nil {
 		r.Fatal(err)
 	}
-	encrypt := exec.CommandContext(r.Context(), program, "encrypt", "--in-place", "--encrypted-regex", "^(secret|endpoint)$", "--age", identities[0].Recipient, file)
-	encrypt.Dir, encrypt.Env = r.git.Dir, []string{"HOME=" + r.n.Dir}
-	if out, err := encrypt.CombinedOutput(); err != nil {
-		r.Fatalf("sops encrypt: %v\n%s", err, out)
-	}
+	testutil.Isolated(r, r.git.Dir, "HOME="+r.n.Dir).Run(program, "encrypt", "--in-place", "--encrypted-regex", "^(secret|endpoint)$", "--age", identities[0].Recipient, file).Want(0)
 }
 
 // create writes a Secret by the API server, and wants etcd to have it encrypted by a key.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -199,9 +199,7 @@ func (s served) becomesNormal(r *rig) {
 // The kubelet knows all that a stand-in needs.
 func (s served) isMadeFromTheNormalPod(r *rig) {
 	clone := filepath.Join(r.TempDir(), "clone")
-	if out, err := exec.CommandContext(r.Context(), "git", "clone", "-q", r.git.Dir, clone).CombinedOutput(); err != nil {
-		r.Fatalf("%v: %s", err, out)
-	}
+	testutil.Run(r, "git", "clone", "-q", r.git.Dir, clone).Want(0)
 	if code, out := r.perch("init", "--pod", "kube-system/served-x7k2p", "--into", clone); code != 0 {
 		r.Fatalf("perch init ends with %d: %s", code, out)
 	}

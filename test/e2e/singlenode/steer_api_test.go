@@ -71,7 +71,7 @@ func (r *rig) downtime() (stop func() (total time.Duration, times int)) {
 // may be wrong by some seconds each time.
 func (s *steered) toldAway(commit string, seen time.Duration, times int) {
 	s.Helper()
-	_, said := s.perchQuietly("history", "-o", "json")
+	_, said := s.rig.perch("history", "-o", "json")
 	var told struct {
 		Revisions []struct {
 			Commit, Outcome, Reason string

@@ -3,10 +3,8 @@
 package singlenode
 
 import (
-	"errors"
 	"fmt"
 	"maps"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -132,22 +130,9 @@ func (s *steered) cell(phase, action string, do func(*steered) string) {
 // perch runs a command as an operator would, and returns its exit code and all that it says.
 func (s *steered) perch(args ...string) (int, string) {
 	s.Helper()
-	code, said := s.perchQuietly(args...)
+	code, said := s.rig.perch(args...)
 	s.tl.Add("test   perch %s exits with %d: %s", strings.Join(args, " "), code, strings.TrimSpace(said))
 	return code, said
-}
-
-func (s *steered) perchQuietly(args ...string) (int, string) {
-	s.Helper()
-	said, err := exec.Command(binary, append(args, "--config", s.config)...).CombinedOutput()
-	var exit *exec.ExitError
-	switch {
-	case errors.As(err, &exit):
-		return exit.ExitCode(), string(said)
-	case err != nil:
-		return -1, err.Error()
-	}
-	return 0, string(said)
 }
 
 // begin starts a command that waits for something; the returned func waits for its end.

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -25,9 +25,7 @@ func TestANodeLikeTyphoonsIsTakenOver(t *testing.T) {
 	r.runsWhatKubeadmWrote(func(manifest []byte) []byte { return asTyphoon(t, manifest) })
 	r.sub("TakeOver", func(r *rig) {
 		before := r.running()
-		if out, err := exec.Command(binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir).CombinedOutput(); err != nil {
-			r.Fatalf("perch init: %v\n%s", err, out)
-		}
+		testutil.Run(r, binary, "init", r.git.Dir, "--node", r.n.Name, "--manifests", r.n.ManifestDir).Want(0)
 		r.start()
 		commit := r.pushed("take over typhoon-1")
 		r.until(time.Minute, "the commit is confirmed", func() bool { return r.confirmed(commit) })

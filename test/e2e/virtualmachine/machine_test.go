@@ -7,11 +7,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/test/framework/node"
 	"github.com/perch-gitops/perch/test/framework/vm"
@@ -86,11 +86,7 @@ func startMachine(t *testing.T, options vm.Options) machine {
 func buildPackage(t *testing.T) []byte {
 	t.Helper()
 	dir := t.TempDir()
-	build := exec.CommandContext(t.Context(), "../../../packaging/build.sh", dir)
-	build.Env = append(os.Environ(), "ARCHES=amd64")
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the package: %v\n%s", err, output)
-	}
+	testutil.In(t, "", "ARCHES=amd64").Run("../../../packaging/build.sh", dir).Want(0)
 	files, err := filepath.Glob(filepath.Join(dir, "*.deb"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("got the packages %q, %v; want one", files, err)

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // Fetcher is a running program that links gitsrc alone (testdata/fetcher).
@@ -34,10 +36,7 @@ type Answer struct {
 // one does not, so it is built inside that one, where it has no place of its own.
 func BuildFetcher(t testing.TB, folder string) string {
 	t.Helper()
-	product, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	product := testutil.FindRoot()
 	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{
 		filepath.Join(product, "internal/rigfetcher/main.go"): filepath.Join(product, "test/framework/gitrig/testdata/fetcher/main.go"),
 	}})
@@ -48,12 +47,7 @@ func BuildFetcher(t testing.TB, folder string) string {
 	if err := os.WriteFile(file, overlay, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-overlay", file, "-o", program, "./internal/rigfetcher")
-	build.Dir = product
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the fetcher: %v\n%s", err, out)
-	}
+	testutil.In(t, product, "CGO_ENABLED=0").Run("go", "build", "-trimpath", "-ldflags", "-s -w", "-overlay", file, "-o", program, "./internal/rigfetcher").Want(0)
 	return program
 }
 

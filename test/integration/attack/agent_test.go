@@ -1,15 +1,10 @@
 package attack
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -20,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // agent is a running `perch run` on a node without a kubelet.
@@ -78,32 +74,17 @@ type synced struct {
 // sync has the agent poll Git, and waits for what comes of it.
 func (a *agent) sync() synced {
 	a.t.Helper()
-	c := exec.Command(perch, "sync", "--wait", "-o", "json", "--config", a.config())
-	c.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + a.dir}
-	var out, said bytes.Buffer
-	c.Stdout, c.Stderr = &out, &said
 	began := time.Now()
-	err := c.Run()
-	s := synced{took: time.Since(began)}
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
-		s.code = exit.ExitCode()
-	} else if err != nil {
-		a.t.Fatal(err)
-	}
-	if err := json.Unmarshal(out.Bytes(), &s); err != nil {
-		a.t.Fatalf("perch sync says no JSON, exit code %d: %v\n%s%s", s.code, err, &out, &said)
-	}
+	result := testutil.Isolated(a.t, "", testutil.Path(), "HOME="+a.dir).Query(perch, "sync", "--wait", "-o", "json", "--config", a.config())
+	s := synced{took: time.Since(began), code: result.Code}
+	result.Decode(&s)
 	return s
 }
 
 // status is the part of `perch status -o json` that is about the last poll of Git.
 func (a *agent) status() string {
 	a.t.Helper()
-	out, err := exec.Command(perch, "status", "-o", "json", "--config", a.config()).Output()
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return string(out)
+	return testutil.In(a.t, "").Query(perch, "status", "-o", "json", "--config", a.config()).Want(0)
 }
 
 var metric = regexp.MustCompile(`(?m)^([a-z_]+(?:\{[^}]*\})?) ([0-9.e+]+)$`)

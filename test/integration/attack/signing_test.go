@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // signer is settings of git that make it sign as somebody.
@@ -53,11 +55,7 @@ func gpg(t testing.TB, home string, args ...string) string {
 // run runs a program and returns what it prints.
 func run(t testing.TB, name string, args ...string) string {
 	t.Helper()
-	out, err := exec.Command(name, args...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-	}
-	return string(out)
+	return testutil.Run(t, name, args...).Want(0)
 }
 
 // arguments are the settings on git's command line.

@@ -19,6 +19,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/minio"
 )
 
@@ -205,7 +206,7 @@ func TestBackup_WhileTheNodeChanges(t *testing.T) {
 
 func TestBackup_WithAlarms(t *testing.T) {
 	r := newRig(t, "--quota-backend-bytes=8388608")
-	var notifications syncBuffer
+	var notifications testutil.Buffer
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) { _, _ = io.Copy(&notifications, request.Body) }))
 	defer receiver.Close()
 	r.configure(fmt.Sprintf("}\nnotifications: [{url: %q}]\nmetrics: {textfile: %s", receiver.URL, r.path("perch.prom")))
@@ -252,22 +253,4 @@ func TestBackup_WithAnExternalEtcd(t *testing.T) {
 	r.write("manifests/etcd.yaml", strings.ReplaceAll(fmt.Sprintf(manifest, `[kube-apiserver, "--etcd-servers=https://192.0.2.1:2379"]`), "name: etcd", "name: kube-apiserver"))
 	r.run("etcd backup", 4, "external etcd, of which perch takes no backups")
 	r.run("status", 0, "perch takes no backups of an external etcd")
-}
-
-// syncBuffer is a buffer that is safe for concurrent use.
-type syncBuffer struct {
-	mutex sync.Mutex
-	text  strings.Builder
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mutex.Lock()
-	defer b.mutex.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mutex.Lock()
-	defer b.mutex.Unlock()
-	return b.text.String()
 }

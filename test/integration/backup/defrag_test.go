@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 func TestDefrag_RecoversAFullDatabase(t *testing.T) {
@@ -29,7 +31,7 @@ func TestDefrag_RecoversAFullDatabase(t *testing.T) {
 		r.check(err)
 		_, err = stream.Recv()
 		r.check(err)
-		var out syncBuffer
+		var out testutil.Buffer
 		defrag := r.command("etcd", "defrag")
 		defrag.Stdin, defrag.Stdout = strings.NewReader("y\n"), &out
 		r.check(defrag.Start())

@@ -4,7 +4,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -120,15 +119,7 @@ func (r *rig) s3(address, prefix string) string {
 
 func (r *rig) runTool(words ...string) string {
 	r.Helper()
-	command := exec.CommandContext(r.Context(), words[0], words[1:]...)
-	command.Dir = r.dir
-	var stderr bytes.Buffer
-	command.Stderr = &stderr
-	out, err := command.Output()
-	if err != nil {
-		r.Fatalf("%q: %v\n%s", words, err, &stderr)
-	}
-	return string(out)
+	return testutil.In(r, r.dir).Query(words[0], words[1:]...).Want(0)
 }
 
 func (r *rig) command(args ...string) *exec.Cmd {
@@ -138,17 +129,7 @@ func (r *rig) command(args ...string) *exec.Cmd {
 // run runs perch, checks its exit code and parts of its output, and returns that output.
 func (r *rig) run(args string, wantCode int, want ...string) string {
 	r.Helper()
-	command := r.command(strings.Fields(args)...)
-	out, _ := command.CombinedOutput() // The exit code is checked below.
-	if code := command.ProcessState.ExitCode(); code != wantCode {
-		r.Fatalf("perch %s exited with %d, want %d:\n%s", args, code, wantCode, out)
-	}
-	for _, text := range want {
-		if !strings.Contains(string(out), text) {
-			r.Errorf("the output of perch %s lacks %q:\n%s", args, text, out)
-		}
-	}
-	return string(out)
+	return testutil.Run(r, r.perch, append(strings.Fields(args), "--config", r.path("perch.yaml"))...).Want(wantCode, want...)
 }
 
 // backUp takes a backup and returns its name.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -91,15 +92,10 @@ func (s *site) newRepository(t *testing.T) *gittest.Repo {
 // validate returns the exit code and the output of perch validate, and the containers that it has run.
 func (s *site) validate(t *testing.T, repo *gittest.Repo) (code int, output string, runs []string) {
 	_ = os.Remove(s.runs) // The first call has no such file.
-	command := exec.CommandContext(t.Context(), s.perch, "validate", ".", "--nodes", "nodes.yaml", "--since", "base", "--check-flags", "podman")
-	command.Dir = repo.Dir
-	out, err := command.CombinedOutput()
-	if command.ProcessState == nil {
-		t.Fatal(err)
-	}
-	t.Logf("%s", out)
+	result := testutil.In(t, repo.Dir).Run(s.perch, "validate", ".", "--nodes", "nodes.yaml", "--since", "base", "--check-flags", "podman")
+	t.Log(result.Output)
 	lines, _ := os.ReadFile(s.runs) // Without a container, there is no file.
-	return command.ProcessState.ExitCode(), string(out), strings.FieldsFunc(string(lines), func(r rune) bool { return r == '\n' })
+	return result.Code, result.Output, strings.FieldsFunc(string(lines), func(r rune) bool { return r == '\n' })
 }
 
 func TestValidate_ChecksFlagsInImages(t *testing.T) {

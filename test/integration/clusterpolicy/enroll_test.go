@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
 )
@@ -64,20 +64,7 @@ func newEnrollSite(t *testing.T, flags ...string) *enrollSite {
 // run runs perch, checks its exit code, and checks that its output contains wantText. It returns the standard output.
 func (s *enrollSite) run(t *testing.T, wantCode int, wantText string, args ...string) string {
 	t.Helper()
-	var stdout, stderr bytes.Buffer
-	command := exec.CommandContext(t.Context(), s.perch, args...)
-	command.Env = []string{"HOME=" + s.Dir}
-	command.Stdout = &stdout
-	command.Stderr = &stderr
-	if err := command.Run(); command.ProcessState == nil {
-		t.Fatal(err)
-	}
-	output := stdout.String() + stderr.String()
-	t.Logf("perch %s\n%.3000s", strings.Join(args, " "), output)
-	if code := command.ProcessState.ExitCode(); code != wantCode || !strings.Contains(output, wantText) {
-		t.Fatalf("exit code = %d, want %d and output that contains %q", code, wantCode, wantText)
-	}
-	return stdout.String()
+	return testutil.Isolated(t, "", "HOME="+s.Dir).Query(s.perch, args...).Want(wantCode, wantText)
 }
 
 func (s *enrollSite) enroll(t *testing.T, wantCode int, wantText string, args ...string) string {

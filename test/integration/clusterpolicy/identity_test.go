@@ -3,7 +3,6 @@
 package clusterpolicy
 
 import (
-	"bytes"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
@@ -13,12 +12,12 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"testing"
 
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/testing/certtest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
 )
 
@@ -50,13 +49,7 @@ func TestKubeadmMakesAnIdentity(t *testing.T) {
 	if err := os.WriteFile(c.At("kubeadm.yaml"), []byte(configuration), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var said bytes.Buffer
-	command := exec.Command(c.Program("kubeadm"), "kubeconfig", "user", "--config", c.At("kubeadm.yaml"), "--org", "perch:nodes", "--client-name", "perch:node:a", "--validity-period", "2160h")
-	command.Stderr = &said
-	out, err := command.Output()
-	if err != nil {
-		t.Fatalf("kubeadm: %v\n%s", err, said.Bytes())
-	}
+	out := testutil.In(t, "").Query(c.Program("kubeadm"), "kubeconfig", "user", "--config", c.At("kubeadm.yaml"), "--org", "perch:nodes", "--client-name", "perch:node:a", "--validity-period", "2160h").Want(0)
 	var kubeconfig struct {
 		Users []struct {
 			User struct {
@@ -65,7 +58,7 @@ func TestKubeadmMakesAnIdentity(t *testing.T) {
 			} `json:"user"`
 		} `json:"users"`
 	}
-	if err := yaml.Unmarshal(out, &kubeconfig); err != nil || len(kubeconfig.Users) != 1 {
+	if err := yaml.Unmarshal([]byte(out), &kubeconfig); err != nil || len(kubeconfig.Users) != 1 {
 		t.Fatalf("%d users, %v", len(kubeconfig.Users), err)
 	}
 	worksAs(t, c, kubeconfig.Users[0].User.Certificate, kubeconfig.Users[0].User.Key)

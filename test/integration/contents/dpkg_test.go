@@ -4,11 +4,12 @@ package contents
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // The deb is installed, upgraded, removed and purged by the real dpkg, in an overlay of this machine: nothing of it stays.
@@ -26,12 +27,7 @@ mount -t overlay none -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root
 mkdir -p "$1/root/package" && cp "$2" "$1/root/package/new.deb" && cp "$3" "$1/root/package/old.deb" && cp testdata/dpkg.sh "$1/root/package/" &&
 mount -t tmpfs none "$1/root/run" && mount -t proc none "$1/root/proc" && mount --rbind /dev "$1/root/dev" &&
 exec chroot "$1/root" sh /package/dpkg.sh /package/old.deb /package/new.deb`
-	inside := exec.Command("unshare", "--mount", "sh", "-c", enter, "sh", dir, current, older(t, current))
-	out, err := inside.CombinedOutput()
-	t.Logf("%s", out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Log(testutil.Run(t, "unshare", "--mount", "sh", "-c", enter, "sh", dir, current, older(t, current)).Want(0))
 }
 
 // older is the same package with a version before it, and with another default configuration. As up to 0.4.0, that is a conffile.

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // readRPM asks rpm for what a package says of its files, and reads them out of it.
@@ -68,9 +70,5 @@ func query(t *testing.T, path, format string) string {
 // run gives what a command writes to its standard output.
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	out, err := exec.Command(name, args...).Output()
-	if err != nil {
-		t.Fatalf("%s %s: %v", name, strings.Join(args, " "), err)
-	}
-	return string(out)
+	return testutil.In(t, "").Query(name, args...).Want(0)
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // This file pastes the manual recipe of docs/disaster.md into a shell that, like an operator's, continues after an error.
@@ -58,13 +58,7 @@ func (n recipeNode) paste(t *testing.T, bump string) {
 
 func (n recipeNode) runScript(t *testing.T, script string) {
 	t.Helper()
-	shell := exec.CommandContext(t.Context(), "bash", "-c", script)
-	shell.Env = append(os.Environ(), "PATH="+filepath.Join(n.cluster.cache, "etcd-3.7")+":"+os.Getenv("PATH"))
-	output, err := shell.CombinedOutput()
-	t.Log(string(output))
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Log(testutil.In(t, "", testutil.Path(filepath.Join(n.cluster.cache, "etcd-3.7"))).Run("bash", "-c", script).Want(0))
 }
 
 func (n recipeNode) hasManifest() bool {

@@ -16,7 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -105,17 +107,9 @@ func (s *site) status() {
 // watching shows a change without being asked again, and outlives nothing that ends it.
 func (s *site) watching() {
 	command := exec.CommandContext(s.t.Context(), s.bin+"/perch", "fleet", "status", "--watch", "--kubeconfig", s.operator, "--config", s.At("none.yaml"))
-	out, err := os.Create(s.At("watch.log"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer out.Close()
-	command.Stdout, command.Stderr = out, out
-	if err := command.Start(); err != nil {
-		s.t.Fatal(err)
-	}
+	watch := agenttest.Start(s.t, command)
 	says := func(text string) func() bool {
-		return func() bool { data, _ := os.ReadFile(s.At("watch.log")); return strings.Contains(string(data), text) }
+		return func() bool { return strings.Contains(watch.Output(), text) }
 	}
 	s.eventually("a first look", says("0 of 3 nodes updated"))
 	a := s.agents["cp-1"]
@@ -123,11 +117,8 @@ func (s *site) watching() {
 	a.now.Wait = nil
 	s.settle("cp-1", true)
 	s.eventually("a second look", says("1 of 3 nodes updated"))
-	if err := command.Process.Signal(os.Interrupt); err != nil {
-		s.t.Fatal(err)
-	}
-	if err := command.Wait(); err != nil {
-		s.t.Errorf("Ctrl-C is the way to end it: %v", err)
+	if code := watch.Stop(os.Interrupt); code != 0 {
+		s.t.Errorf("Ctrl-C is the way to end it: exit code %d", code)
 	}
 }
 
@@ -268,15 +259,6 @@ func TestSteeringARolloutAsItIsWritten(t *testing.T) {
 	s.settle("cp-1", false)
 	s.degrade("cp-1")
 	script := "perch() { command perch \"$@\" --config none.yaml; }\n" + manual.Blocks(t, "docs/rollouts.md", "Steer a rollout", "sh")[0]
-	command := exec.CommandContext(t.Context(), "bash", "-euc", script)
-	command.Dir, command.Env = t.TempDir(), append(os.Environ(), "KUBECONFIG="+s.operator, "PATH="+s.bin+":"+os.Getenv("PATH"))
-	out, err := command.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s\n%s", err, script, out)
-	}
-	for _, want := range []string{"node cp-1 holds a rollout slot", "all groups are paused", "resumed the fleet", "slot control-plane-0 of group control-plane is free", "is unblocked, including on cp-1"} {
-		if !strings.Contains(string(out), want) {
-			t.Errorf("%q is not said in\n%s", want, out)
-		}
-	}
+	testutil.In(t, t.TempDir(), "KUBECONFIG="+s.operator, testutil.Path(s.bin)).Script(script).Want(0,
+		"node cp-1 holds a rollout slot", "all groups are paused", "resumed the fleet", "slot control-plane-0 of group control-plane is free", "is unblocked, including on cp-1")
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -165,11 +165,7 @@ func (s *site) settle(name string, healthy bool) time.Duration {
 
 func (s *site) eventually(what string, is func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); !is(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatalf("in vain: %s", what)
-		}
-	}
+	testutil.Await(s.t, 2*time.Minute, what, is)
 }
 
 // perch runs the program as the operator, on a machine that is no node. It wants one exit code and some words, and returns what was said.
@@ -180,17 +176,7 @@ func (s *site) perch(code int, words string, args ...string) string {
 
 func (s *site) perchOf(kubeconfig string, code int, words string, args ...string) string {
 	s.t.Helper()
-	command := exec.CommandContext(s.t.Context(), filepath.Join(s.bin, "perch"), append(args, "--config", s.At("none.yaml"))...)
-	command.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig)
-	out, err := command.CombinedOutput()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		s.t.Fatal(err)
-	}
-	if got := command.ProcessState.ExitCode(); got != code || !strings.Contains(string(out), words) {
-		s.t.Errorf("perch %s: exit code %d, want %d and %q:\n%s", strings.Join(args, " "), got, code, words, out)
-	}
-	return string(out)
+	return testutil.In(s.t, "", "KUBECONFIG="+kubeconfig).Run(filepath.Join(s.bin, "perch"), append(args, "--config", s.At("none.yaml"))...).Want(code, words)
 }
 
 // annotations are those of a Lease.

@@ -5,13 +5,14 @@ package fleetpage
 import (
 	"encoding/json"
 	"fmt"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // shownNode is a node as a person reads it on the page, once he has clicked on it.
@@ -64,11 +65,7 @@ var columns = regexp.MustCompile(` {2,}`)
 func fleetStatus(t *testing.T, perch, kubeconfig string) printedFleet {
 	t.Helper()
 	ask := func(format string) []byte {
-		out, err := exec.Command(perch, "fleet", "status", "-o", format, "--kubeconfig", kubeconfig).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return out
+		return []byte(testutil.In(t, "").Query(perch, "fleet", "status", "-o", format, "--kubeconfig", kubeconfig).Want(0))
 	}
 	text := string(ask("text"))
 	p := printedFleet{text: oneLine(text), rows: map[string]map[string]string{}, states: map[string]string{}}

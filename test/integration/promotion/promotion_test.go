@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
 )
 
@@ -39,15 +39,11 @@ func startCluster(t *testing.T, perch, source string) cluster {
 	if code := api.Do(t, http.MethodPost, "/api/v1/nodes", node, nil); code != http.StatusCreated {
 		t.Fatalf("create the Node: status %d", code)
 	}
-	if out, err := exec.Command(perch, "fleet", "enroll", "cp-1", "--kubeconfig", c.kubeconfig).CombinedOutput(); err != nil {
-		t.Fatalf("enroll: %v\n%s", err, out)
-	}
+	testutil.Run(t, perch, "fleet", "enroll", "cp-1", "--kubeconfig", c.kubeconfig).Want(0)
 	identity := api.Kubeconfig(t, "agent", pkix.Name{CommonName: "perch:node:cp-1", Organization: []string{"perch:nodes"}})
 	config := agenttest.WriteConfig(t, dir, `source: {`+source+`, schedule: "@every 1s"}`, "kubernetes: {kubeconfig: "+identity+"}")
 	// The first sync registers the node, without which `perch fleet wait` finds no fleet.
-	if out, err := exec.Command(perch, "once", "--config", config).CombinedOutput(); err != nil {
-		t.Fatalf("first sync: %v\n%s", err, out)
-	}
+	testutil.Run(t, perch, "once", "--config", config).Want(0)
 	agenttest.Run(t, config)
 	return c
 }
@@ -76,13 +72,8 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 		t.Helper()
 		clone := t.TempDir()
 		origin.Git(append([]string{"clone", "-q", "file://" + origin.Dir, clone}, cloneFlags...)...)
-		command := exec.CommandContext(t.Context(), "bash", "-c", script)
-		command.Dir = clone
-		command.Env = append(os.Environ(), "PATH="+filepath.Dir(perch)+":"+os.Getenv("PATH"),
-			"SOAK=2s", "STAGING_KUBECONFIG="+staging.kubeconfig, "PRODUCTION_KUBECONFIG="+production.kubeconfig)
-		if out, _ := command.CombinedOutput(); command.ProcessState.ExitCode() != wantCode || !strings.Contains(string(out), wantText) {
-			t.Fatalf("%s exited with %d, want %d and %q:\n%s", script, command.ProcessState.ExitCode(), wantCode, wantText, out)
-		}
+		testutil.In(t, clone, testutil.Path(filepath.Dir(perch)), "SOAK=2s", "STAGING_KUBECONFIG="+staging.kubeconfig, "PRODUCTION_KUBECONFIG="+production.kubeconfig).
+			Run("bash", "-c", script).Want(wantCode, wantText)
 	}
 	const waitForStaging = `perch fleet wait --kubeconfig "$STAGING_KUBECONFIG" --timeout 5m`
 	expectPromoted := func(t *testing.T, want string) {
@@ -123,9 +114,7 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 		production.expect(t, scheduler, "--v=2")
 	})
 	t.Run("an upgrade of staging leaves production alone", func(t *testing.T) {
-		if out, err := exec.Command(perch, "upgrade", filepath.Join(origin.Dir, "control-planes/staging"), "--to", "v1.36.4").CombinedOutput(); err != nil {
-			t.Fatalf("upgrade: %v\n%s", err, out)
-		}
+		testutil.Run(t, perch, "upgrade", filepath.Join(origin.Dir, "control-planes/staging"), "--to", "v1.36.4").Want(0)
 		promoted = origin.CommitAll("Upgrade staging\n\nBarrier: true")
 		run(t, 0, "runs on 1 of 1", "./promote.sh HEAD")
 		expectPromoted(t, promoted)
@@ -135,9 +124,7 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 	})
 	t.Run("production does not rise above staging", func(t *testing.T) {
 		upgrade := func(version string) string {
-			if out, err := exec.Command(perch, "upgrade", filepath.Join(origin.Dir, "control-planes/production"), "--to", version).CombinedOutput(); err != nil {
-				t.Fatalf("upgrade: %v\n%s", err, out)
-			}
+			testutil.Run(t, perch, "upgrade", filepath.Join(origin.Dir, "control-planes/production"), "--to", version).Want(0)
 			return origin.CommitAll("Upgrade production")
 		}
 		upgrade("v1.36.5")

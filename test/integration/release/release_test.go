@@ -7,12 +7,13 @@ import (
 	"debug/buildinfo"
 	"debug/macho"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 const (
@@ -189,10 +190,7 @@ func run(t *testing.T, dir, script string) string {
 }
 
 func try(t *testing.T, dir, script string) (string, error) {
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
-	cmd.Dir = dir
 	// The variables of the make command that runs this test must not reach the ones that it starts.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=")
-	output, err := cmd.CombinedOutput()
-	return strings.TrimSpace(string(output)), err
+	result := testutil.In(t, dir, "MAKEFLAGS=").Script(script)
+	return strings.TrimSpace(result.Output), result.Err
 }

@@ -7,12 +7,12 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
 )
 
@@ -38,12 +38,9 @@ apiServer: {certSANs: [api.example.com]}
 
 func (m machine) run(script string) (string, error) {
 	kubeadmDir := filepath.Join(m.components, "kubernetes")
-	path := strings.Join([]string{filepath.Join(m.dir, "bin"), kubeadmDir, filepath.Dir(agenttest.Perch()), os.Getenv("PATH")}, ":")
-	command := exec.CommandContext(m.Context(), "unshare", "--mount", "--net", "sh", "-ec", isolate+script)
-	command.Dir = m.dir
-	command.Env = []string{"PATH=" + path, "KUBEADM=" + filepath.Join(kubeadmDir, "kubeadm")}
-	output, err := command.CombinedOutput()
-	return string(output), err
+	path := testutil.Path(filepath.Join(m.dir, "bin"), kubeadmDir, filepath.Dir(agenttest.Perch()))
+	result := testutil.Isolated(m, m.dir, path, "KUBEADM="+filepath.Join(kubeadmDir, "kubeadm")).Run("unshare", "--mount", "--net", "sh", "-ec", isolate+script)
+	return result.Output, result.Err
 }
 
 // want runs a script, and checks whether it fails and a part of its output.

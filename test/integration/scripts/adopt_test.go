@@ -2,13 +2,13 @@ package scripts
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // This test runs the README's adoption commands on recorded kubeadm manifests, without a kubelet or a cluster.
@@ -20,10 +20,7 @@ func TestREADME_AdoptsRecordedManifests(t *testing.T) {
 	}
 	createRepository, setUpNode, pushChange := blocks[0], blocks[1], blocks[2]
 	work := t.TempDir()
-	nodes, err := filepath.Abs("../../../cmd/perch/internal/repo/scaffold/testdata/kubeadm/1.37")
-	if err != nil {
-		t.Fatal(err)
-	}
+	nodes := filepath.Join(testutil.FindRoot(), "cmd/perch/internal/repo/scaffold/testdata/kubeadm/1.37")
 	env := append(os.Environ(), "HOME="+work, "WORK="+work, "NODES="+nodes, "PATH="+buildPerch(t)+string(os.PathListSeparator)+os.Getenv("PATH"),
 		"GIT_CONFIG_COUNT=3", "GIT_CONFIG_KEY_0=url."+work+"/.insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/",
 		"GIT_CONFIG_KEY_1=user.name", "GIT_CONFIG_VALUE_1=tester", "GIT_CONFIG_KEY_2=user.email", "GIT_CONFIG_VALUE_2=tester@example.com")
@@ -52,14 +49,7 @@ func TestREADME_AdoptsRecordedManifests(t *testing.T) {
 func onNodes(t *testing.T, work, prelude string, env []string) func(node, script string) string {
 	return func(node, script string) string {
 		t.Helper()
-		command := exec.Command("bash", "-euo", "pipefail", "-c", prelude+script)
-		command.Dir = filepath.Join(work, node)
-		command.Env = append(slices.Clone(env), "NODE="+node)
-		out, err := command.CombinedOutput()
-		if err != nil {
-			t.Fatalf("on %s: %v\n%s\n%s", node, err, script, out)
-		}
-		return string(out)
+		return testutil.Isolated(t, filepath.Join(work, node), append(slices.Clone(env), "NODE="+node)...).Script(prelude + script).Want(0)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -66,15 +65,8 @@ func (s *site) read(name string) string {
 
 func (s *site) sh(script string) string {
 	s.t.Helper()
-	command := exec.Command("bash", "-euo", "pipefail", "-c", script)
-	command.Dir = s.work
-	command.Env = append(os.Environ(), "HOME="+s.work, "PATH="+s.bin+":"+os.Getenv("PATH"),
-		"GIT_CONFIG_COUNT=2", "GIT_CONFIG_KEY_0=user.name", "GIT_CONFIG_VALUE_0=tester", "GIT_CONFIG_KEY_1=user.email", "GIT_CONFIG_VALUE_1=tester@example.com")
-	out, err := command.CombinedOutput()
-	if err != nil {
-		s.t.Fatalf("%v\n%s\n%s", err, script, out)
-	}
-	return string(out)
+	return testutil.In(s.t, s.work, "HOME="+s.work, testutil.Path(s.bin), "GIT_CONFIG_COUNT=2",
+		"GIT_CONFIG_KEY_0=user.name", "GIT_CONFIG_VALUE_0=tester", "GIT_CONFIG_KEY_1=user.email", "GIT_CONFIG_VALUE_1=tester@example.com").Script(script).Want(0)
 }
 
 // process is a perch run whose log is a file.

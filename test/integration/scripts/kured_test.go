@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // kuredSystemctl records whether the node is held when it is asked to reboot. Variables set its answers.
@@ -17,10 +19,7 @@ esac
 
 func TestKuredExample_RebootsOnlyInAMaintenance(t *testing.T) {
 	bin := buildPerch(t)
-	example, err := filepath.Abs("../../../examples/kured")
-	if err != nil {
-		t.Fatal(err)
-	}
+	example := filepath.Join(testutil.FindRoot(), "examples/kured")
 	const boot = `$(sed -n 's|^ExecStart=-/usr/bin/||p' stubs/*.service) || true`
 	for name, c := range map[string]struct {
 		commands, wantReboots string

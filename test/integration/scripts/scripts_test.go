@@ -14,20 +14,15 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 var update = flag.Bool("update", false, "write anew what the scripts compare output with")
 
 func TestScripts(t *testing.T) {
 	bin := buildPerch(t)
-	examples, err := filepath.Abs("../../../examples")
-	if err != nil {
-		t.Fatal(err)
-	}
-	kubeadm, err := filepath.Abs("../../../cmd/perch/internal/repo/scaffold/testdata/kubeadm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	examples := filepath.Join(testutil.FindRoot(), "examples")
+	kubeadm := filepath.Join(testutil.FindRoot(), "cmd/perch/internal/repo/scaffold/testdata/kubeadm")
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata",
 		UpdateScripts: *update,

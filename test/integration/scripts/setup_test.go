@@ -11,8 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // setupNode is a site with a simulated kubelet and a replacement for systemctl. Like a node on which the Debian package
@@ -41,9 +43,7 @@ func buildSetupTools(t *testing.T) string {
 	if err := os.Symlink(filepath.Join(buildPerch(t), "perch"), filepath.Join(bin, "perch")); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../../demo/fakekubelet").CombinedOutput(); err != nil {
-		t.Fatalf("build the simulated kubelet: %v\n%s", err, out)
-	}
+	testutil.Run(t, "go", "build", "-o", bin, "../../demo/fakekubelet").Want(0)
 	return bin
 }
 
@@ -52,10 +52,7 @@ func newSetupNode(t *testing.T, bin string) *setupNode {
 	n := &setupNode{site: newSite(t, bin)}
 	n.url = n.work + "/fleet.git"
 	kubelet := exec.CommandContext(t.Context(), filepath.Join(bin, "fakekubelet"), n.work) //nolint:gosec // The test has built it.
-	if err := kubelet.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { kubelet.Wait() }) //nolint:errcheck // The end of the test kills it.
+	agenttest.Start(t, kubelet)
 	n.eventually("the kubelet is ready", func() bool { return n.read("healthz") != "" })
 	n.write("perch.yaml", strings.NewReplacer("WORK", n.work, "HEALTHZ", strings.TrimSpace(n.read("healthz"))).Replace(setupConfig))
 

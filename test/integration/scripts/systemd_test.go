@@ -3,7 +3,6 @@ package scripts
 import (
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // manager is what systemd is to a service: a socket that is told things.
@@ -91,11 +92,7 @@ func TestSystemdIsToldWhatTheAgentDoes(t *testing.T) {
 func buildHanging(t *testing.T) string {
 	t.Helper()
 	bin := t.TempDir()
-	build := exec.Command("go", "build", "-tags", "hang", "-o", filepath.Join(bin, "perch"), "./cmd/perch")
-	build.Dir, build.Env = "../../..", append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build perch: %v\n%s", err, out)
-	}
+	testutil.In(t, "../../..", "CGO_ENABLED=0").Run("go", "build", "-tags", "hang", "-o", filepath.Join(bin, "perch"), "./cmd/perch").Want(0)
 	return bin
 }
 

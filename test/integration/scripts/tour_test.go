@@ -2,7 +2,6 @@ package scripts
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // toured maps each page and section that contains perch commands to the test that runs them.
@@ -107,10 +107,7 @@ func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 func fleetSite(t *testing.T) *site {
 	t.Helper()
 	s := newSite(t, buildPerch(t))
-	examples, err := filepath.Abs("../../../examples")
-	if err != nil {
-		t.Fatal(err)
-	}
+	examples := filepath.Join(testutil.FindRoot(), "examples")
 	s.sh("rm -r fleet/pods; mkdir examples; cp -r " + examples + "/fleet examples; cp -r examples/fleet/. fleet; cd fleet; git add -A; git commit -q -m one; git push -q origin HEAD:main")
 	s.configure("perch.yaml", "main", "state", "")
 	s.write("perch.yaml", strings.Replace(s.read("perch.yaml"), "{name: cp-1}", `{name: cp-1, labels: {node-role.kubernetes.io/control-plane: ""}}`, 1))
@@ -148,10 +145,7 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 	if !found {
 		t.Fatal("the tutorial does not start with make demo")
 	}
-	examples, err := filepath.Abs("../../../examples")
-	if err != nil {
-		t.Fatal(err)
-	}
+	examples := filepath.Join(testutil.FindRoot(), "examples")
 	checkout := t.TempDir()
 	for name, target := range map[string]string{"bin": buildPerch(t), "examples": examples} {
 		if err := os.Symlink(target, filepath.Join(checkout, name)); err != nil {
@@ -160,14 +154,8 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 	}
 	// Like an interactive shell, the script continues after a failure.
 	script := "trap 'echo \"[exit code $?]\"' ERR\n" + strings.Join(commands(tutorial), "")
-	shell := exec.Command("bash", "-c", script)
-	shell.Dir = checkout
-	shell.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir()}
-	output, err := shell.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, output)
-	}
-	failures := regexp.MustCompile(`\[exit code \d+\]`).FindAllString(string(output), -1)
+	output := testutil.Isolated(t, checkout, testutil.Path(), "HOME="+t.TempDir(), "TMPDIR="+t.TempDir()).Run("bash", "-c", script).Want(0)
+	failures := regexp.MustCompile(`\[exit code \d+\]`).FindAllString(output, -1)
 	if want := []string{"[exit code 6]", "[exit code 1]"}; !slices.Equal(failures, want) {
 		t.Errorf("got failures %q, want %q for the plan and the typo\n%s", failures, want, output)
 	}
@@ -175,7 +163,7 @@ func TestGettingStartedAsItIsWritten(t *testing.T) {
 	if len(samples) == 0 {
 		t.Fatal("the tutorial shows no output")
 	}
-	remaining := string(output)
+	remaining := output
 	for _, sample := range samples {
 		// An ellipsis marks omitted output.
 		for excerpt := range strings.SplitSeq(sample, "...") {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // What the README of a repository that perch init made says of kubeadm upgrade, as it is written there, on three nodes one after the other. The manifests are kubeadm's; that it
@@ -14,10 +15,7 @@ import (
 func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
 	t.Parallel()
 	work := t.TempDir()
-	kubeadms, err := filepath.Abs("../../../cmd/perch/internal/repo/scaffold/testdata/kubeadm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	kubeadms := filepath.Join(testutil.FindRoot(), "cmd/perch/internal/repo/scaffold/testdata/kubeadm")
 	env := append(os.Environ(), "HOME="+work, "WORK="+work, "KUBEADM="+kubeadms, "PATH="+buildPerch(t)+string(os.PathListSeparator)+os.Getenv("PATH"),
 		"GIT_CONFIG_COUNT=2", "GIT_CONFIG_KEY_0=user.name", "GIT_CONFIG_VALUE_0=tester", "GIT_CONFIG_KEY_1=user.email", "GIT_CONFIG_VALUE_1=tester@example.com")
 	run := onNodes(t, work, upgradePrelude, env)

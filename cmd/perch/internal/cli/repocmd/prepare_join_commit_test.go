@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -19,9 +19,7 @@ func newCopiedNode(t *testing.T, settings string) *joinFixture {
 	t.Helper()
 	f := newJoinFixture(t)
 	dir := t.TempDir()
-	if output, err := exec.CommandContext(t.Context(), "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", dir+"/key").CombinedOutput(); err != nil { //nolint:gosec // The directory is temporary.
-		t.Fatalf("%v: %s", err, output)
-	}
+	testutil.Run(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", dir+"/key").Want(0)
 	writeJoinFile(t, dir+"/signers", "* "+readJoinFile(t, dir+"/key.pub"))
 	commit := func() string {
 		f.Git("-c", "gpg.format=ssh", "-c", "user.signingKey="+dir+"/key", "commit", "-q", "-S", "--allow-empty", "-am", "Change")

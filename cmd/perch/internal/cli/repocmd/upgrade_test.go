@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // upgradeRepo is a clone in which perch upgrade runs.
@@ -94,11 +94,7 @@ func (r upgradeRepo) step(args string) (result UpgradeResult) {
 		r.t.Fatalf("exit code %d:\n%s", code, out)
 	}
 	if result.Commit != "" {
-		commit := exec.CommandContext(r.t.Context(), "sh", "-c", result.Commit)
-		commit.Env = append(os.Environ(), gittest.Env...)
-		if out, err := commit.CombinedOutput(); err != nil {
-			r.t.Fatalf("%s: %v\n%s", result.Commit, err, out)
-		}
+		testutil.In(r.t, "", gittest.Env...).Run("sh", "-c", result.Commit).Want(0)
 	}
 	return result
 }
