@@ -65,12 +65,13 @@ func fleetShards() []Shard {
 		},
 		Shard{
 			Name: "fleet-playbook", setup: []string{buildComponents + " kubernetes-1.36", buildComponents + " addons"},
-			tests: []string{"TestPlaybook_UpgradesWithPerch", "TestPlaybook_UpgradesWithoutEmulation"},
+			tests: []string{"TestPlaybook_UpgradesWithPerch"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithPerch", "it_stops_before_kubeadm_installs_kube-proxy")},
 		},
 		Shard{
-			Name: "fleet-playbook-plain", setup: []string{buildComponents + " kubernetes-1.36", buildComponents + " addons"}, tests: []string{"TestPlaybook_UpgradesWithoutPerch"},
+			Name: "fleet-playbook-plain", setup: []string{buildComponents + " kubernetes-1.36", buildComponents + " addons"},
+			tests: []string{"TestPlaybook_UpgradesWithoutPerch", "TestPlaybook_UpgradesWithoutEmulation"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestPlaybook_UpgradesWithoutPerch", "prepare")},
 		},
