@@ -29,7 +29,9 @@ jobs:
         job: ${{ matrix.job }}
     - run: sudo --preserve-env=PERCH_TEST_CACHE,GOCACHE,GOMODCACHE env "PATH=$PATH" .ci/run "$JOB"
     - name: Make the caches readable
-      run: sudo chown -R "$USER" "$PERCH_TEST_CACHE" "$RUNNER_TEMP/go"
+      run: |
+        sudo rm -rf "$PERCH_TEST_CACHE"/images-* # Their files would lose their owner.
+        sudo chown -R "$USER" "$PERCH_TEST_CACHE" "$RUNNER_TEMP/go"
     - if: steps.setup.outputs.missing-components-key
       uses: actions/cache/save@v4
       with:
