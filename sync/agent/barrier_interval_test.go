@@ -1,0 +1,51 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/rollout"
+)
+
+// laggingFleet is a cluster with a node that never reaches a barrier.
+type laggingFleet struct{ Neighbors }
+
+func (laggingFleet) CheckBarrier(context.Context, rule.Barrier) (*rule.Node, []string, error) {
+	return &rule.Node{Name: "cp-2", Ready: true}, nil, nil
+}
+
+func TestBarrierGate_EtcdNodesBackOffLater(t *testing.T) {
+	const pod = "{apiVersion: v1, kind: Pod, metadata: {name: %s, namespace: kube-system}, spec: {containers: [{name: a, image: %[1]s, command: [%[1]s]}]}}"
+	// The checks are six minutes apart.
+	for program, intervals := range map[string][]time.Duration{
+		"etcd":    {5 * time.Second, 5 * time.Second, 30 * time.Second},
+		"haproxy": {5 * time.Second, 30 * time.Second, 30 * time.Second},
+	} {
+		manifest, err := render.Parse("pod.yaml", fmt.Appendf(nil, "---\n"+pod, program))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var commit PollResult
+		commit.Revision.Manifests = render.Manifests{manifest}
+		commit.step.Barriers = []rule.Barrier{{Commit: "c2", Reached: []string{"c1"}}}
+		synctest.Test(t, func(t *testing.T) {
+			gate := barrierGate{neighbors: laggingFleet{NoFleet}}
+			for i, want := range intervals {
+				refusal, isWaiting := errors.AsType[*rollout.PreflightError](gate.checkStep(t.Context(), &request{}, commit, 0))
+				if !isWaiting {
+					t.Fatalf("%s: check %d has passed a closed barrier", program, i+1)
+				}
+				if got := time.Until(refusal.RetryAt); got != want {
+					t.Errorf("%s: check %d is repeated after %s, want %s", program, i+1, got, want)
+				}
+				time.Sleep(6 * time.Minute)
+			}
+		})
+	}
+}
