@@ -35,8 +35,9 @@ func (m machine) adopt(t *testing.T) {
 	if m.findProcess("etcd") != etcd || m.findProcess("app") != app {
 		t.Error("a Pod has restarted")
 	}
-	m.Await("perch status | grep -E '^Health: +healthy'")
-	if output := m.Run("perch status"); strings.Contains(output, "\nPods:") || strings.Contains(output, "\nWarning:") {
+	// An emulated kubelet may answer any one command too late, so both checks read the same output.
+	m.Await("perch status >/run/status; grep -E '^Health: +healthy' /run/status")
+	if output := m.Run("cat /run/status"); strings.Contains(output, "\nPods:") || strings.Contains(output, "\nWarning:") {
 		t.Errorf("the status suggests a problem:\n%s", output)
 	}
 }
