@@ -12,6 +12,7 @@ import (
 // Runner runs commands to their end, such as those of perch and of its manual.
 type Runner struct {
 	t   testing.TB
+	ctx context.Context
 	dir string
 	env []string
 }
@@ -23,7 +24,17 @@ func In(t testing.TB, dir string, env ...string) Runner {
 
 // Isolated is like In, but the commands get only the given variables.
 func Isolated(t testing.TB, dir string, env ...string) Runner {
-	return Runner{t: t, dir: dir, env: append([]string{}, env...)}
+	ctx := t.Context()
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx) // The test is cleaning up.
+	}
+	return Runner{t: t, ctx: ctx, dir: dir, env: append([]string{}, env...)}
+}
+
+// WithContext returns a Runner whose commands end with ctx instead of the test.
+func (r Runner) WithContext(ctx context.Context) Runner {
+	r.ctx = ctx
+	return r
 }
 
 // Path returns the variable PATH with additional directories in front.
@@ -50,14 +61,10 @@ func (r Runner) Query(program string, args ...string) Result {
 func (r Runner) Script(script string) Result { return r.Run("bash", "-euo", "pipefail", "-c", script) }
 
 func (r Runner) run(stdout, stderr *strings.Builder, program string, args []string) Result {
-	ctx := r.t.Context()
-	if ctx.Err() != nil {
-		ctx = context.WithoutCancel(ctx) // The test is cleaning up.
-	}
-	command := exec.CommandContext(ctx, program, args...) //nolint:gosec // The test names the program.
+	command := exec.CommandContext(r.ctx, program, args...) //nolint:gosec // The test names the program.
 	command.Dir, command.Env, command.Stdout, command.Stderr = r.dir, r.env, stdout, stderr
 	err := command.Run()
-	if command.ProcessState == nil && ctx.Err() == nil {
+	if command.ProcessState == nil && r.ctx.Err() == nil {
 		r.t.Errorf("start %s: %v", command, err) // This must not pass for an expected failure.
 	}
 	return Result{Code: command.ProcessState.ExitCode(), Err: err, Output: stdout.String(), t: r.t, command: command.String()}

@@ -41,7 +41,7 @@ func TestPlaybook_UpgradesAClusterInUse(t *testing.T) {
 		a.moreArgs = []string{"-e", `{"maintenance_drain_args": ["--delete-emptydir-data", "--force"]}`} // The client Pod has no controller.
 		defer wait.Go(ctx, func(ctx context.Context) { w.watchDisruptionBudget(ctx, t) })()
 		a.prepareUpgrade(ctx)
-		a.mergeUpgradeSteps([]string{"upgrade", "--to", node.KubernetesVersion, "--no-emulation"})
+		a.mergeUpgradeSteps(ctx, []string{"upgrade", "--to", node.KubernetesVersion, "--no-emulation"})
 		if requests, err := w.ReadServiceRequests(); err != nil || len(requests.Failures) > 0 {
 			t.Errorf("the client Pod has failed during perch's step: %v, %q", err, requests.Failures)
 		}

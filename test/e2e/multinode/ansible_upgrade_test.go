@@ -51,7 +51,7 @@ func (a *ansible) measureUpgrade(ctx context.Context, flags ...string) {
 	var stepsTime time.Duration
 	steps := a.observeClients(ctx, func() {
 		started := time.Now()
-		a.mergeUpgradeSteps(append(a.prepareUpgrade(ctx), flags...))
+		a.mergeUpgradeSteps(ctx, append(a.prepareUpgrade(ctx), flags...))
 		stepsTime = time.Since(started)
 	})
 	for _, m := range a.Nodes {
@@ -163,7 +163,7 @@ func (w *world) adoptKubeadmCluster(ctx context.Context) {
 	for _, m := range w.Nodes {
 		args = append(args, "--from", m.Name+"="+m.StaticPodPath())
 	}
-	testutil.Run(w.t, perch, args...).Want(0)
+	testutil.In(w.t, "").WithContext(ctx).Run(perch, args...).Want(0)
 	w.commit = w.git.CommitAll("Adopt the control plane")
 	w.schedule = "@every 30s"
 	w.health = "deadline: 5m, soak: 30s"
@@ -198,15 +198,15 @@ func (a *ansible) prepareUpgrade(ctx context.Context) []string {
 }
 
 // mergeUpgradeSteps commits all steps at once, because the barriers keep them in order, and waits for the last one.
-func (a *ansible) mergeUpgradeSteps(args []string) {
+func (a *ansible) mergeUpgradeSteps(ctx context.Context, args []string) {
 	a.t.Helper()
 	for {
 		var result struct{ Commit string }
-		testutil.In(a.t, "").Query(perch, append(args, a.git.Dir, "-o", "json")...).Decode(&result).Want(0)
+		testutil.In(a.t, "").WithContext(ctx).Query(perch, append(args, a.git.Dir, "-o", "json")...).Decode(&result).Want(0)
 		if result.Commit == "" {
 			break
 		}
-		testutil.In(a.t, "", gittest.Env...).Run("sh", "-c", result.Commit).Want(0)
+		testutil.In(a.t, "", gittest.Env...).WithContext(ctx).Run("sh", "-c", result.Commit).Want(0)
 	}
 	a.awaitAll(a.git.Head(), 25*time.Minute)
 }

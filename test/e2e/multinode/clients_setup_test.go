@@ -105,7 +105,7 @@ func (w *world) importManifests(ctx context.Context) {
 		}
 		args = append(args, "--from", m.Name+"="+dir)
 	}
-	testutil.Run(w.t, perch, args...).Want(0)
+	testutil.In(w.t, "").WithContext(ctx).Run(perch, args...).Want(0)
 }
 
 // enableComponents adds the line to the base that the components' headers suggest.

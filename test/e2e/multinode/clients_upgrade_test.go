@@ -25,7 +25,7 @@ func TestClients_DuringMinorUpgrade(t *testing.T) {
 	u.run("adopt", func(*testing.T) { u.adoptWithSlots(ctx, "") })
 	runStep := func(name string, remainingSteps int, wantEmulationMinor string) {
 		started := time.Now()
-		push := u.commitNextStep(remainingSteps)
+		push := u.commitNextStep(ctx, remainingSteps)
 		u.awaitAll(push(), 12*time.Minute)
 		u.Say("the %s step took %.0f s", name, time.Since(started).Seconds())
 		u.wantKubernetes37(ctx, wantEmulationMinor)

@@ -70,13 +70,13 @@ func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*clust
 	for _, absent := range cluster.Names[len(nodes):] {
 		blocks[0] = strings.NewReplacer(" --from "+absent+".tar", "", " "+absent, "").Replace(blocks[0])
 	}
-	c.runOnLaptop(".", blocks[0])
+	c.runOnLaptop(ctx, ".", blocks[0])
 	for _, m := range nodes {
 		c.runOnNode(ctx, m, "install -m 600 "+key+" /etc/perch/age.txt\n"+
 			"printf '%s\\n' 'apiVersion: perch/v1alpha1' 'kind: AgentConfiguration' 'health: {soak: 3s}' 'source: {schedule: \"@every 5s\"}' > /etc/perch/perch.yaml")
 		c.runOnNode(ctx, m, blocks[1], "No Pod was restarted.")
 	}
-	c.runOnLaptop("fleet", "perch fleet wait --timeout 1m")
+	c.runOnLaptop(ctx, "fleet", "perch fleet wait --timeout 1m")
 	rules := strings.ReplaceAll(manual.Blocks(t, "docs/secrets.md", "Set up", "yaml")[0], "age1…, age1…", identities[0].Recipient)
 	c.runInClone(ctx, "cat > .sops.yaml <<'END'\n"+rules+"END\ngit add -A; git commit -qm 'Add the recipients'\n"+
 		"git remote add origin "+exampleURL+"; git push -qu origin main")
@@ -85,7 +85,7 @@ func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*clust
 
 func (c *keyCluster) runInClone(ctx context.Context, commands string) string {
 	c.t.Helper()
-	return c.runOnLaptop("fleet", c.environment+commands)
+	return c.runOnLaptop(ctx, "fleet", c.environment+commands)
 }
 
 var (

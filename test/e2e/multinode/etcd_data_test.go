@@ -21,7 +21,7 @@ func TestEtcdData_SurvivesOneLineChanges(t *testing.T) {
 	blocks := readAdoptionCommands(t)
 	ctx := limit(t, 25*time.Minute)
 	a := newAdoption(ctx, t)
-	a.runOnLaptop(".", blocks[0])
+	a.runOnLaptop(ctx, ".", blocks[0])
 	for _, m := range a.Nodes {
 		a.runOnNode(ctx, m, blocks[1], "No Pod was restarted.")
 	}
@@ -29,7 +29,7 @@ func TestEtcdData_SurvivesOneLineChanges(t *testing.T) {
 	a.run("dangerous changes are refused", func(t *testing.T) { a.refuseEtcdChanges(ctx, t) })
 	a.run("an ordinary change rolls out", func(*testing.T) {
 		a.commitEtcdEdit(ctx, addEtcdFlag("--max-snapshots=6"))
-		a.runOnLaptop("fleet", "perch validate . --since HEAD~1\n"+pushCommand)
+		a.runOnLaptop(ctx, "fleet", "perch validate . --since HEAD~1\n"+pushCommand)
 		a.awaitCommit(ctx, a.readHead(), 12*time.Minute)
 	})
 	a.run("the data moves to another disk", func(t *testing.T) { a.moveEtcdData(ctx, t, a.Nodes[0]) })
@@ -43,7 +43,7 @@ func setEtcdHostPath(path string) string { return `s|path: /var/lib/etcd$|path: 
 
 func (a *adoption) commitEtcdEdit(ctx context.Context, sedScript string) {
 	a.t.Helper()
-	a.runOnLaptop("fleet", fmt.Sprintf("sed -i '%s' base/etcd.yaml; git commit -qam 'Change etcd'", sedScript))
+	a.runOnLaptop(ctx, "fleet", fmt.Sprintf("sed -i '%s' base/etcd.yaml; git commit -qam 'Change etcd'", sedScript))
 }
 
 // wantRefusal makes a node sync, and checks why it refuses the newest commit.
@@ -65,13 +65,13 @@ func (a *adoption) refuseEtcdChanges(ctx context.Context, t *testing.T) {
 	} {
 		a.commitEtcdEdit(ctx, test.sedScript)
 		if !test.needsNode {
-			a.runOnLaptop("fleet", fmt.Sprintf("if perch validate . --since HEAD~1 > ../report 2>&1; then exit 1; fi; grep -F %q ../report", test.want))
+			a.runOnLaptop(ctx, "fleet", fmt.Sprintf("if perch validate . --since HEAD~1 > ../report 2>&1; then exit 1; fi; grep -F %q ../report", test.want))
 		}
-		a.runOnLaptop("fleet", pushCommand)
+		a.runOnLaptop(ctx, "fleet", pushCommand)
 		for _, m := range a.Nodes {
 			a.wantRefusal(ctx, m, test.want)
 		}
-		a.runOnLaptop("fleet", "git revert --no-edit HEAD")
+		a.runOnLaptop(ctx, "fleet", "git revert --no-edit HEAD")
 	}
 	if after := a.describeContainers(ctx); after != before {
 		t.Errorf("containers have restarted:\n%s\nbecame\n%s", before, after)
@@ -82,13 +82,13 @@ func (a *adoption) refuseEtcdChanges(ctx context.Context, t *testing.T) {
 func (a *adoption) moveEtcdData(ctx context.Context, t *testing.T, m *cluster.Member) {
 	newDir := filepath.Join(t.TempDir(), "etcd")
 	a.commitEtcdEdit(ctx, setEtcdHostPath(newDir))
-	a.runOnLaptop("fleet", "perch validate . --since HEAD~1 > ../report 2>&1 || true")
+	a.runOnLaptop(ctx, "fleet", "perch validate . --since HEAD~1 > ../report 2>&1 || true")
 	report, err := os.ReadFile(filepath.Join(a.laptop, "report"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	override := regexp.MustCompile(`\{guard: [^}]*\}`).Find(report)
-	a.runOnLaptop("fleet", fmt.Sprintf("echo 'overrides: [%s]' >> perch.yaml; git commit -qa --amend --no-edit; perch validate . --since HEAD~1; %s", override, pushCommand))
+	a.runOnLaptop(ctx, "fleet", fmt.Sprintf("echo 'overrides: [%s]' >> perch.yaml; git commit -qa --amend --no-edit; perch validate . --since HEAD~1; %s", override, pushCommand))
 	a.wantRefusal(ctx, m, "there is no WAL in "+newDir)
 
 	d := &disaster{world: a.world}

@@ -48,7 +48,7 @@ func TestInUse_KeepsAdmittingPods(t *testing.T) {
 			t.Fatal(err)
 		}
 		// With --alone, nothing checks admission, so the node keeps an API server through which it cannot write.
-		c.runOnLaptop("fleet", "perch fleet pause --reason 'try one node'")
+		c.runOnLaptop(ctx, "fleet", "perch fleet pause --reason 'try one node'")
 		commit := c.push(ctx, "Use another proxy", fmt.Sprintf(strings.Replace(addProxy, "3128", "3129", 1), c.Switch.Address(0)))
 		c.runOnNode(ctx, c.Nodes[0], "perch sync --alone --wait")
 		if err := c.CheckAdmission(ctx, c.Nodes[0]); err == nil {
@@ -56,7 +56,7 @@ func TestInUse_KeepsAdmittingPods(t *testing.T) {
 		}
 		revert := c.push(ctx, "Revert", "git revert -n "+commit)
 		// The load balancer also leads to that API server, so an operator's write may have to be repeated.
-		c.runOnLaptop("fleet", "for try in $(seq 30); do perch fleet resume && exit; done; false")
+		c.runOnLaptop(ctx, "fleet", "for try in $(seq 30); do perch fleet resume && exit; done; false")
 		c.awaitCommit(ctx, revert, rolloutTimeout)
 	})
 	c.run("a rollback shows why the program exited", func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestInUse_TakesCommitsWithoutItsWebhook(t *testing.T) {
 				t.Errorf("%s has rolled back a commit, or has reported a failing Pod: %+v", m.Name, status)
 			}
 		}
-		c.runOnLaptop("fleet", "perch fleet wait --timeout 2m")
+		c.runOnLaptop(ctx, "fleet", "perch fleet wait --timeout 2m")
 	})
 	c.checkServiceWasReachable()
 }

@@ -39,7 +39,7 @@ func TestInUse_KeepsItsEndpoint(t *testing.T) {
 			if status := c.readStatus(ctx, m); len(status.Rejected) != 1 {
 				t.Errorf("the rollback has brought the endpoint back, but %s has blocked %v", m.Name, status.Rejected)
 			}
-			c.runOnLaptop("fleet", "! perch fleet wait --timeout 1m")
+			c.runOnLaptop(ctx, "fleet", "! perch fleet wait --timeout 1m")
 			c.revert(ctx, commit)
 		})
 	})

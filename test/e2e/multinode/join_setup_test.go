@@ -70,7 +70,7 @@ func (c *keyCluster) followJoinSteps(ctx context.Context, printed string, joinin
 		c.commands++
 		switch {
 		case command == "scp -rp /etc/perch "+joining.Name+":/etc/": // The nodes have no SSH server.
-			c.runOnLaptop(".", fmt.Sprintf("cp -rp %s/etc/perch %s/etc/", m.Dir, joining.Dir))
+			c.runOnLaptop(ctx, ".", fmt.Sprintf("cp -rp %s/etc/perch %s/etc/", m.Dir, joining.Dir))
 		case strings.HasPrefix(command, "kubeadm join"):
 			c.runOnNode(ctx, m, "systemctl show perch", "UnitFileState=disabled")
 			c.runKubeadmJoin(ctx, m, joinCommandPattern.FindString(outputs)+" "+joinFlagsPattern.FindStringSubmatch(outputs)[1])

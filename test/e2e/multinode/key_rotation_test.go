@@ -37,7 +37,7 @@ func TestKeyRotation_OnThreeNodes(t *testing.T) {
 	blocks := readAdoptionCommands(t)
 	ctx := limit(t, 40*time.Minute)
 	a := newAdoption(ctx, t)
-	a.runOnLaptop(".", blocks[0])
+	a.runOnLaptop(ctx, ".", blocks[0])
 	for _, m := range a.Nodes {
 		a.runOnNode(ctx, m, "install -m 600 "+copyAgeKey(t)+" /etc/perch/age.txt\n"+
 			"printf '%s\\n' 'apiVersion: perch/v1alpha1' 'kind: AgentConfiguration' 'secrets: {identities: [/etc/perch/age.txt]}' 'health: {soak: 3s}' \\\n"+
@@ -76,7 +76,7 @@ func (a *adoption) addEncryptionComponent(ctx context.Context, t *testing.T) {
 	if err := os.CopyFS(filepath.Join(a.laptop, "fleet/encryption"), os.DirFS("../../../examples/secrets/encryption-at-rest")); err != nil {
 		t.Fatal(err)
 	}
-	a.runOnLaptop("fleet", "echo 'components: [../encryption]' >> base/kustomization.yaml\n"+
+	a.runOnLaptop(ctx, "fleet", "echo 'components: [../encryption]' >> base/kustomization.yaml\n"+
 		`sed -i 's/^    - kube-apiserver$/&\n    - --shutdown-watch-termination-grace-period=2s/' base/kube-apiserver.yaml`)
 }
 
@@ -102,7 +102,7 @@ func (a *adoption) commitKeys(ctx context.Context, t *testing.T, trailer string,
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.runOnLaptop("fleet", fmt.Sprintf("%s encrypt --in-place --encrypted-regex '^secret$' --age %s encryption/encryption.sops.yaml\ngit add -A; git commit -qm 'Use the keys %s' -m '%s'",
+	a.runOnLaptop(ctx, "fleet", fmt.Sprintf("%s encrypt --in-place --encrypted-regex '^secret$' --age %s encryption/encryption.sops.yaml\ngit add -A; git commit -qm 'Use the keys %s' -m '%s'",
 		program, identities[0].Recipient, strings.Join(names, ", "), trailer))
 }
 
@@ -110,7 +110,7 @@ func (a *adoption) commitKeys(ctx context.Context, t *testing.T, trailer string,
 func (a *adoption) wantNoNodeToChange(ctx context.Context, t *testing.T, reason string) {
 	t.Helper()
 	before := a.describeContainers(ctx)
-	a.runOnLaptop("fleet", pushCommand)
+	a.runOnLaptop(ctx, "fleet", pushCommand)
 	for _, m := range a.Nodes {
 		a.runOnNode(ctx, m, "perch sync > /dev/null")
 		a.await(2*time.Minute, m.Name+" waits for the other API servers", func() bool {
@@ -127,7 +127,7 @@ func (a *adoption) wantNoNodeToChange(ctx context.Context, t *testing.T, reason 
 // rollOutKeys pushes and waits for all nodes. It then writes a Secret, which must be stored with the given key.
 func (a *adoption) rollOutKeys(ctx context.Context, t *testing.T, method, path, key string) {
 	t.Helper()
-	a.runOnLaptop("fleet", pushCommand)
+	a.runOnLaptop(ctx, "fleet", pushCommand)
 	a.awaitCommit(ctx, a.readHead(), 15*time.Minute)
 	secret := map[string]any{"metadata": map[string]string{"name": "canary"}, "stringData": map[string]string{"password": "hunter2"}}
 	if err := a.Do(ctx, method, path, secret, nil); err != nil {

@@ -33,7 +33,7 @@ func TestLateFailure_KeepsAControllerManagerThatCanLead(t *testing.T) {
 	blocks := readAdoptionCommands(t)
 	ctx := limit(t, 25*time.Minute)
 	a := newAdoption(ctx, t)
-	a.runOnLaptop(".", blocks[0])
+	a.runOnLaptop(ctx, ".", blocks[0])
 	for _, m := range a.Nodes {
 		a.runOnNode(ctx, m, blocks[1], "The agent is running")
 	}
@@ -46,7 +46,7 @@ func TestLateFailure_KeepsAControllerManagerThatCanLead(t *testing.T) {
 
 	a.run("the commit is blocked, and a leader returns", func(t *testing.T) {
 		longestGap := a.measureLeaderGap(ctx)
-		a.runOnLaptop("fleet", `sed -i 's|^    - kube-controller-manager$|&\n    - --allocate-node-cidrs=true\n    - --cluster-cidr=10.244.0.0/22|' `+
+		a.runOnLaptop(ctx, "fleet", `sed -i 's|^    - kube-controller-manager$|&\n    - --allocate-node-cidrs=true\n    - --cluster-cidr=10.244.0.0/22|' `+
 			"base/kube-controller-manager.yaml\ngit commit -qam 'Set the Pod range'"+push)
 		bad := a.readHead()
 		var reason string
@@ -68,12 +68,12 @@ func TestLateFailure_KeepsAControllerManagerThatCanLead(t *testing.T) {
 		}
 		a.await(3*time.Minute, "a controller manager leads", func() bool { return a.hasWorkingLeader(ctx) })
 		a.Say("the cluster had no working controller manager for %.0f s", longestGap().Seconds())
-		if output := a.runOnLaptop("fleet", "perch fleet status; perch fleet wait --timeout 1m || echo exit code $?"); !strings.Contains(output, "exit code 3") {
+		if output := a.runOnLaptop(ctx, "fleet", "perch fleet status; perch fleet wait --timeout 1m || echo exit code $?"); !strings.Contains(output, "exit code 3") {
 			t.Error("perch fleet wait does not report the rollback")
 		}
 	})
 	a.run("a revert repairs every node", func(*testing.T) {
-		a.runOnLaptop("fleet", "git revert --no-edit HEAD"+push+"perch fleet wait --timeout 8m")
+		a.runOnLaptop(ctx, "fleet", "git revert --no-edit HEAD"+push+"perch fleet wait --timeout 8m")
 		for _, m := range a.Nodes {
 			a.runOnNode(ctx, m, "! grep -q 10.244.0.0/22 /etc/kubernetes/manifests/kube-controller-manager.yaml; perch status", "healthy")
 		}

@@ -24,10 +24,10 @@ func (a *adoption) refuseMistake(ctx context.Context, t *testing.T) {
 	}
 	before := a.describeContainers(ctx)
 	last := len(commands) - 1
-	a.runOnLaptop("fleet", strings.Join(commands[:last], "\n"))
+	a.runOnLaptop(ctx, "fleet", strings.Join(commands[:last], "\n"))
 	a.await(3*time.Minute, "the output matches the README", func() bool {
 		time.Sleep(5 * time.Second)
-		output := normalizeOutput(a.runOnLaptop("fleet", "set +e; "+commands[last]+"\ntrue"))
+		output := normalizeOutput(a.runOnLaptop(ctx, "fleet", "set +e; "+commands[last]+"\ntrue"))
 		for _, excerpt := range excerpts {
 			if !strings.Contains(output, normalizeOutput(excerpt)) {
 				return false

@@ -50,7 +50,7 @@ func TestREADME_AdoptsThreeNodes(t *testing.T) {
 
 func (a *adoption) adopt(ctx context.Context, t *testing.T, createRepository, setUpNode string) {
 	before := a.describeContainers(ctx)
-	a.runOnLaptop(".", createRepository)
+	a.runOnLaptop(ctx, ".", createRepository)
 	a.runOnNode(ctx, a.Nodes[0], strings.TrimSpace(setUpNode)+" --dry-run", "create ClusterRoleBinding perch-node-cp-1", "would be started")
 	if err := a.Do(ctx, "GET", "/api/v1/namespaces/perch-system", nil, nil); err == nil {
 		t.Error("the dry run created the namespace")
@@ -71,7 +71,7 @@ func (a *adoption) readHead() string { return strings.TrimSpace(a.repository.Git
 func (a *adoption) rollOut(ctx context.Context, t *testing.T, pushChange string) {
 	observers := a.Observe()
 	fewestBackends := a.watchBackends()
-	a.runOnLaptop("fleet", pushChange)
+	a.runOnLaptop(ctx, "fleet", pushChange)
 	a.awaitCommit(ctx, a.readHead(), 12*time.Minute)
 	if fewest := fewestBackends(); fewest < 2 {
 		t.Errorf("the load balancer had only %d backends, want at least 2", fewest)
@@ -101,7 +101,7 @@ func (a *adoption) enrollFromLaptop(ctx context.Context, m *cluster.Member, setU
 	})
 	output := a.runOnNode(ctx, m, setUpNode, "until a cluster administrator enrolls it")
 	lines := strings.Split(strings.TrimSpace(output), "\n")
-	a.runOnLaptop(".", lines[len(lines)-1])
+	a.runOnLaptop(ctx, ".", lines[len(lines)-1])
 	a.await(time.Minute, "perch check passes again", func() bool {
 		_, err := a.tryOnNode(ctx, m, "perch check")
 		return err == nil
@@ -189,12 +189,12 @@ func (a *adoption) prepareNode(ctx context.Context, m *cluster.Member) {
 }
 
 // runOnLaptop runs commands outside of the nodes, in a directory that is relative to the operator's home.
-func (a *adoption) runOnLaptop(dir, commands string) string {
+func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) string {
 	a.t.Helper()
 	const prelude = `ssh() { local host=$1; shift; nsenter -t "$(cat "$HOME/$host.pid")" -m -n sh -c 'sudo() { "$@"; }; '"$*"; }` + "\n"
 	laptop := testutil.Isolated(a.t, filepath.Join(a.laptop, dir), "HOME="+a.laptop, "KUBECONFIG="+a.Kubeconfig, testutil.Path(a.bin[a.Nodes[0]]),
 		"GIT_AUTHOR_NAME=ada", "GIT_COMMITTER_NAME=ada", "EMAIL=ada@example.com")
-	output := laptop.Script(prelude + strings.ReplaceAll(commands, exampleURL, a.url)).Want(0)
+	output := laptop.WithContext(ctx).Script(prelude + strings.ReplaceAll(commands, exampleURL, a.url)).Want(0)
 	a.Say("laptop$ %s\n%s", strings.TrimSpace(commands), output)
 	return output
 }

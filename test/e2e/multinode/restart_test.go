@@ -62,11 +62,11 @@ type certificateStatus struct {
 	NeedsRestart bool
 }
 
-func (w *world) readCertificates(m *cluster.Member) []certificateStatus {
+func (w *world) readCertificates(ctx context.Context, m *cluster.Member) []certificateStatus {
 	w.t.Helper()
 	argv := m.Agent().Command("status", "-o", "json")
 	var status struct{ Certificates []certificateStatus }
-	testutil.In(w.t, "").Query(argv[0], argv[1:]...).Decode(&status)
+	testutil.In(w.t, "").WithContext(ctx).Query(argv[0], argv[1:]...).Decode(&status)
 	return status.Certificates
 }
 
@@ -77,7 +77,7 @@ func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
 	}
 	first := w.Nodes[0]
 	servingCertificate := func() certificateStatus {
-		all := w.readCertificates(first)
+		all := w.readCertificates(ctx, first)
 		return all[slices.IndexFunc(all, func(c certificateStatus) bool { return filepath.Base(c.File) == "apiserver.crt" })]
 	}
 	original := servingCertificate()
@@ -119,7 +119,7 @@ func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
 			}
 		}
 		w.await(time.Minute, m.Name+" reports only current certificates", func() bool {
-			return !slices.ContainsFunc(w.readCertificates(m), func(c certificateStatus) bool { return c.NeedsRestart })
+			return !slices.ContainsFunc(w.readCertificates(ctx, m), func(c certificateStatus) bool { return c.NeedsRestart })
 		})
 		if restarts := strings.Count(w.rawLog(m), "restarting Pods"); restarts != 2 {
 			t.Errorf("%s has restarted Pods %d times, want once on request and once for the renewal", m.Name, restarts)

@@ -41,7 +41,7 @@ func TestUpgrade_IsReversibleUntilFinalized(t *testing.T) {
 	u.wantVersion(ctx, beforeUpgrade, node.Kubernetes36, "36")
 
 	u.run("the new binaries emulate the old version", func(*testing.T) {
-		u.rollOut(ctx, u.commitNextStep(2))
+		u.rollOut(ctx, u.commitNextStep(ctx, 2))
 		u.wantVersion(ctx, whileEmulated, node.KubernetesVersion, "36")
 		u.writeObjects(ctx, "emulated")
 	})
@@ -51,12 +51,12 @@ func TestUpgrade_IsReversibleUntilFinalized(t *testing.T) {
 		u.writeObjects(ctx, "reverted")
 	})
 	u.run("the upgrade is finalized", func(*testing.T) {
-		u.rollOut(ctx, u.commitNextStep(2))
+		u.rollOut(ctx, u.commitNextStep(ctx, 2))
 		u.wantVersion(ctx, whileEmulated, node.KubernetesVersion, "36")
-		u.rollOut(ctx, u.commitNextStep(1))
+		u.rollOut(ctx, u.commitNextStep(ctx, 1))
 		u.writeObjects(ctx, "final")
 		u.wantVersion(ctx, afterUpgrade, node.KubernetesVersion, "37")
-		if steps, _ := u.runUpgrade(); steps != 0 {
+		if steps, _ := u.runUpgrade(ctx); steps != 0 {
 			u.t.Errorf("%d steps remain after the upgrade", steps)
 		}
 	})
@@ -98,25 +98,25 @@ func (w *world) importKubernetes36(ctx context.Context) {
 }
 
 // runUpgrade runs perch upgrade, and returns the number of remaining steps and the command that commits the first.
-func (u *upgradeWorld) runUpgrade() (steps int, commit string) {
+func (u *upgradeWorld) runUpgrade(ctx context.Context) (steps int, commit string) {
 	u.t.Helper()
 	var result struct {
 		Steps  []json.RawMessage
 		Commit string
 	}
-	testutil.In(u.t, "").Query(perch, "upgrade", u.git.Dir, "--to", node.KubernetesVersion, "-o", "json").Decode(&result).Want(0)
+	testutil.In(u.t, "").WithContext(ctx).Query(perch, "upgrade", u.git.Dir, "--to", node.KubernetesVersion, "-o", "json").Decode(&result).Want(0)
 	return len(result.Steps), result.Commit
 }
 
 // commitNextStep edits the repository with perch upgrade. The returned function runs the printed commit command.
-func (u *upgradeWorld) commitNextStep(wantSteps int) func() string {
+func (u *upgradeWorld) commitNextStep(ctx context.Context, wantSteps int) func() string {
 	u.t.Helper()
-	steps, commit := u.runUpgrade()
+	steps, commit := u.runUpgrade(ctx)
 	if steps != wantSteps {
 		u.t.Fatalf("the plan has %d steps, want %d", steps, wantSteps)
 	}
 	return func() string {
-		testutil.In(u.t, "", gittest.Env...).Run("sh", "-c", commit).Want(0)
+		testutil.In(u.t, "", gittest.Env...).WithContext(ctx).Run("sh", "-c", commit).Want(0)
 		return u.git.Head()
 	}
 }
