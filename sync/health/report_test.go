@@ -183,6 +183,9 @@ func TestWhatRunsNow(t *testing.T) {
 			if n.limits.reportTimeout, n.limits.syncTimeout, n.limits.reportStepTimeout = slow.reportTimeout, slow.syncTimeout, slow.reportStepTimeout; c.prompt {
 				n.client.PollTimeout = 2 * long
 				n.limits = limits{maxCrashes: 3, reportTimeout: 2 * long, syncTimeout: 2 * long, reportStepTimeout: 15 * time.Second}
+			} else if c.pods != nil {
+				// Only the poll's own timeout may end the wait. A busy machine can delay its start past any short limit.
+				n.limits.reportTimeout, n.limits.syncTimeout, n.limits.reportStepTimeout = 2*long, 2*long, 2*long
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), long)
 			defer cancel()
@@ -285,5 +288,11 @@ func TestAReportIsThereForProgramsToo(t *testing.T) {
 	want = `{"file":"f","pod":"","wave":0,"owned":false,"wanted":"","ready":false,"known":true,"restarts":0}`
 	if err != nil || string(text) != want {
 		t.Errorf("%s, %v", text, err)
+	}
+}
+
+func TestDefaultLimits_LeaveTimeAfterAPoll(t *testing.T) {
+	if l := defaultLimits; l.syncTimeout <= kubelet.DefaultPollTimeout || l.reportTimeout <= l.syncTimeout {
+		t.Errorf("a poll has %s, the wait for it %s and a report %s; want them to increase", kubelet.DefaultPollTimeout, l.syncTimeout, l.reportTimeout)
 	}
 }
