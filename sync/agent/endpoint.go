@@ -9,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -25,7 +26,7 @@ const (
 // endpointWatch warns while the control-plane endpoint is down. Only control-plane nodes watch it, since a thousand workers
 // would add load and no information.
 type endpointWatch struct {
-	prober   rollout.ClusterProber
+	prober   clusterchecks.Prober
 	dir      *manifestdir.Dir
 	warnings *warningSource
 
@@ -70,7 +71,7 @@ func (w *endpointWatch) check(ctx context.Context) {
 	}
 	isOutage := w.failures >= minEndpointFailures && time.Since(w.failingSince) >= endpointWarningDelay
 	if isOutage && len(w.warnings.current) == 0 { // The first error is kept, so that the warning is sent only once.
-		w.warnings.replace(state.NewWarnings(state.WarningEndpoint, rollout.AdviseOnEndpoint(endpoint.Endpoint, err)))
+		w.warnings.replace(state.NewWarnings(state.WarningEndpoint, clusterchecks.AdviseOnEndpoint(endpoint.Endpoint, err)))
 	}
 }
 

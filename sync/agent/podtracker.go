@@ -9,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -137,7 +138,7 @@ func (t *podTracker) isLocalServerDisturbed(manifest render.Manifest) bool {
 		if file == manifest.File || !other.isDisturbed {
 			continue
 		}
-		if isServer(other.last.Manifest) {
+		if manifestset.RunsServer(other.last.Manifest) {
 			return true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -44,7 +45,9 @@ func (s suspicion) findUpdate(failure newFailure, isInSoak func(state.Update) bo
 // canAffect reports whether an update may explain the failure of a Pod.
 func (s suspicion) canAffect(update state.Update, pod render.Manifest) bool {
 	wasRestarted := func(m render.Manifest) bool { return !slices.Contains(update.Unchanged, m.File) }
-	isEditedServer := func(m render.Manifest) bool { return isServer(m) && slices.Contains(s.editedFiles, m.File) }
+	isEditedServer := func(m render.Manifest) bool {
+		return manifestset.RunsServer(m) && slices.Contains(s.editedFiles, m.File)
+	}
 	switch client, isClient := controlplane.FindAPIClient(pod.Pod); {
 	case wasRestarted(pod):
 		return true
@@ -54,7 +57,7 @@ func (s suspicion) canAffect(update state.Update, pod render.Manifest) bool {
 		usesBalancer := s.mayUseLoadBalancer(pod, client)
 		return slices.ContainsFunc(s.installed, func(m render.Manifest) bool {
 			isOtherPod := len(controlplane.Detect(m.Pod)) == 0
-			return wasRestarted(m) && (isServer(m) || (usesBalancer && isOtherPod))
+			return wasRestarted(m) && (manifestset.RunsServer(m) || (usesBalancer && isOtherPod))
 		})
 	default:
 		return true
@@ -86,9 +89,4 @@ func (s suspicion) cannotRecover(pod state.FailingPod) bool {
 // because that would let other nodes start the revision without the edit.
 func (s suspicion) isHiddenByEdit(pod state.FailingPod) bool {
 	return s.stored.FindSuspectUpdate(pod) != nil && slices.Contains(s.editedFiles, pod.File)
-}
-
-// isServer reports whether a Pod runs etcd or an API server.
-func isServer(m render.Manifest) bool {
-	return controlplane.HasComponent(m.Pod, controlplane.Etcd) || controlplane.HasComponent(m.Pod, controlplane.APIServer)
 }

@@ -4,46 +4,18 @@ import (
 	"context"
 	"slices"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// This file selects the checks that a cluster still does for its clients what it did before a change. Healthy Pods do not
-// show that. The checks apply only to updates that a rollback can undo, so they never keep a remedy from a node.
-
-// ClusterProber sends the requests of those checks; see health.ClusterProber.
-type ClusterProber interface {
-	FindEndpoint(ctx context.Context, installed render.Manifests) (health.Endpoint, error)
-	CheckEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error
-	CheckAdmission(ctx context.Context, installed render.Manifests) error
-	CheckPeerAdmission(ctx context.Context, installed render.Manifests) error
-}
-
-// NoProber implements ClusterProber for a node that checks neither the control-plane endpoint nor admission.
-type NoProber struct{}
-
-// FindEndpoint implements ClusterProber.
-func (NoProber) FindEndpoint(context.Context, render.Manifests) (health.Endpoint, error) {
-	return health.Endpoint{}, health.ErrNoEndpoint
-}
-
-// CheckEndpoint implements ClusterProber. A change that an earlier process has started may still ask.
-func (NoProber) CheckEndpoint(context.Context, kubeapi.Endpoint) error { return nil }
-
-// CheckAdmission implements ClusterProber.
-func (NoProber) CheckAdmission(context.Context, render.Manifests) error {
-	return health.ErrAdmissionUnknown
-}
-
-// CheckPeerAdmission implements ClusterProber.
-func (NoProber) CheckPeerAdmission(context.Context, render.Manifests) error {
-	return health.ErrAdmissionUnknown
-}
+// This file selects the changes to which package clusterchecks applies. Those are only the updates that a rollback can undo, so
+// its checks never keep a remedy from a node.
 
 // probeCluster records in the plan what works now, and must therefore work after the change.
 func (pf *preflight) probeCluster(ctx context.Context, p *plan) error {
@@ -52,25 +24,32 @@ func (pf *preflight) probeCluster(ctx context.Context, p *plan) error {
 		return nil
 	}
 	isLockoutAllowed := slices.Contains(listOverriddenChecks(p.next), rehearsal.CheckKubeletCredential)
-	if slices.ContainsFunc(p.changes, replacesAPIServer) && !isLockoutAllowed {
-		var err error
-		pf.waiter.RunBlocking(ctx, func() { err = pf.prober.CheckAdmission(ctx, p.inPlace) })
-		if p.needsAdmission = err == nil; err != nil {
-			pf.log.WithError(err).Debug("not checking admission, because it gives no verdict before the change")
-		}
-	}
-	if !p.canAffectEndpoint() || p.allowsEndpointLoss() {
+	p.needsAdmission = !isLockoutAllowed && pf.clusterChecks.NeedsAdmission(ctx, p.clusterPlan())
+	if p.allowsEndpointLoss() {
 		return nil
 	}
-	endpoint, err := pf.findAnsweringEndpoint(ctx, p)
-	if err == nil {
-		p.endpoint = &endpoint.Endpoint
+	var err error
+	if p.endpoint, err = pf.clusterChecks.FindRequiredEndpoint(ctx, p.clusterPlan()); err != nil {
+		return newRefusalError(lifecycle.CheckBlocked, err)
 	}
-	return pf.checkEndpointResult(p, err)
+	return nil
 }
 
-func replacesAPIServer(change manifestdir.Change) bool {
-	return isAPIServerStop(change) && change.New != nil && controlplane.HasComponent(change.New.Pod, controlplane.APIServer)
+func (pf *preflight) checkEndpointIsBack(ctx context.Context, p *plan) error {
+	if err := pf.clusterChecks.CheckEndpointIsBack(ctx, p.clusterPlan()); err != nil {
+		return newRefusalError(lifecycle.CheckBlocked, err)
+	}
+	return nil
+}
+
+func (p *plan) clusterPlan() clusterchecks.Plan {
+	return clusterchecks.Plan{Next: p.next, Installed: p.inPlace, Changes: p.changes}
+}
+
+// allowsEndpointLoss reports whether the fleet file lets the change take the endpoint away, or the node's API server with it.
+func (p *plan) allowsEndpointLoss() bool {
+	return guard.AllowsEndpointLoss(p.next.Overrides) ||
+		slices.ContainsFunc(p.overridden, func(o guard.Objection) bool { return o.Guard == nodeselect.LastControlPlanePod })
 }
 
 // combineChecks returns a check that succeeds once all of the given ones do, or nil if there are none. It omits nil checks.
@@ -104,15 +83,5 @@ func (c *healthChecker) watchClients(running render.Manifests) health.ClusterChe
 	if !c.checksClients() {
 		return nil
 	}
-	endpoint := &endpointChecker{prober: c.prober, endpoint: c.in.Endpoint}
-	return func(ctx context.Context, isHealthy bool, _ func(render.Manifest) int32) (bool, error) {
-		if c.in.options.Caller.IsAlone() {
-			return true, nil
-		}
-		// Admission comes second, because one request can block for as long as the endpoint may be down.
-		if isAnswering, err := endpoint.check(ctx, isHealthy); !isAnswering {
-			return false, err
-		}
-		return c.admission.check(ctx, running, isHealthy)
-	}
+	return c.clients.NewCheck(running, c.in.options.Caller.IsAlone)
 }

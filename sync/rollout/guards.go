@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -36,7 +37,7 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 		// This may never clear by itself, because the change may be the fix that brings the API server back.
 		objection = guard.KubeletNotReadyObjection(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
 			"connection to it; override this only if the API server cannot recover without this change; if the kubelet uses a virtual address that is gone, "+
-			"the override does not help: see %s", err, endpointRunbookEntry))
+			"the override does not help: see %s", err, clusterchecks.EndpointRunbookEntry))
 	}
 	err = p.checkObjections(objection)
 	refusal, isGuardError := errors.AsType[*guard.Error](err)
@@ -79,7 +80,11 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	}
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
-	objections := slices.Concat(guard.Check(change), pf.findDroppedEndpoint(ctx, p, change), pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
+	objections := guard.Check(change)
+	if isCommit := p.next.Source == state.SourceGit && !p.kind.IsRestore(); isCommit {
+		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
+	}
+	objections = slices.Concat(objections, pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {
 		return newRefusalError(lifecycle.CheckGuard, err)
 	}

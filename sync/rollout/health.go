@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -38,7 +39,7 @@ type healthChecker struct {
 	log        logrus.FieldLogger
 	node       Node
 	leases     Leases
-	prober     ClusterProber
+	clients    *clusterchecks.Watch
 	ledger     *ledger.Ledger
 	waiter     *waiter
 	etcd       *etcddata.Protector
@@ -49,14 +50,12 @@ type healthChecker struct {
 	skippedFiles []string
 	// isLastCheck is true once all manifests are in place.
 	isLastCheck bool
-	// admission outlasts a health check that starts again, so that a verdict is requested only once.
-	admission admissionChecker
 }
 
 func (ins *installer) newHealthChecker(in installation) *healthChecker {
 	return &healthChecker{in: in, timeout: ins.settings.HealthTimeout, dir: ins.dir, log: ins.log, node: ins.node, leases: ins.leases,
 		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer,
-		prober: ins.prober, admission: admissionChecker{prober: ins.prober, isSettled: !in.NeedsAdmission}}
+		clients: ins.clusterChecks.NewWatch(in.Transaction)}
 }
 
 // waveCheck describes a health check between two writes.
@@ -174,7 +173,7 @@ func (c *healthChecker) waitForAll(ctx context.Context) error {
 		}
 	}
 	err = c.checkWithExemptions(ctx, health.DesiredState{Running: c.in.set, IsComplete: true})
-	c.in.SharedAdmissionFailure = c.admission.sharedFailure
+	c.in.SharedAdmissionFailure = c.clients.SharedAdmissionFailure()
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -41,7 +42,6 @@ type installer struct {
 	log      logrus.FieldLogger
 	node     Node
 	leases   Leases
-	prober   ClusterProber
 
 	waiter     *waiter
 	gate       stopgate.Gate
@@ -52,6 +52,8 @@ type installer struct {
 	repairer   upgraderepair.Repairer
 	updater    inPlaceUpdater
 	edits      keptEdits
+
+	clusterChecks *clusterchecks.Checker
 }
 
 // installation describes a set of manifests to install, which is the target of a change or of its rollback.

@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/edits"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
@@ -35,8 +36,8 @@ type Dependencies struct {
 	NormalPods standins.Inspector
 	// Leases may be NoLeases.
 	Leases Leases
-	// Prober may be NoProber.
-	Prober ClusterProber
+	// Prober may be clusterchecks.NoProber.
+	Prober clusterchecks.Prober
 	// Mirrors may be NoMirrors or UnknownMirrors.
 	Mirrors Mirrors
 	// Rehearser may be NoRehearser.
@@ -61,7 +62,7 @@ func WithoutChecks(dir *manifestdir.Dir, volumeDir *volumes.Dir, store *state.St
 		Node:       UncheckedNode{},
 		NormalPods: standins.Unsupported{},
 		Leases:     NoLeases{},
-		Prober:     NoProber{},
+		Prober:     clusterchecks.NoProber{},
 		Mirrors:    UnknownMirrors{},
 		Rehearser:  NoRehearser{},
 		Etcd:       etcddata.Disconnected{},
@@ -106,7 +107,7 @@ func (NoProgress) ReportStep(string) {}
 // New returns a Rollout. It panics if a dependency is missing, because that would turn a safeguard off.
 func New(d Dependencies, s Settings) *Rollout {
 	required.Fields(d)
-	r := &Rollout{dir: d.Dir, store: d.Store, log: d.Log, node: d.Node, prober: d.Prober, cluster: d.Cluster, ledger: ledger.New(d.Dir, d.Store, d.Log)}
+	r := &Rollout{dir: d.Dir, store: d.Store, log: d.Log, node: d.Node, cluster: d.Cluster, ledger: ledger.New(d.Dir, d.Store, d.Log)}
 	r.buildComponents(d, s)
 	if r.etcd.IsConnected() != (d.Cluster.Etcd != nil) {
 		panic("rollout: the quorum and the data of etcd must be checked together")
@@ -117,13 +118,13 @@ func New(d Dependencies, s Settings) *Rollout {
 		return scan.Pods().ListPods(), err
 	}
 	r.preflight = &preflight{
-		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, prober: d.Prober, member: d.Etcd,
+		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks, member: d.Etcd,
 		storage: d.Storage, volumeDir: d.Volumes,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
 		rehearsals: r.rehearsals, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
 	}
 	r.installer = &installer{
-		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, prober: d.Prober,
+		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks,
 		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater, edits: r.edits,
 		encryption: &encryptionKeeper{dir: d.Dir, volumeDir: d.Volumes, ledger: r.ledger, waiter: r.waiter, log: d.Log},
 	}
@@ -141,6 +142,7 @@ func (r *Rollout) buildComponents(d Dependencies, s Settings) {
 	})
 	r.standIns = standins.NewManager(d.Dir, d.Store, r.ledger, r.volumes, d.NormalPods, d.Log)
 	r.waiter = newWaiter(d, r.standIns, r.volumes)
+	r.clusterChecks = clusterchecks.New(d.Prober, d.Store, r.waiter, d.Log)
 	r.images = pulls.NewManager(pulls.Config{
 		Dir: d.Dir, Store: d.Store, Ledger: r.ledger, Runtime: d.Node, StandIns: r.standIns, Waiter: r.waiter, Log: d.Log,
 		KubeletPullsImages: s.KubeletPullsImages,
@@ -160,7 +162,7 @@ func (r *Rollout) Dir() *manifestdir.Dir { return r.dir }
 func (r *Rollout) Cluster() stopgate.Cluster { return r.cluster }
 
 // Prober returns the component that asks the control-plane endpoint.
-func (r *Rollout) Prober() ClusterProber { return r.prober }
+func (r *Rollout) Prober() clusterchecks.Prober { return r.clusterChecks.Prober() }
 
 // Images returns the component that pulls images.
 func (r *Rollout) Images() *pulls.Manager { return r.images }

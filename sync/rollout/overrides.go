@@ -6,6 +6,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -34,7 +35,7 @@ func formatOverrideAdvice(purpose string, override nodeselect.Override) string {
 // digest, so the node would otherwise publish the commit that adds it as blocked.
 func (r *Rollout) LiftOverriddenBlock(next state.Revision) error {
 	stored := r.store.State()
-	if !r.rehearsals.isRehearsalBlockLifted(next) && !isEndpointBlockLifted(stored, next) {
+	if !r.rehearsals.isRehearsalBlockLifted(next) && !clusterchecks.IsBlockLifted(stored, next) {
 		return nil
 	}
 	stored.Unblock(next.Digest)

@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
@@ -65,7 +66,6 @@ type preflight struct {
 	log       logrus.FieldLogger
 	node      Node
 	leases    Leases
-	prober    ClusterProber
 	member    etcddata.Member
 	storage   keysurvey.Reader
 	volumeDir *volumes.Dir
@@ -80,11 +80,10 @@ type preflight struct {
 	rehearsals     *rehearsals
 	skew           *SkewChecker
 	standInChecker standInChecker
+	clusterChecks  *clusterchecks.Checker
 
 	fleetRefusal fleetRefusal
 	survey       keySurvey
-	// digestDroppingEndpoint is the last revision that was found to drop the address of an endpoint that answers.
-	digestDroppingEndpoint string
 }
 
 // preflightCheck can prevent a change from starting.
@@ -164,7 +163,7 @@ func runChecks(ctx context.Context, p *plan, checks []preflightCheck) error {
 
 // checkNotBlocked refuses a revision that was rolled back on this node, or that failed its rehearsal.
 func (pf *preflight) checkNotBlocked(_ context.Context, p *plan) error {
-	if pf.rehearsals.isRehearsalBlockLifted(p.next) || isEndpointBlockLifted(pf.store.State(), p.next) { // Only a preview gets here, because Apply has unblocked the revision.
+	if pf.rehearsals.isRehearsalBlockLifted(p.next) || clusterchecks.IsBlockLifted(pf.store.State(), p.next) { // Only a preview gets here, because Apply has unblocked the revision.
 		return nil
 	}
 	rejection := pf.store.State().Rejection(p.next.Digest)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
@@ -47,7 +48,6 @@ type Rollout struct {
 	store   *state.Store
 	log     logrus.FieldLogger
 	node    Node
-	prober  ClusterProber
 	cluster stopgate.Cluster
 	ledger  *ledger.Ledger
 
@@ -66,6 +66,8 @@ type Rollout struct {
 	repairer upgraderepair.Repairer
 	mirrors  *MirrorRenewer
 	skew     *SkewChecker
+
+	clusterChecks *clusterchecks.Checker
 
 	activeRollback atomic.Pointer[RollbackInfo]
 }
@@ -260,7 +262,7 @@ func (r *Rollout) finishRollback(ctx context.Context, t *ledger.Change, o Option
 	defer r.activeRollback.Store(nil)
 	err := r.installer.restoreOldRevision(ctx, t, o)
 	if err == nil && t.IsRollingBack() {
-		err = r.blameIfEndpointReturns(ctx, t)
+		err = r.clusterChecks.BlameIfEndpointReturns(ctx, t)
 	}
 	switch {
 	case !t.IsRollingBack():
@@ -279,7 +281,7 @@ func (r *Rollout) finishRollback(ctx context.Context, t *ledger.Change, o Option
 func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.images.EndBackoff()
 	r.preflight.fleetRefusal = fleetRefusal{}
-	r.preflight.digestDroppingEndpoint = ""
+	r.clusterChecks.ForgetRefusal()
 	if err := r.etcd.ForgetCluster(digests); err != nil {
 		return nil, err
 	}

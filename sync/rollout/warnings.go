@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -14,7 +15,7 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, r.volumes.Warnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
 	warnings = append(warnings, r.rehearsals.rehearsalWarnings()...)
-	warnings = append(warnings, admissionWarnings(r.store.State())...)
+	warnings = append(warnings, clusterchecks.Warnings(r.store.State())...)
 	warnings = append(warnings, r.skew.skewWarnings()...)
 	warnings = append(warnings, r.repairer.Warnings(next)...)
 	warnings = append(warnings, r.edits.warnings()...)

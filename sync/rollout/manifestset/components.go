@@ -29,6 +29,11 @@ func FindEtcd(m render.Manifest) controlplane.Component {
 // RunsEtcd reports whether a Pod runs an etcd member.
 func RunsEtcd(m render.Manifest) bool { return controlplane.HasComponent(m.Pod, controlplane.Etcd) }
 
+// RunsServer reports whether a Pod runs etcd or an API server.
+func RunsServer(m render.Manifest) bool {
+	return RunsEtcd(m) || controlplane.HasComponent(m.Pod, controlplane.APIServer)
+}
+
 // FindEtcdCounterpart returns the manifest in another set that runs the same etcd member as m, which belongs to the set own.
 // That is the etcd in the same file or, if the Pod is renamed, one in a file that own lacks. It returns nil if m does not
 // run etcd.

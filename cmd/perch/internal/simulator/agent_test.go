@@ -25,6 +25,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -149,7 +150,7 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 		Log:     n.newLogger(),
 		Dependencies: assembly.Dependencies{
 			Source:      source,
-			Kubelet:     kubelet{Kubelet: n.kubelet, ClusterProber: n.newProber(), process: p},
+			Kubelet:     kubelet{Kubelet: n.kubelet, Prober: n.newProber(), process: p},
 			Host:        n.kubelet,
 			Mirrors:     fakes.Mirrors{Kubelet: n.kubelet},
 			DialEtcd:    fakes.RefuseConnection,
@@ -261,7 +262,7 @@ func (t clusterTransport) roundTripAsReleased(r *http.Request) (*http.Response, 
 // rollout.UncheckedNode, which would silently replace a method of the fake whose name no longer matches.
 type kubelet struct {
 	*fakes.Kubelet
-	rollout.ClusterProber
+	clusterchecks.Prober
 	process *process
 }
 

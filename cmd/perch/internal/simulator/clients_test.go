@@ -11,7 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 )
 
 // This file models what the clients of a cluster depend on. The Pod web holds the control-plane endpoint on any node, and each
@@ -71,9 +71,9 @@ func (w *world) hasAddressHolder() bool {
 	return false
 }
 
-func (n *simNode) newProber() rollout.ClusterProber {
+func (n *simNode) newProber() clusterchecks.Prober {
 	if n.world.begin.clientPaths == nil {
-		return rollout.NoProber{}
+		return clusterchecks.NoProber{}
 	}
 	return prober{node: n, clientPaths: n.world.begin.clientPaths}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/standins"
 	"github.com/perch-gitops/perch/sync/temppod"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -23,7 +24,7 @@ import (
 type Kubelet interface {
 	rollout.Node
 	rollout.Leases
-	rollout.ClusterProber
+	clusterchecks.Prober
 	standins.Inspector
 	temppod.Node
 	agent.Node

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/perch-gitops/perch/sync/health"
-	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 )
 
 // checkEndpoint only warns, because the agent does not need the endpoint, and a commit may be the way to repair it.
@@ -20,10 +20,10 @@ func checkEndpoint(ctx context.Context, n *Node) Result {
 	case endpoint.IsLocalAPIServer:
 		return skip("the control-plane endpoint is this node's API server")
 	case err == nil:
-		err = rollout.TryEndpoint(ctx, n.prober, endpoint.Endpoint)
+		err = clusterchecks.TryEndpoint(ctx, n.prober, endpoint.Endpoint)
 	}
 	if err != nil {
-		advice := rollout.AdviseOnEndpoint(endpoint.Endpoint, err)
+		advice := clusterchecks.AdviseOnEndpoint(endpoint.Endpoint, err)
 		return warn(advice.Problem, advice.Fix)
 	}
 	return pass("%s answers", endpoint.URL)

@@ -24,6 +24,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -78,7 +79,7 @@ type Node struct {
 	// live is nil if health checks are disabled or the kubelet's settings are unknown.
 	live *health.Report
 	// prober is set together with live. It needs no open connection.
-	prober rollout.ClusterProber
+	prober clusterchecks.Prober
 }
 
 // Inspect reads the agent configuration, fetches and renders the newest commit, and observes the node. Failures are

@@ -1,15 +1,19 @@
-package rollout
+package clusterchecks
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -24,9 +28,27 @@ const (
 	admissionWarningDuration = 30 * time.Minute
 )
 
+// NeedsAdmission reports whether a plan replaces an API server that gives a verdict on a Pod now.
+func (c *Checker) NeedsAdmission(ctx context.Context, p Plan) bool {
+	if !slices.ContainsFunc(p.Changes, replacesAPIServer) {
+		return false
+	}
+	var err error
+	c.waiter.RunBlocking(ctx, func() { err = c.prober.CheckAdmission(ctx, p.Installed) })
+	if err != nil {
+		c.log.WithError(err).Debug("not checking admission, because it gives no verdict before the change")
+	}
+	return err == nil
+}
+
+func replacesAPIServer(change manifestdir.Change) bool {
+	stopsServer := change.Old != nil && manifestset.RunsServer(*change.Old)
+	return stopsServer && change.New != nil && controlplane.HasComponent(change.New.Pod, controlplane.APIServer)
+}
+
 // admissionChecker asks a new API server until it has a result.
 type admissionChecker struct {
-	prober ClusterProber
+	prober Prober
 	// isSettled is true if nothing remains to be asked.
 	isSettled bool
 	// sharedFailure is the error of a dry run that has failed on another node too, or nil.
@@ -61,7 +83,7 @@ func (c *admissionChecker) check(ctx context.Context, running render.Manifests, 
 	if c.isSettled || ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	// A webhook can also fail by itself, so only a second rollback blames the revision; see startRollback.
+	// A webhook can also fail by itself, so only a second rollback blames the revision.
 	return false, &health.UnhealthyError{Check: state.CheckAdmission, IsExternal: true,
 		Reason: fmt.Sprintf("the API server no longer admits Pods, and %s: %v", comparison, err)}
 }
@@ -76,8 +98,8 @@ func (c *admissionChecker) askLocalServer(ctx context.Context, running render.Ma
 	return err
 }
 
-// admissionWarnings reports a recent change that was confirmed although admission failed.
-func admissionWarnings(stored state.State) []state.Warning {
+// Warnings reports a recent change that was confirmed although admission failed.
+func Warnings(stored state.State) []state.Warning {
 	failure := stored.AdmissionFailure
 	if failure == nil || time.Since(failure.Time).Abs() > admissionWarningDuration {
 		return nil

@@ -1,0 +1,38 @@
+package clusterchecks
+
+import (
+	"context"
+
+	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+)
+
+// Prober sends the requests of the checks; see health.ClusterProber.
+type Prober interface {
+	FindEndpoint(ctx context.Context, installed render.Manifests) (health.Endpoint, error)
+	CheckEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error
+	CheckAdmission(ctx context.Context, installed render.Manifests) error
+	CheckPeerAdmission(ctx context.Context, installed render.Manifests) error
+}
+
+// NoProber implements Prober for a node that checks neither the control-plane endpoint nor admission.
+type NoProber struct{}
+
+// FindEndpoint implements Prober.
+func (NoProber) FindEndpoint(context.Context, render.Manifests) (health.Endpoint, error) {
+	return health.Endpoint{}, health.ErrNoEndpoint
+}
+
+// CheckEndpoint implements Prober. A change that an earlier process has started may still ask.
+func (NoProber) CheckEndpoint(context.Context, kubeapi.Endpoint) error { return nil }
+
+// CheckAdmission implements Prober.
+func (NoProber) CheckAdmission(context.Context, render.Manifests) error {
+	return health.ErrAdmissionUnknown
+}
+
+// CheckPeerAdmission implements Prober.
+func (NoProber) CheckPeerAdmission(context.Context, render.Manifests) error {
+	return health.ErrAdmissionUnknown
+}
