@@ -32,7 +32,7 @@ func AllowsEndpointLoss(overrides []nodeselect.Override) bool {
 // A rollback would come too late. A standby is healthy with a wrong address, and can win the election afterward.
 func CheckEndpointAddress(before, after render.Manifests, host string, addresses []netip.Addr) []Objection {
 	namesEndpoint := func(m render.Manifest) bool {
-		return len(controlplane.Detect(m.Pod)) == 0 && slices.ContainsFunc(listTexts(m), func(text []byte) bool { return hasHost(text, host, addresses) })
+		return len(controlplane.Detect(m.Pod)) == 0 && NamesHost(m, host, addresses)
 	}
 	i := slices.IndexFunc(before, namesEndpoint)
 	if i < 0 || slices.ContainsFunc(after, namesEndpoint) {
@@ -45,6 +45,14 @@ func CheckEndpointAddress(before, after render.Manifests, host string, addresses
 		Reason:       fmt.Sprintf("clients reach the cluster at %s; Pod %s names that address, and after this change no Pod on the node would", host, before[i]),
 	}}
 }
+
+// NamesHost reports whether a manifest or its mounted files contain a host, or one of its addresses.
+func NamesHost(m render.Manifest, host string, addresses []netip.Addr) bool {
+	return slices.ContainsFunc(listTexts(m), func(text []byte) bool { return hasHost(text, host, addresses) })
+}
+
+// NamesPort reports whether a manifest or its mounted files contain a port, by itself or after any host.
+func NamesPort(m render.Manifest, port string) bool { return NamesHost(m, port, nil) }
 
 // listTexts returns a manifest and its mounted files. Encrypted files have no data.
 func listTexts(m render.Manifest) [][]byte {

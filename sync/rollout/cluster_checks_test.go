@@ -274,23 +274,35 @@ func TestRollout_KeepsAdmission(t *testing.T) {
 			t.Error("the warning has lasted for an hour")
 		}
 	})
-	runUsedCluster(t, "a webhook may take 30 seconds to recover", func(t *testing.T, c *usedCluster) {
-		c.judge = func(ctx context.Context, want health.DesiredState) error {
-			recoversAt := time.Now().Add(30 * time.Second)
-			check := want.CheckCluster
-			if check == nil {
-				return nil
-			}
-			want.CheckCluster = func(ctx context.Context, isHealthy bool, count func(render.Manifest) int32) (bool, error) {
-				if c.webhookErr = nil; time.Now().Before(recoversAt) {
-					c.webhookErr = errors.New("no endpoints")
+	for name, test := range map[string]struct {
+		outage  time.Duration
+		peerErr error
+		want    lifecycle.Outcome
+	}{
+		"a webhook may take 30 seconds to recover":      {30 * time.Second, nil, lifecycle.Confirmed},
+		"a minute is too long if a peer gets a verdict": {time.Minute, nil, lifecycle.RolledBack},
+		"the only API server waits for two minutes":     {115 * time.Second, health.ErrAdmissionUnknown, lifecycle.Confirmed},
+		"the only API server waits no longer":           {130 * time.Second, health.ErrAdmissionUnknown, lifecycle.RolledBack},
+	} {
+		runUsedCluster(t, name, func(t *testing.T, c *usedCluster) {
+			c.peerErr = test.peerErr
+			c.judge = func(ctx context.Context, want health.DesiredState) error {
+				recoversAt := time.Now().Add(test.outage)
+				check := want.CheckCluster
+				if check == nil {
+					return nil
 				}
-				return check(ctx, isHealthy, count)
+				want.CheckCluster = func(ctx context.Context, isHealthy bool, count func(render.Manifest) int32) (bool, error) {
+					if c.webhookErr = nil; time.Now().Before(recoversAt) {
+						c.webhookErr = errors.New("no endpoints")
+					}
+					return check(ctx, isHealthy, count)
+				}
+				return c.checkHealth(ctx, want)
 			}
-			return c.checkHealth(ctx, want)
-		}
-		c.mustApply(newUsedRevision(t, "c2", map[string]string{"kube-apiserver": "--v=2"}), lifecycle.Confirmed)
-	})
+			c.mustApply(newUsedRevision(t, "c2", map[string]string{"kube-apiserver": "--v=2"}), test.want)
+		})
+	}
 	runUsedCluster(t, "a webhook that was down before is not required", func(t *testing.T, c *usedCluster) {
 		c.webhookErr = errors.New("no endpoints")
 		c.mustApply(newUsedRevision(t, "c2", map[string]string{"kube-apiserver": "--v=2"}), lifecycle.Confirmed)

@@ -23,6 +23,9 @@ import (
 const (
 	// admissionInterval is the time between a dry run that has failed and the next one. Each is an entry in the audit log.
 	admissionInterval = 5 * time.Second
+	// soleServerTimeout is how long admission may fail if no other API server can be asked. A webhook that exits when it loses
+	// its leader election restarts with the only API server.
+	soleServerTimeout = 2 * time.Minute
 	// admissionWarningDuration is how long a change that was confirmed without a verdict is a warning. Only another dry run
 	// could end it sooner.
 	admissionWarningDuration = 30 * time.Minute
@@ -79,6 +82,8 @@ func (c *admissionChecker) check(ctx context.Context, running render.Manifests, 
 	case !errors.Is(peerErr, health.ErrAdmissionUnknown):
 		c.isSettled = true
 		c.sharedFailure = err
+	case time.Since(c.firstTry) < soleServerTimeout:
+		return false, context.Cause(ctx)
 	}
 	if c.isSettled || ctx.Err() != nil {
 		return false, context.Cause(ctx)

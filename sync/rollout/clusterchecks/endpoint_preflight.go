@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -12,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -31,14 +33,39 @@ func (c *Checker) FindRequiredEndpoint(ctx context.Context, p Plan) (required *k
 	return required, c.checkEndpointResult(p, err)
 }
 
-// findAnsweringEndpoint returns the endpoint, and an error unless it answers.
+// findAnsweringEndpoint returns the endpoint, and an error unless it answers. That is health.ErrNoEndpoint if the endpoint is of
+// no concern to the plan.
 func (c *Checker) findAnsweringEndpoint(ctx context.Context, p Plan) (endpoint health.Endpoint, err error) {
-	c.waiter.RunBlocking(ctx, func() {
-		if endpoint, err = c.prober.FindEndpoint(ctx, p.Installed); err == nil {
-			err = TryEndpoint(ctx, c.prober, endpoint.Endpoint)
-		}
-	})
+	c.waiter.RunBlocking(ctx, func() { endpoint, err = c.prober.FindEndpoint(ctx, p.Installed) })
+	if err != nil {
+		return endpoint, err
+	}
+	if !c.mayProvideEndpoint(p, endpoint) {
+		return endpoint, health.ErrNoEndpoint
+	}
+	c.waiter.RunBlocking(ctx, func() { err = TryEndpoint(ctx, c.prober, endpoint.Endpoint) })
 	return endpoint, err
+}
+
+// mayProvideEndpoint reports whether the endpoint may depend on the Pods that a plan changes. A worker is usually only a client,
+// and would otherwise blame its commit for every outage of the control plane.
+func (c *Checker) mayProvideEndpoint(p Plan, endpoint health.Endpoint) bool {
+	var changed render.Manifests
+	for _, change := range p.Changes {
+		for _, manifest := range []*render.Manifest{change.Old, change.New} {
+			if manifest != nil {
+				changed = append(changed, *manifest)
+			}
+		}
+	}
+	if slices.ContainsFunc(slices.Concat(p.Installed, changed), manifestset.RunsServer) {
+		return true
+	}
+	// A proxy on the node itself may listen on all addresses, and so name none.
+	isLocal := endpoint.IsNodeAddress || slices.ContainsFunc(endpoint.Addresses, netip.Addr.IsLoopback)
+	return slices.ContainsFunc(c.withVolumes(changed), func(m render.Manifest) bool {
+		return guard.NamesHost(m, endpoint.Host(), endpoint.Addresses) || (isLocal && guard.NamesPort(m, endpoint.Port()))
+	})
 }
 
 // canAffectEndpoint reports whether a change touches a Pod other than the control plane, which may be a load balancer, or
