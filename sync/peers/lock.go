@@ -108,5 +108,8 @@ func (t *Tracker) Unregister() {
 	t.registration = registration{}
 }
 
+// Membership returns the members of etcd as they were last seen.
+func (t *Tracker) Membership() etcd.Membership { return t.record.Membership }
+
 // EtcdRank returns the last observed result of etcd.Client.RolloutRank. It is safe for concurrent use.
 func (t *Tracker) EtcdRank() int { return int(t.etcdRank.Load()) }

@@ -101,7 +101,7 @@ func newRejection(t state.Transaction) state.Rejection {
 
 // isToBlame reports whether a rolled-back revision should be blocked once the node is healthy without it.
 func isToBlame(t *ledger.Change, confirmed *state.Origin) bool {
-	stayedUnhealthy := t.Rollback.DegradedReason != "" && !t.Rollback.AwaitsImages
+	stayedUnhealthy := t.Rollback.DegradedReason != "" && !t.Rollback.IsPostponed()
 	if !t.Rollback.Blamed || stayedUnhealthy {
 		return false
 	}
@@ -135,10 +135,12 @@ func blockRevisions(stored *state.State, digests []string) {
 // confirmed revision again, and a newer commit may replace the change.
 func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Outcome, error) {
 	isFirstFailure := t.Rollback.DegradedReason == ""
-	imageErr, lacksImages := errors.AsType[*missingImageError](healthErr)
-	lacksOnlyImages := lacksImages && imageErr.isRestHealthy
-	t.Rollback.AwaitsImages = lacksOnlyImages && (isFirstFailure || t.Rollback.AwaitsImages)
-	if !lacksOnlyImages {
+	postponed, isPostponed := errors.AsType[*postponedError](healthErr)
+	isOnlyWaiting := isPostponed && postponed.isRestHealthy
+	hasOnlyWaited := isOnlyWaiting && (isFirstFailure || t.Rollback.IsPostponed())
+	t.Rollback.AwaitsImages = hasOnlyWaited && postponed.lacksImages()
+	t.Rollback.AwaitsQuorum = hasOnlyWaited && !postponed.lacksImages()
+	if !isOnlyWaiting {
 		t.PendingBlocks = nil // The node is unhealthy without these revisions too, so its recovery proves nothing about them.
 	}
 	t.Downtime = measureDowntime(t)
@@ -155,8 +157,8 @@ func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Out
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
 		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
 		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Reason)
-	if lacksImages {
-		degradedErr = newIncompleteRollbackError(t.Transaction)
+	if isPostponed {
+		degradedErr = newIncompleteRollbackError(t.Transaction, postponed.lacksImages())
 	}
 	return lifecycle.Degraded, errors.Join(degradedErr, saveErr)
 }

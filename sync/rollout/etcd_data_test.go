@@ -276,6 +276,7 @@ func TestRollout_RefusesAQuotaBelowTheDatabase(t *testing.T) {
 // quietEtcdHooks returns the hooks of a cluster that can always spare its member.
 func quietEtcdHooks() (*stopgate.Etcd, *etcdHooks) {
 	cluster := &stopgate.Etcd{
+		CountVotes:     countSingleVote,
 		CheckRestart:   func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) { return nil, nil },
 		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return 0 },
 	}

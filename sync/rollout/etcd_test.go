@@ -39,6 +39,7 @@ func (m *machine) useEtcd(cluster *stopgate.Etcd, hooks *etcdHooks) {
 
 func (m *member) hooks() (*stopgate.Etcd, *etcdHooks) {
 	cluster := &stopgate.Etcd{
+		CountVotes:     countSingleVote,
 		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return m.notYet },
 		CheckRestart: func(_ context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
 			to := "nothing"

@@ -43,16 +43,18 @@ func isAPIServerStop(change manifestdir.Change) bool { return newStop(change).St
 // change is given up, and retried once etcd allows it.
 func (ins *installer) waitToWrite(ctx context.Context, in installation, change manifestdir.Change) error {
 	t := in.Change
-	if !t.Policy().WaitsBeforeWrite {
-		return nil
-	}
 	stop := newStop(change)
 	stop.Desired = t.ToManifests.ListPods()
 	stop.Overrides = t.Overrides
 	stop.HasSlot = in.options.Fleet.HasSlots() && t.Policy().NeedsSlot
 	stop.IsAlone = in.options.Caller.IsAlone
 	stop.SaveData = func(ctx context.Context) bool { return ins.etcd.TakeMissingSnapshot(ctx, t, *change.Old) }
-	err := ins.gate.Wait(ctx, stop)
+	var err error
+	if t.Policy().WaitsBeforeWrite {
+		err = ins.gate.Wait(ctx, stop)
+	} else {
+		_, err = ins.gate.WaitForRemedy(ctx, newStop(change))
+	}
 	if errors.As(err, new(*stopgate.QuorumError)) {
 		return &ledger.BlamelessError{Reason: fmt.Sprintf("Pod %s was not changed, because %v", change.Old, err)}
 	}
@@ -98,8 +100,7 @@ func (pf *preflight) awaitTimeSlice(ctx context.Context, p *plan) error {
 }
 
 // checkQuorum delays a change to etcd while the cluster needs this node's member. That applies even to an unhealthy node,
-// because losing two members is worse than losing one. Only an automatic rollback skips the check, because its member is
-// usually down already.
+// because losing two members is worse than losing one. An automatic rollback only counts the votes; see waitToStopMember.
 func (pf *preflight) checkQuorum(ctx context.Context, p *plan) error {
 	for _, member := range pf.findEtcdStops(p) {
 		objections, err := pf.gate.QueryQuorum(ctx, newStop(member))

@@ -3,10 +3,12 @@ package rollout
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -54,7 +56,7 @@ func (pf *preflight) isHeldAtOtherRevision(next state.Revision) bool {
 
 // checkDegradedHolds returns an error if a hold forbids writes to a degraded node, where they would interfere with an
 // operator's manual repair. A change that may still succeed is finished regardless. So is a rollback to the held revision
-// that has nothing left to write, because the operator is waiting for its health check.
+// that has nothing left to write but its postponed stop of etcd, because the operator is waiting for it.
 func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	holds := r.store.Holds()
 	hasHolds := holds.Node != nil || len(holds.Pods) > 0
@@ -64,15 +66,31 @@ func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	changes, err := r.ledger.PendingChanges(change)
 	if hold := holds.Node; hold != nil {
 		isRollbackToHeld := change.IsRollingBack() && isAllowedByHold(*hold, change.From.Digest)
-		isFullyWritten := err == nil && len(changes) == 0
-		if isRollbackToHeld && isFullyWritten {
-			return nil
+		hasOtherWrites := err != nil || slices.ContainsFunc(changes, func(c manifestdir.Change) bool {
+			return !etcddata.StopsMember(c) || !manifestset.IsInAny(r.ledger.LoadManifestSets(change)[1:], *c.Old)
+		})
+		if !isRollbackToHeld || hasOtherWrites {
+			return fmt.Errorf("degraded: %s; the node is %s; perch will not modify it; %s", change.Problem(), hold, hold.ReleaseHint())
 		}
-		return fmt.Errorf("degraded: %s; the node is %s; perch will not modify it; %s", change.Problem(), hold, hold.ReleaseHint())
 	}
 	if held := holds.FilterHeld(affectedPods(changes)); len(held) > 0 {
 		description, hint := holds.DescribePods(held)
+		if change.IsRollingBack() && change.Rollback.IsPostponed() {
+			return fmt.Errorf("degraded: %s; the rollback has yet to restore Pod %s; %s", change.Problem(), description, hint)
+		}
 		return fmt.Errorf("degraded: %s; found a manual edit of Pod %s; perch will not modify the manifests; %s", change.Problem(), description, hint)
+	}
+	return nil
+}
+
+// checkPostponedHolds returns an error if a hold forbids a write that a rollback has postponed.
+func checkPostponedHolds(holds state.Holds, rollback state.Transaction, write manifestdir.Change) error {
+	if hold := holds.Node; hold != nil && !isAllowedByHold(*hold, rollback.From.Digest) {
+		return fmt.Errorf("this node is %s; %s", hold, hold.ReleaseHint())
+	}
+	if held := holds.FilterHeld(affectedPods([]manifestdir.Change{write})); len(held) > 0 {
+		description, hint := holds.DescribePods(held)
+		return fmt.Errorf("the write affects Pod %s; %s", description, hint)
 	}
 	return nil
 }

@@ -69,6 +69,8 @@ type installation struct {
 	hasTimedOut bool
 	// mayBeTerminating is true if Pods that were removed earlier may still be terminating.
 	mayBeTerminating bool
+	// hasPostponedWrites is true once a rollback has restored everything but the writes that it has postponed.
+	hasPostponedWrites bool
 	// exemptFiles lists the files of the Pods whose health does not count against the change.
 	exemptFiles []string
 	// unobservableErr is the reason why health cannot be checked between writes, or nil.
@@ -129,7 +131,7 @@ func (ins *installer) install(ctx context.Context, in installation) error {
 			ins.log.Error(err)
 		}
 	}
-	if err := ins.applyPostponedWrites(ctx, in, postponed, attempt); err != nil {
+	if err := ins.applyPostponedWrites(ctx, in, postponed.changes, attempt); err != nil {
 		return err
 	}
 	return checker.waitForAll(ctx)
@@ -137,7 +139,7 @@ func (ins *installer) install(ctx context.Context, in installation) error {
 
 // applyChanges applies the changes in order, with health checks in between. It returns the changes that a rollback has
 // postponed; see prepareRollbackWrite.
-func (ins *installer) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) ([]manifestdir.Change, error) {
+func (ins *installer) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) (postponedWrites, error) {
 	var errs []error
 	var postponed postponedWrites
 	for i, change := range changes {
@@ -147,12 +149,13 @@ func (ins *installer) applyChanges(ctx context.Context, in installation, checker
 		} else {
 			err = ins.prepareForwardWrite(ctx, checker, changes[i:])
 		}
-		if errors.Is(err, errWritePostponed) {
+		if reason, isPostponed := errors.AsType[*postponedError](err); isPostponed {
+			postponed.err = cmp.Or(postponed.err, reason)
 			postponed.changes = append(postponed.changes, change)
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return postponed, err
 		}
 		change.UID = ins.updater.findUpdatableUID(ctx, in, change)
 		err = ins.applyChange(ctx, in.Change, change, attempt)
@@ -164,14 +167,14 @@ func (ins *installer) applyChanges(ctx context.Context, in installation, checker
 			err = checker.waitAfterWrite(ctx, change, slices.Concat(changes[i+1:], postponed.changes))
 		}
 		if err != nil {
-			return nil, err
+			return postponed, err
 		}
 	}
-	return postponed.changes, errors.Join(errs...)
+	return postponed, errors.Join(errs...)
 }
 
-// prepareWrite returns nil once a change may be written. A rollback does not wait for other nodes, but it must not start
-// an old etcd on migrated or stale data, or an API server that cannot decrypt what its successor has written.
+// prepareWrite returns nil once a change may be written. A rollback must not start an old etcd on migrated or stale data,
+// or an API server that cannot decrypt what its successor has written.
 func (ins *installer) prepareWrite(ctx context.Context, in installation, change manifestdir.Change) error {
 	t := in.Change
 	if !t.IsRollingBack() {

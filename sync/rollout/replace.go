@@ -39,13 +39,15 @@ func (r *Rollout) checkReplaceable(next state.Revision, o Options) (lifecycle.Ou
 	case !isDegraded && isRolledBackTarget: // A disk error has prevented the rollback from finishing.
 		return lifecycle.Failed, fmt.Errorf("revision %s is still being rolled back; the next sync continues the rollback. Cause: %s",
 			change.To.Short(), change.Rollback.Reason)
-	case isRolledBackTarget && change.Rollback.AwaitsImages && change.Rollback.Blamed: // A retry would break the restored Pods again.
-		return lifecycle.Degraded, newIncompleteRollbackError(*change)
+	case isRolledBackTarget && change.Rollback.IsPostponed() && change.Rollback.Blamed: // A retry would break the restored Pods again.
 	case !isDegraded, !isTarget && !isRestoredRevision, isRolledBackTarget && hasBackoffExpired:
 		return "", nil
 	}
 	if err := r.checkDegradedHolds(*change); err != nil { // The hold would also delay a fix, so it is reported first.
 		return lifecycle.Degraded, err
+	}
+	if change.IsRollingBack() && change.Rollback.IsPostponed() {
+		return lifecycle.Degraded, newIncompleteRollbackError(*change, change.Rollback.AwaitsImages)
 	}
 	if isTarget && change.Kind == state.KindRestart {
 		return lifecycle.Degraded, fmt.Errorf("the node is still unhealthy after a restart. Cause: %s", change.Problem())

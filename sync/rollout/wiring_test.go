@@ -4,7 +4,10 @@ import (
 	"context"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -180,4 +183,9 @@ func (m hookedMember) CheckSameCluster(ctx context.Context, member render.Manife
 		return m.Disconnected.CheckSameCluster(ctx, member, before)
 	}
 	return m.hooks.CheckSameCluster(ctx, member, before)
+}
+
+// countSingleVote answers for the only member of an etcd.
+func countSingleVote(context.Context, *corev1.Pod, *corev1.Pod, etcd.Membership) (etcd.Votes, error) {
+	return etcd.Votes{Voters: 1}, nil
 }

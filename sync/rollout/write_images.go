@@ -8,11 +8,8 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rollout/manifestset"
-	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file checks images immediately before each write. The pull in the preflight checks is not enough, because the
@@ -24,18 +21,12 @@ const (
 	maxCollectionsPerWrite = 10
 	// registryCheckTTL is how long a successful pull counts as evidence that the kubelet can reach the registry.
 	registryCheckTTL = 5 * time.Minute
-	// rollbackPullTimeout is the total time for which pulls may delay the other writes of a rollback.
-	rollbackPullTimeout = 20 * time.Second
-	// postponedPullTimeout limits the pull at the end of a rollback, when all other Pods have been restored.
-	postponedPullTimeout = 5 * time.Minute
 )
 
 // missingImageError reports that a Pod was left in place because the images of its successor are unavailable.
 type missingImageError struct {
 	pod   string
 	cause error
-	// isRestHealthy is true if a rollback has restored all other Pods, and they are healthy.
-	isRestHealthy bool
 }
 
 func (e *missingImageError) Error() string {
@@ -103,78 +94,4 @@ func (ins *installer) prepareForwardWrite(ctx context.Context, checker *healthCh
 			return &missingImageError{pod: change.Pod(), cause: errors.New("the kubelet keeps removing the images before they are used")}
 		}
 	}
-}
-
-// errWritePostponed indicates that a rollback continues with the next write.
-var errWritePostponed = errors.New("the write is postponed until its images are on the node")
-
-// postponedWrites holds the writes of a rollback that would replace a working Pod with one that cannot start.
-type postponedWrites struct {
-	changes []manifestdir.Change
-	// pullTime is the time that the rollback has spent on pulls.
-	pullTime time.Duration
-}
-
-// prepareRollbackWrite returns nil once the first change may be written. An unhealthy Pod is restored immediately, and the
-// kubelet pulls its images. A working Pod keeps running until the images are on the node; if a short pull does not
-// provide them, the result is errWritePostponed.
-func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthChecker, changes []manifestdir.Change, postponed *postponedWrites) error {
-	change := changes[0]
-	if err := ins.prepareWrite(ctx, checker.in, change); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(postponed.changes, func(earlier manifestdir.Change) bool { return isPrerequisite(earlier, change) }) {
-		return errWritePostponed
-	}
-	successors := findSuccessors(changes)
-	missing, _ := ins.node.FindMissingImages(ctx, successors) // An unreachable runtime must not stop a rollback.
-	if len(missing) == 0 {
-		return nil
-	}
-	if checker.stopsWorkingPod(ctx, change) {
-		start := time.Now()
-		err := ins.images.PullWithin(ctx, max(rollbackPullTimeout-postponed.pullTime, time.Second), successors)
-		postponed.pullTime += time.Since(start)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if err != nil {
-			return errWritePostponed
-		}
-	}
-	return ins.prepareWrite(ctx, checker.in, change) // etcd may have migrated its data in the meantime.
-}
-
-// applyPostponedWrites finishes a rollback once all other Pods have been restored. If the images are still unavailable,
-// the node is degraded, and each sync tries again.
-func (ins *installer) applyPostponedWrites(ctx context.Context, in installation, changes []manifestdir.Change, attempt int) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	remaining := plan{changes: changes}
-	if err := ins.images.PullWithin(ctx, postponedPullTimeout, remaining.writtenManifests()); err != nil {
-		return &missingImageError{pod: changes[0].Pod(), cause: err, isRestHealthy: ins.isHealthyWithout(ctx, in, changes)}
-	}
-	changes, err := ins.applyChanges(ctx, in, ins.newHealthChecker(in), changes, attempt)
-	if err == nil && len(changes) > 0 {
-		return &missingImageError{pod: changes[0].Pod(), cause: errors.New("the image became unavailable again after it was pulled")}
-	}
-	return err
-}
-
-// isHealthyWithout reports whether an installation is healthy, apart from the Pods of its postponed changes.
-func (ins *installer) isHealthyWithout(ctx context.Context, in installation, postponed []manifestdir.Change) bool {
-	for _, change := range postponed {
-		in.set = manifestset.WithoutFiles(in.set, []string{change.File})
-		in.leftover = manifestset.WithoutFiles(in.leftover, []string{change.File})
-	}
-	checker := ins.newHealthChecker(in)
-	return len(in.set) > 0 && checker.checkWithExemptions(ctx, health.DesiredState{Running: in.set}) == nil
-}
-
-// newIncompleteRollbackError describes a rollback that is waiting for images.
-func newIncompleteRollbackError(change state.Transaction) error {
-	return fmt.Errorf("degraded: the rollback to revision %s is incomplete and continues when its images are available; "+
-		"restore access to the registry, load the images manually or push a fix. Cause: %s\nReason for the rollback: %s",
-		change.From.Short(), change.Rollback.DegradedReason, change.Rollback.Reason)
 }

@@ -222,10 +222,15 @@ type Rollback struct {
 	// AwaitsImages is true if unavailable images have been the only reason for DegradedReason, so that the restored Pods
 	// were healthy at each check.
 	AwaitsImages bool `json:"awaitsImages,omitempty"`
+	// AwaitsQuorum is like AwaitsImages for an etcd member that keeps running until its cluster can spare it.
+	AwaitsQuorum bool `json:"awaitsQuorum,omitempty"`
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
 	// manual upgrade caused the rollback.
 	Blameless bool `json:"asked,omitempty"`
 }
+
+// IsPostponed reports whether a postponed write has been the only reason for DegradedReason.
+func (r Rollback) IsPostponed() bool { return r.AwaitsImages || r.AwaitsQuorum }
 
 // Clone returns a copy that can be modified without affecting the original.
 func (t Transaction) Clone() Transaction {

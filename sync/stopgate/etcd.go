@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
 )
 
@@ -22,6 +23,8 @@ type Etcd struct {
 	// CheckRestart returns the objections to stopping the member. The next argument is nil if the member is removed. An
 	// objection with an empty Of cannot be overridden. An error means that etcd could not be queried.
 	CheckRestart func(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error)
+	// CountVotes returns the quorum in which the member takes part.
+	CountVotes func(ctx context.Context, installed, confirmed *corev1.Pod, known etcd.Membership) (etcd.Votes, error)
 	// TimeSliceDelay returns the time until the member's next time slice, during which no other member is stopped.
 	TimeSliceDelay func(ctx context.Context, member *corev1.Pod) time.Duration
 	// CheckJoined returns an error unless a member is part of a quorum.
@@ -42,6 +45,10 @@ func (g Gate) checksEtcd(stop Stop) bool { return g.Etcd != nil && stop.StopsEtc
 // QueryQuorum returns the objections to stopping a member that can be overridden. It returns an error for any other
 // objection, or if etcd cannot be queried. Etcd must not be nil.
 func (g Gate) QueryQuorum(ctx context.Context, stop Stop) ([]guard.Objection, error) {
+	if stop.isRemedy {
+		votes, _ := g.CountVotes(ctx, stop) // No quorum is known to need a member whose cluster cannot be queried.
+		return nil, checkVotes(votes)
+	}
 	objections, err := g.Etcd.CheckRestart(ctx, stop.Old, stop.Next)
 	for _, objection := range objections {
 		if objection.Of == "" {
@@ -65,7 +72,7 @@ func (g Gate) waitForQuorum(ctx context.Context, stop Stop) (waited bool, err er
 		switch {
 		case ctx.Err() != nil || err == nil:
 			return waited, context.Cause(ctx)
-		case !time.Now().Before(deadline):
+		case stop.isRemedy, !time.Now().Before(deadline):
 			return waited, &QuorumError{Cause: err}
 		case !waited:
 			g.Log.WithField("pod", stop.Name).Info("waiting until etcd can spare its member: " + err.Error())

@@ -74,6 +74,9 @@ type Stop struct {
 	IsAlone func() bool
 	// SaveData, if not nil, is called once etcd can spare the member. It reports whether it had anything to do.
 	SaveData func(context.Context) bool
+
+	// isRemedy selects the rules of WaitForRemedy.
+	isRemedy bool
 }
 
 // StopsEtcd reports whether the old Pod runs an etcd member.
@@ -86,7 +89,7 @@ func (s Stop) StopsAPIServer() bool {
 	return s.StopsEtcd() || (s.Old != nil && controlplane.HasComponent(s.Old, controlplane.APIServer))
 }
 
-func (s Stop) isAlone() bool { return s.IsAlone != nil && s.IsAlone() }
+func (s Stop) isAlone() bool { return s.isRemedy || (s.IsAlone != nil && s.IsAlone()) }
 
 // Wait returns nil once a Pod may be stopped. That requires ready API servers on all peers, an etcd that can spare the
 // member, and the certainty that no other node stops either at the same moment. It returns a QuorumError if etcd cannot
@@ -196,7 +199,7 @@ func (w *waiter) waitForCluster(ctx context.Context) (waited bool, err error) {
 }
 
 func (w *waiter) canSkipTimeSlice(ctx context.Context) bool {
-	if !w.stop.HasSlot || w.needsTimeSlice {
+	if hasPriority := w.stop.HasSlot || w.stop.isRemedy; !hasPriority || w.needsTimeSlice {
 		return false
 	}
 	pods, err := w.gate.ListPods()

@@ -19,7 +19,7 @@ type Policy struct {
 	// NeedsWorkingCluster makes a reversible change keep the control-plane endpoint and admission working.
 	NeedsWorkingCluster bool
 	// WaitsBeforeWrite repeats the checks of etcd's quorum and of the peers before each write that stops etcd or the API
-	// server. The preflight checks run them for every kind.
+	// server. The preflight checks run them for every kind. Without it, a write only counts etcd's votes, as a rollback does.
 	WaitsBeforeWrite bool
 	// CanUpdateInPlace lets the kubelet keep a Pod if only its images change.
 	CanUpdateInPlace bool
@@ -95,7 +95,7 @@ var policies = map[state.ChangeKind]Policy{
 		WaitsBeforeWrite: true,
 		CanBeAbandoned:   true,
 	},
-	// A revert completes a rollback, and a rollback does not wait for other nodes.
+	// A revert completes a rollback, and a rollback does not wait for other API servers.
 	state.KindRevert: {
 		Snapshot:      SnapshotBestEffort,
 		NeedsBaseline: true,

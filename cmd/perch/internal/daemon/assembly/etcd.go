@@ -47,6 +47,10 @@ func (n *Node) wireEtcd(r *rollout.Dependencies, members *etcd.Client) {
 			n.heartbeat()
 			return members.CheckRestart(ctx, old, next)
 		},
+		CountVotes: func(ctx context.Context, installed, confirmed *corev1.Pod, known etcd.Membership) (etcd.Votes, error) {
+			n.heartbeat()
+			return members.CountVotes(ctx, installed, confirmed, known)
+		},
 		CheckJoined: func(ctx context.Context, member *corev1.Pod) error {
 			n.heartbeat()
 			status, err := members.Status(ctx, member)

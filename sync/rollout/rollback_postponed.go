@@ -1,0 +1,141 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/stopgate"
+)
+
+// This file postpones the writes with which a rollback would do harm: one that replaces a working Pod with a Pod that cannot
+// start, and one that stops an etcd member that the quorum needs. The other Pods are restored first.
+
+const (
+	// rollbackPullTimeout is the total time for which pulls may delay the other writes of a rollback.
+	rollbackPullTimeout = 20 * time.Second
+	// postponedPullTimeout limits the pull at the end of a rollback, when all other Pods have been restored.
+	postponedPullTimeout = 5 * time.Minute
+)
+
+// postponedError reports that a rollback has left a Pod in place.
+type postponedError struct {
+	// cause is a *missingImageError, unless the write waits to stop an etcd member.
+	cause error
+	// isRestHealthy is true if all other Pods are restored and healthy.
+	isRestHealthy bool
+}
+
+func (e *postponedError) Error() string { return e.cause.Error() }
+func (e *postponedError) Unwrap() error { return e.cause }
+
+func (e *postponedError) lacksImages() bool { return errors.As(e.cause, new(*missingImageError)) }
+
+// postponedWrites holds the writes that one pass of a rollback has left out.
+type postponedWrites struct {
+	changes []manifestdir.Change
+	// err explains the first of them.
+	err *postponedError
+	// pullTime is the time that the rollback has spent on pulls.
+	pullTime time.Duration
+}
+
+// prepareRollbackWrite returns nil once the first change may be written, or a *postponedError.
+func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthChecker, changes []manifestdir.Change, postponed *postponedWrites) error {
+	change := changes[0]
+	if err := ins.prepareWrite(ctx, checker.in, change); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(postponed.changes, func(earlier manifestdir.Change) bool { return isPrerequisite(earlier, change) }) {
+		return postponed.err
+	}
+	successors := findSuccessors(changes)
+	missing, _ := ins.node.FindMissingImages(ctx, successors) // An unreachable runtime must not stop a rollback.
+	lackedImages := len(missing) > 0
+	// An unhealthy Pod is restored immediately, and the kubelet pulls its images.
+	if lackedImages && checker.stopsWorkingPod(ctx, change) {
+		start := time.Now()
+		err := ins.images.PullWithin(ctx, max(rollbackPullTimeout-postponed.pullTime, time.Second), successors)
+		postponed.pullTime += time.Since(start)
+		if err != nil {
+			return cmp.Or[error](context.Cause(ctx), &postponedError{cause: &missingImageError{pod: change.Pod(), cause: err}})
+		}
+		missing = ins.images.FindImagesLeftToKubelet(ctx, successors)
+	}
+	hasWaited, err := ins.waitToStopMember(ctx, checker.in, change)
+	if err != nil || (!hasWaited && !lackedImages) {
+		return err
+	}
+	if current, _ := ins.node.FindMissingImages(ctx, successors); hasWaited && len(current) > len(missing) {
+		return &postponedError{cause: &missingImageError{pod: change.Pod(), cause: errors.New("the kubelet has removed it during the wait for etcd")}}
+	}
+	return ins.prepareWrite(ctx, checker.in, change) // etcd may have migrated its data in the meantime.
+}
+
+// waitToStopMember returns once a rollback may stop the etcd member of a change, if that has one, or a *postponedError.
+func (ins *installer) waitToStopMember(ctx context.Context, in installation, change manifestdir.Change) (hasWaited bool, err error) {
+	if !etcddata.StopsMember(change) {
+		return false, context.Cause(ctx)
+	}
+	hasWaited, err = ins.gate.WaitForRemedy(ctx, newStop(change))
+	if err != nil && !errors.As(err, new(*stopgate.QuorumError)) {
+		return false, err
+	}
+	// A rollback does not stop for a hold, but this write may come hours later, when an operator is at work on the cluster.
+	if err == nil && (in.hasPostponedWrites || in.Problem() != "") {
+		err = checkPostponedHolds(ins.store.Holds(), in.Transaction, change)
+	}
+	if err != nil {
+		return false, &postponedError{cause: fmt.Errorf("the manifest of Pod %s was left unchanged, because %w", change.Old, err)}
+	}
+	return hasWaited, nil
+}
+
+// applyPostponedWrites finishes a rollback once all other Pods have been restored. If a write still has to wait, the node is
+// degraded, and each sync tries again.
+func (ins *installer) applyPostponedWrites(ctx context.Context, in installation, changes []manifestdir.Change, attempt int) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	remaining := plan{changes: changes}
+	if err := ins.images.PullWithin(ctx, postponedPullTimeout, remaining.writtenManifests()); err != nil {
+		return &postponedError{cause: &missingImageError{pod: changes[0].Pod(), cause: err}, isRestHealthy: ins.isHealthyWithout(ctx, in, changes)}
+	}
+	in.hasPostponedWrites = true
+	postponed, err := ins.applyChanges(ctx, in, ins.newHealthChecker(in), changes, attempt)
+	if err != nil || postponed.err == nil {
+		return err
+	}
+	postponed.err.isRestHealthy = ins.isHealthyWithout(ctx, in, postponed.changes)
+	return postponed.err
+}
+
+// isHealthyWithout reports whether an installation is healthy, apart from the Pods of its postponed changes.
+func (ins *installer) isHealthyWithout(ctx context.Context, in installation, postponed []manifestdir.Change) bool {
+	for _, change := range postponed {
+		in.set = manifestset.WithoutFiles(in.set, []string{change.File})
+		in.leftover = manifestset.WithoutFiles(in.leftover, []string{change.File})
+	}
+	if len(in.set) == 0 { // On a host that runs only etcd, the working member is the evidence.
+		return slices.ContainsFunc(postponed, etcddata.StopsMember)
+	}
+	return ins.newHealthChecker(in).checkWithExemptions(ctx, health.DesiredState{Running: in.set}) == nil
+}
+
+// newIncompleteRollbackError describes a rollback that is waiting for images, or else for etcd.
+func newIncompleteRollbackError(change state.Transaction, lacksImages bool) error {
+	condition := "etcd can spare this node's member; bring the missing member back, or push a fix that leaves etcd as it is"
+	if lacksImages {
+		condition = "its images are available; restore access to the registry, load the images manually or push a fix"
+	}
+	return fmt.Errorf("degraded: the rollback to revision %s is incomplete and continues when %s. Cause: %s\nReason for the rollback: %s",
+		change.From.Short(), condition, change.Rollback.DegradedReason, change.Rollback.Reason)
+}
