@@ -30,6 +30,7 @@ type syncRecord struct {
 	fetch      fetchResult       // fetch is the most recent request to Git in this sync.
 	verifiedAt time.Time         // verifiedAt is when source.url last offered an acceptable commit before this sync.
 	place      *nodeselect.Place // place is the node's position in the rollout of the desired revision, if known.
+	retryAt    time.Time         // retryAt is when a refusal by other nodes should be checked again, or zero.
 }
 
 // startRecord starts the record of a sync, and carries over the fields that outlast a sync.
@@ -100,6 +101,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	last.Error = errorText(result.Err)
 	last.Drift = a.drift.all()
 	last.Wait = result.waitReason()
+	a.record.retryAt = result.refusalRetryTime()
 	last.PollResult = a.record.fetch.summary()
 	last.Refusal = refusalOfSync(result, *last)
 	last.RefusalCause = ""

@@ -52,6 +52,14 @@ func (r Result) waitReason() *state.Wait {
 	return nil
 }
 
+// refusalRetryTime returns when a refused revision should be tried again, or zero if it can wait for the next poll.
+func (r Result) refusalRetryTime() time.Time {
+	if preflight, ok := errors.AsType[*rollout.PreflightError](r.Err); ok && preflight.Refusal != nil {
+		return preflight.RetryAt
+	}
+	return time.Time{}
+}
+
 // resultWithoutPoll returns the result to report if the sync can finish without polling Git, for example because an
 // operator is waiting for it. ok is false if a poll is needed.
 func resultWithoutPoll(req *request, hasPin bool, resumeResult, pinResult Result) (result Result, ok bool) {

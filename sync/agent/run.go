@@ -187,10 +187,14 @@ func (a *Agent) requeueAfter() time.Duration {
 	if a.fix.isPending || a.hasNextStep {
 		return minRequeueDelay
 	}
-	if waits := a.record.last.Wait; waits != nil && !waits.RetryAt.IsZero() {
-		return max(time.Until(waits.RetryAt), minRequeueDelay)
+	retryAt := a.record.retryAt
+	if waits := a.record.last.Wait; waits != nil {
+		retryAt = waits.RetryAt
 	}
-	return 0
+	if retryAt.IsZero() {
+		return 0
+	}
+	return max(time.Until(retryAt), minRequeueDelay)
 }
 
 // hasWaitExpired reports whether the maintenance window of the desired revision has opened, or its backoff has ended,

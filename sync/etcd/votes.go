@@ -4,8 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/render"
 )
 
 // Votes describes the quorum in which the local member takes part. It is zero if no quorum depends on that member, because it is
@@ -88,4 +92,23 @@ func (c cluster) describeVotes() (votes Votes) {
 		}
 	}
 	return votes
+}
+
+// LacksQuorum reports whether a member is running, but reaches no quorum for Config.Timeout, which outlasts an election.
+func (e *Client) LacksQuorum(ctx context.Context, member render.Manifest) bool {
+	local, err := e.locateMember(member.Pod)
+	if err != nil {
+		return false
+	}
+	for end := time.Now().Add(e.config.Timeout); ; {
+		_, members, quorumErr, err := e.queryLocalMember(ctx, local)
+		isCutOff := err == nil && quorumErr != nil && len(members) > 1
+		hasStartedAlone := errors.Is(err, errNoResponse) && local.reportsNoLeader(ctx)
+		if !isCutOff && !hasStartedAlone {
+			return false
+		}
+		if !time.Now().Before(end) || !wait.Sleep(ctx, time.Until(end)) {
+			return ctx.Err() == nil
+		}
+	}
 }

@@ -114,7 +114,7 @@ func (e *evaluator) evaluateUnhealthy(problem error) (done bool, result error) {
 	}
 	switch {
 	case errors.As(problem, new(*permanentError)):
-		return true, &UnhealthyError{Reason: problem.Error(), Output: privateOutput(problem)}
+		return true, &UnhealthyError{Reason: problem.Error(), Output: privateOutput(problem), IsPermanent: true}
 	case e.missingSince >= 0 && e.observedFor-e.missingSince >= e.relistTimeout:
 		return true, &UnhealthyError{
 			Reason: fmt.Sprintf("%v after two relist periods (%s): the kubelet did not accept the manifest; see the kubelet log", problem, e.relistTimeout),

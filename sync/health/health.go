@@ -49,6 +49,8 @@ type DesiredState struct {
 	KubeletView *kubeapi.KubeletView
 	// CheckCluster, if not nil, is called after each observation.
 	CheckCluster ClusterCheck
+	// OnUnhealthy, if not nil, is called after each observation that finds a problem. Its error ends the health check.
+	OnUnhealthy func(context.Context) error
 }
 
 // ClusterCheck keeps a health check from succeeding until it returns true, and ends it with an error. isHealthy is the result
@@ -63,6 +65,8 @@ type UnhealthyError struct {
 	Output string
 	// IsExternal is true if the cause is unrelated to the revision, such as a registry outage or a full disk.
 	IsExternal bool
+	// IsPermanent is true if the check has ended before its deadline, because a Pod keeps crashing or cannot start.
+	IsPermanent bool
 	// Check names the check of the cluster that has failed. It is empty if the node itself is unhealthy.
 	Check string
 }
@@ -245,6 +249,11 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 		}
 		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done && (err != nil || isClusterWorking) {
 			return n.addExitLog(ctx, err, problem)
+		}
+		if problem != nil && desired.OnUnhealthy != nil {
+			if err := desired.OnUnhealthy(ctx); err != nil {
+				return err
+			}
 		}
 		if !o.watch.WaitForChange(ctx) {
 			return context.Cause(ctx)

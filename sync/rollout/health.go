@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 const (
@@ -50,12 +51,13 @@ type healthChecker struct {
 	skippedFiles []string
 	// isLastCheck is true once all manifests are in place.
 	isLastCheck bool
+	outage      outageWatch
 }
 
 func (ins *installer) newHealthChecker(in installation) *healthChecker {
 	return &healthChecker{in: in, timeout: ins.settings.HealthTimeout, dir: ins.dir, log: ins.log, node: ins.node, leases: ins.leases,
 		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer,
-		clients: ins.clusterChecks.NewWatch(in.Transaction)}
+		clients: ins.clusterChecks.NewWatch(in.Transaction), outage: outageWatch{etcd: ins.etcd, sampledAt: time.Now()}}
 }
 
 // waveCheck describes a health check between two writes.
@@ -184,7 +186,7 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	err := c.checkHealth(ctx, want)
 	required := manifestset.WithoutFiles(want.Running, c.in.exemptFiles)
 	unhealthy, isUnhealthy := errors.AsType[*health.UnhealthyError](err)
-	if !isUnhealthy || unhealthy.Check != "" || len(required) == len(want.Running) {
+	if !isUnhealthy || isClientFailure(unhealthy) || len(required) == len(want.Running) {
 		return err
 	}
 	reduced := want
@@ -201,6 +203,11 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	c.skippedFiles = c.in.exemptFiles
 	c.log.WithError(err).Warn("ignoring Pods that were already unhealthy and that this revision does not change")
 	return nil
+}
+
+// isClientFailure reports whether the endpoint or admission has failed, which an exempt Pod does not explain.
+func isClientFailure(err *health.UnhealthyError) bool {
+	return err.Check == state.CheckEndpoint || err.Check == state.CheckAdmission
 }
 
 // checkHealth runs a health check. It starts again if a repair or another tool replaces a Pod with one of the same content.
@@ -238,14 +245,24 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		want.TerminationTimeout = longestGracePeriod(manifestset.Union(c.in.set, c.in.leftover))
 	}
 	want.OnAPIServerReady = c.encryption.watchEncryption(c.in.Change)
-	if !c.in.IsRollingBack() && c.ledger.CanRollBack(c.in.Change) { // Otherwise a failure would only leave the node degraded.
+	canRollBack := !c.in.IsRollingBack() && c.ledger.CanRollBack(c.in.Change)
+	if canRollBack { // Otherwise a failure would only leave the node degraded.
 		want.KubeletView = c.in.KubeletView
 	}
 	if c.isLastCheck && !c.in.IsRollingBack() {
 		want.CheckCluster = combineChecks(c.watchClients(want.Running), c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout)))
 		want.MinSoak = longestProbeDelay(c.in.Change, want.Running)
 	}
+	want.OnUnhealthy = func(ctx context.Context) error {
+		if canRollBack {
+			c.outage.sampleIfDue(ctx, scan.Pods())
+		}
+		return nil
+	}
 	healthErr := c.waiter.waitForHealth(waitCtx, want)
+	if canRollBack {
+		healthErr = c.outage.excuse(ctx, scan.Pods(), healthErr)
+	}
 	if healthErr == nil {
 		healthErr = c.etcd.CheckCluster(ctx, c.in.Change, want.Running)
 	}

@@ -28,7 +28,8 @@ func (r *Rollout) startRollback(t *ledger.Change, cause error) {
 		t.Rollback.Check = unhealthyErr.Check
 	}
 	if earlier := r.store.State().Deferred.Find(t.To.Digest); earlier != nil && earlier.Check != "" && earlier.Check == t.Rollback.Check {
-		t.Rollback.Blamed = true // The cluster has worked before both attempts, and has failed in the same way after each.
+		// The cluster has failed in the same way after both attempts. Only a change of etcd can have cost it the quorum.
+		t.Rollback.Blamed = earlier.Check != state.CheckQuorum || changesEtcd(t)
 	}
 	ledger.WithOrigin(r.log, t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
 	if err := r.ledger.SaveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.

@@ -1,18 +1,23 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 const (
 	// fleetRetryInterval is how long a refusal by other nodes is cached.
 	fleetRetryInterval = 5 * time.Minute
+	// controlPlaneRetryInterval replaces it on a node with etcd or an API server, which also asks again without a poll. A commit
+	// is refused during its rollback on another node, but may only back off afterward.
+	controlPlaneRetryInterval = 45 * time.Second
 	// fleetApprovalLifetime is how long a change may rely on the other nodes having no objection.
 	fleetApprovalLifetime = time.Second
 )
@@ -80,6 +85,10 @@ func (pf *preflight) queryFleet(ctx context.Context, p *plan, query func() error
 	if !isRefusal || ctx.Err() != nil {
 		return err
 	}
-	pf.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: newRefusalError(lifecycle.CheckSlot, err), retryAt: time.Now().Add(fleetRetryInterval)}
-	return pf.fleetRefusal.err
+	refusal := &PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: err.Error()}, Refusal: err}
+	if slices.ContainsFunc(p.inPlace, manifestset.RunsServer) {
+		refusal.RetryAt = time.Now().Add(controlPlaneRetryInterval)
+	}
+	pf.fleetRefusal = fleetRefusal{commit: p.next.Commit, err: refusal, retryAt: cmp.Or(refusal.RetryAt, time.Now().Add(fleetRetryInterval))}
+	return refusal
 }

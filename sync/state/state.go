@@ -120,6 +120,7 @@ type AdmissionFailure struct {
 const (
 	CheckEndpoint  = "endpoint"  // The control-plane endpoint has stopped answering.
 	CheckAdmission = "admission" // The API server gets no verdict on a Pod.
+	CheckQuorum    = "quorum"    // The node was unhealthy while its etcd member reached no quorum.
 )
 
 // Rejection describes a revision that was rolled back on this node, or that failed its rehearsal.
@@ -208,7 +209,7 @@ type Rollback struct {
 	Reason string `json:"reason"`
 	// Output is the failing program's own output; see Rejection.Output.
 	Output string `json:"output,omitempty"`
-	// Check is CheckEndpoint or CheckAdmission if one of those has failed, and empty otherwise.
+	// Check is CheckEndpoint, CheckAdmission or CheckQuorum if one of those has failed, and empty otherwise.
 	Check string `json:"check,omitempty"`
 	// Blamed is false if something other than the revision caused the failure, such as a full disk.
 	Blamed bool `json:"blame"`

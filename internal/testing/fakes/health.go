@@ -150,6 +150,11 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 		if err != nil || (hasSoaked && isClusterWorking) {
 			return err
 		}
+		if problem != nil && want.OnUnhealthy != nil {
+			if err := want.OnUnhealthy(ctx); err != nil {
+				return err
+			}
+		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

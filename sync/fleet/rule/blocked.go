@@ -54,7 +54,7 @@ func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 					" and will not be rolled out further: push a fix or, if the commit was not the cause, run " + retryCommand(w.Commit) + ". Reason: " + block.Reason}
 			case waitErr != nil:
 			case isSameRevision:
-				waitErr = newRetryAfterError(backoffRetryInterval, "commit %.12s is waiting: it was rolled back on node %s at %s but is not known to be the cause; that node "+
+				waitErr = newRetryAfterError(w.backoffInterval(), "commit %.12s is waiting: it was rolled back on node %s at %s but is not known to be the cause; that node "+
 					"retries it automatically after %s, and other nodes wait until it succeeds there; to proceed anyway, run "+
 					"%s. Rollback reason: %s",
 					w.Commit, node.Name, block.Time.UTC().Format(time.RFC3339), block.Until.UTC().Format(time.RFC3339), retryCommand(w.Commit), block.Reason)
@@ -66,6 +66,15 @@ func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 		}
 	}
 	return waitErr
+}
+
+// backoffInterval returns how often a node asks whether a retry on another node has succeeded. Control-plane nodes are few, and
+// should not run different commits for long.
+func (w Request) backoffInterval() time.Duration {
+	if w.IsControlPlane {
+		return pausedRetryInterval
+	}
+	return backoffRetryInterval
 }
 
 // describeCommit names the requested commit, and also the blocked commit if they differ.

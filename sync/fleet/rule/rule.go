@@ -27,6 +27,8 @@ type Request struct {
 	Place  nodeselect.Place
 	// ChangesEtcd is true if the commit changes the node's etcd member.
 	ChangesEtcd bool
+	// IsControlPlane is true if the node runs a component of the control plane.
+	IsControlPlane bool
 	// IsRetry is true if the commit was previously rolled back on this node and may now be retried.
 	IsRetry bool
 	// Since is the time of the first request for this commit. The zero value means long ago or unknown.

@@ -22,6 +22,9 @@ func (Disconnected) RunningVersion(context.Context, render.Manifest) (string, er
 // IsDown implements Member.
 func (Disconnected) IsDown(context.Context, render.Manifest) bool { return true }
 
+// LacksQuorum implements Member.
+func (Disconnected) LacksQuorum(context.Context, render.Manifest) bool { return false }
+
 // DatabaseSize implements Member.
 func (Disconnected) DatabaseSize(context.Context, render.Manifest) int64 { return 0 }
 

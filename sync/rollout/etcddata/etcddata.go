@@ -23,6 +23,8 @@ type Member interface {
 	RunningVersion(ctx context.Context, member render.Manifest) (string, error)
 	// IsDown reports whether nothing has been listening on the member's addresses for a while.
 	IsDown(ctx context.Context, member render.Manifest) bool
+	// LacksQuorum reports whether the member is running, but reaches no quorum.
+	LacksQuorum(ctx context.Context, member render.Manifest) bool
 	// DatabaseSize returns the size that the member reports, or zero.
 	DatabaseSize(ctx context.Context, member render.Manifest) int64
 
@@ -75,6 +77,11 @@ func (e *Protector) IsConnected() bool {
 // IsDown reports whether a member is known not to run. Without a connection to etcd, the caller's view of its Pod decides.
 func (e *Protector) IsDown(ctx context.Context, member render.Manifest) bool {
 	return e.member.IsDown(ctx, member)
+}
+
+// LacksQuorum reports whether a member is known to run without a quorum.
+func (e *Protector) LacksQuorum(ctx context.Context, member render.Manifest) bool {
+	return e.member.LacksQuorum(ctx, member)
 }
 
 // StopsMember reports whether a change replaces or removes an etcd member.
