@@ -257,7 +257,7 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		if canRollBack {
 			c.outage.sampleIfDue(ctx, scan.Pods())
 		}
-		return nil
+		return c.checkStamps(want.Running)
 	}
 	healthErr := c.waiter.waitForHealth(waitCtx, want)
 	if canRollBack {
@@ -283,6 +283,20 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		return upgraderepair.ErrManifestRewritten
 	}
 	return healthErr
+}
+
+// checkStamps ends a health check whose Pod can never appear, because another version of its file has taken the place of the one
+// that perch wrote. An operator who restarts a Pod by moving its manifest out and back does that.
+func (c *healthChecker) checkStamps(running render.Manifests) error {
+	c.waiter.writeLock.Lock()
+	defer c.waiter.writeLock.Unlock()
+	scan, _ := c.dir.Scan() // The scan after the health check reports the error.
+	for _, found := range scan.Installed(running) {
+		if found.Stamp != running.Of(found.File).Stamp {
+			return upgraderepair.ErrManifestRewritten
+		}
+	}
+	return nil
 }
 
 // findInstalledManifests returns the manifests of a set as they are in the manifest directory. A missing or edited
