@@ -56,3 +56,11 @@ func Go(ctx context.Context, work func(context.Context)) (stop func()) {
 		running.Wait()
 	}
 }
+
+// Earliest returns the earlier of two deadlines. The zero time stands for none.
+func Earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
+}

@@ -48,6 +48,7 @@ type Agent struct {
 	drift        *driftKeeper
 	freshness    *freshness
 	pods         *podWatch
+	starts       *startWatch
 	standIns     *standInWatch
 	certificates *certificateWatch
 	kubeadm      *kubeadmWatch
@@ -68,6 +69,7 @@ type Agent struct {
 	data    DataStatus
 
 	ignoredFailure ignoredFailure
+	isDaemon       bool     // isDaemon is true once Run has been called.
 	hasNextStep    bool     // hasNextStep is true if the last sync has reached a step before the newest commit.
 	handledRetries []string // handledRetries are retried digests that could not be removed from retries.json.
 }
@@ -94,6 +96,8 @@ type Dependencies struct {
 // Node observes the Pods and the cluster between changes; see health.Node.
 type Node interface {
 	ObservePods(ctx context.Context, installed render.Manifests) ([]health.PodObservation, error)
+	// Report is also called during the health check of a change.
+	Report(ctx context.Context, installed render.Manifests) (health.Report, error)
 	StartTimes(ctx context.Context, installed render.Manifests) (map[string]health.ContainerStart, error)
 	ReadKubeadmVersion(ctx context.Context, installed render.Manifests) (string, error)
 }
@@ -114,6 +118,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.drift = &driftKeeper{rollout: r, log: d.Log, faults: s.Faults, isOnlyReported: s.ReportDrift, mayMissCommit: true}
 	a.freshness = &freshness{alarms: s.Alarms, store: d.Store, log: d.Log}
 	a.pods = &podWatch{node: d.Node, nodeName: d.Poller.Node.Name, rollout: r, drift: a.drift, fleet: a.fleet, store: d.Store, log: d.Log, warnings: podWarnings}
+	a.starts = &startWatch{node: d.Node, rollout: r}
 	a.standIns = &standInWatch{manager: r.StandIns(), store: d.Store, log: d.Log, onChange: a.PublishProgress}
 	a.certificates = &certificateWatch{node: d.Node, rollout: r, stateDir: d.Store.Dir(), log: d.Log, settings: s, warnings: a.warnings.newSource()}
 	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}

@@ -16,10 +16,7 @@ const maxPollAge = 30 * time.Second
 func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 	commit, isAccepted := a.Poller.latest()
 	if at := a.currentPosition(req); req.trigger != TriggerRequeue || !isAccepted || commit.isOutdated(at) {
-		a.pollWithStandIns(ctx, func(extendDeadline func()) {
-			at.onRender = extendDeadline
-			commit = a.Poller.pollFrom(ctx, at)
-		})
+		commit = a.pollBesideWork(ctx, req, at)
 		a.record.fetch = commit.fetch
 	} else if err := a.Poller.lastFetchError(); err != nil {
 		commit = PollResult{Err: err}
@@ -54,14 +51,12 @@ func (a *Agent) verifyCommitIsCurrent(ctx context.Context, req *request, commit 
 	if last := a.record.fetch; last.commit != nil && time.Since(last.fetchedAt) < maxPollAge {
 		return nil
 	}
-	a.heartbeat(a.settings.MaxPollDuration)
-	defer a.heartbeat(0)
-	fetch, err := a.Poller.fetchHead(ctx)
+	fetch, err := a.fetchHeadUnlessNeeded(ctx, req)
 	a.record.fetch = fetch
 	switch {
 	case err == nil && fetch.commit.lastChange == commit.newest.Commit:
 		return a.Poller.accept(fetch)
-	case err != nil && !isRefusedBySource(err):
+	case err != nil && !isRefusedBySource(err) && !errors.Is(err, errSuperseded):
 		return nil
 	default:
 		return errSuperseded

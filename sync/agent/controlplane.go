@@ -3,9 +3,11 @@ package agent
 import (
 	"context"
 	"reflect"
+	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -14,8 +16,12 @@ import (
 func (a *Agent) describeControlPlane(installed render.Manifests) *status.ControlPlane {
 	summary := &status.ControlPlane{Certificate: a.certificates.nextExpiry}
 	isControlPlane := false
-	for _, manifest := range installed {
+	missing := manifestset.FindMissing(a.drift.missing, installed)
+	for _, manifest := range slices.Concat(installed, missing) {
 		pod := status.StaticPod{Name: manifest.Name, Health: a.pods.describeHealth(manifest)}
+		if missing.Of(manifest.File) != nil {
+			pod.Health = status.Unhealthy
+		}
 		if components := controlplane.Detect(manifest.Pod); len(components) > 0 {
 			isControlPlane = true
 			pod.Version = controlplane.ImageTag(components[0].Container.Image)

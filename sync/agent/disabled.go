@@ -57,6 +57,10 @@ func (unobserved) ObservePods(context.Context, render.Manifests) ([]health.PodOb
 	return nil, errUnobserved
 }
 
+func (unobserved) Report(context.Context, render.Manifests) (health.Report, error) {
+	return health.Report{}, errUnobserved
+}
+
 func (unobserved) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	return nil, errUnobserved
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/faults"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
@@ -37,6 +38,8 @@ type driftKeeper struct {
 	volumePods []string          // volumePods lists the Pods that mount those volumes.
 	unmanaged  map[string]string // unmanaged describes the files that perch does not own. It is nil before the first scan.
 
+	// missing holds the confirmed manifests whose files are gone or invalid.
+	missing render.Manifests
 	// hasEditedPod is true if the drift includes an edit that is not kept.
 	hasEditedPod bool
 	// mayMissCommit is true if the agent has just started, or if the last reconciliation has ended with a hold.
@@ -65,11 +68,7 @@ func (d *driftKeeper) repairBackoffEnd() time.Time {
 func (a *Agent) reconcileDrift(ctx context.Context) Result {
 	repairCtx, supersede := a.Requests.withCancel(ctx)
 	defer supersede(nil)
-	a.Rollout.RemoveRehearsalLeftovers()
-	a.drift.restoreVolumes(repairCtx)
-	a.Rollout.Repairer().Repair()
-	a.drift.repairVolumes(false) //nolint:errcheck // Only a forced repair can fail.
-	result := a.repairManifests(repairCtx, &request{trigger: TriggerDrift, supersede: supersede})
+	result := a.repairDrift(repairCtx, &request{trigger: TriggerDrift, supersede: supersede})
 	if result.isSuperseded() {
 		result.Outcome = lifecycle.Interrupted
 	}
@@ -78,6 +77,17 @@ func (a *Agent) reconcileDrift(ctx context.Context) Result {
 		a.pods.checkedAt = time.Time{}
 		a.pods.check(ctx)
 	}
+	return result
+}
+
+// repairDrift repairs the mounted files and the manifests.
+func (a *Agent) repairDrift(ctx context.Context, req *request) Result {
+	a.Rollout.RemoveRehearsalLeftovers()
+	a.drift.restoreVolumes(ctx)
+	a.Rollout.Repairer().Repair()
+	a.drift.repairVolumes(false) //nolint:errcheck // Only a forced repair can fail.
+	result := a.repairManifests(ctx, req)
+	a.activateKeptEdits(ctx)
 	return result
 }
 
@@ -97,7 +107,7 @@ func (a *Agent) repairManifests(ctx context.Context, req *request) Result {
 	if len(a.drift.manifests) == 0 || a.drift.shouldLeave(req) {
 		return unchanged
 	}
-	if req.trigger == TriggerDrift {
+	if req.trigger == TriggerDrift && !req.isPolling {
 		a.pollBeforeRepair(ctx)
 	}
 	result := a.runChange(ctx, req, func() (lifecycle.Outcome, error) { return a.Rollout.RepairDrift(ctx, a.rolloutOptions(req, nil)) })
@@ -127,7 +137,21 @@ func (d *driftKeeper) detect(ctx context.Context) {
 		d.log.Info("the manifests match the confirmed revision again")
 	}
 	d.manifests = found.Changes
+	d.missing = found.Missing
 	d.hasEditedPod = found.HasEditedPod
+}
+
+// needsRepair reports whether a manifest should be repaired during a request to Git of the given age. An edit waits a little,
+// because it may have been pushed.
+func (d *driftKeeper) needsRepair(ctx context.Context, req *request, age time.Duration) bool {
+	switch d.detect(ctx); {
+	case d.shouldLeave(req):
+		return false
+	case d.hasEditedPod:
+		return age >= editPollTimeout
+	default:
+		return len(d.missing) > 0
+	}
 }
 
 // shouldLeave reports whether drift stays in place, because of the backoff or because it is only reported.
@@ -141,8 +165,10 @@ func (d *driftKeeper) recordRepairAttempt(ctx context.Context, result Result) {
 		return
 	}
 	d.manifests = nil
+	d.missing = nil
 	if remaining, err := d.rollout.DetectDrift(ctx); err == nil {
 		d.manifests = slices.Concat(remaining.Versions, remaining.Kept)
+		d.missing = remaining.Missing
 	}
 	if d.backoff == nil || time.Since(d.nextRepair) > repairBackoffResetDelay {
 		d.backoff = &backoff.ExponentialBackOff{InitialInterval: initialRepairBackoff, MaxInterval: maxRepairBackoff, Multiplier: 2}

@@ -35,6 +35,9 @@ func (a *Agent) newFixWatcher(req *request) *fixWatcher {
 	if !req.skipSlot {
 		w.fleet = a.fleet.Fleet
 	}
+	if req.isPolling {
+		w.interval = 0
+	}
 	return w
 }
 

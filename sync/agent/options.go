@@ -47,8 +47,10 @@ func (c caller) CheckCurrent(ctx context.Context, next state.Revision) error {
 	return c.checkCurrent(ctx, next)
 }
 
-func (c caller) IsAlone() bool                               { return c.isAlone() }
-func (c caller) CheckStandIns(ctx context.Context) time.Time { return c.agent.standIns.check(ctx) }
+func (c caller) IsAlone() bool { return c.isAlone() }
+func (c caller) CheckWhileBlocked(ctx context.Context) time.Time {
+	return c.agent.checkWhileBlocked(ctx)
+}
 func (c caller) PublishRollback(ctx context.Context) func() {
 	return c.agent.fleet.publishRollback(ctx)
 }

@@ -1,11 +1,13 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -56,6 +58,8 @@ type Poller struct {
 	graphs    graphCache
 	// selected is the result of the last poll in which the newest commit could be rendered.
 	selected PollResult
+	// published holds what latest returns, which must not wait for a poll.
+	published atomic.Pointer[publishedPoll]
 	// fetchErr is the error of the last poll if that has found no acceptable commit.
 	fetchErr error
 	// faults is nil until the Poller belongs to an Agent.
@@ -123,7 +127,7 @@ func (p *Poller) Poll(ctx context.Context) PollResult {
 // pollFrom is like Poll, but does not read the state, so it may run while the node is changing.
 func (p *Poller) pollFrom(ctx context.Context, at position) PollResult {
 	p.mutex.Lock()
-	defer p.mutex.Unlock()
+	defer p.publishAndUnlock()
 	result := p.fetchAndRender(ctx, at)
 	if errors.Is(result.Err, gitsrc.ErrDamagedCache) { // go-git notices only when it reads. The next fetch clones again.
 		result = p.fetchAndRender(ctx, at)
@@ -134,7 +138,7 @@ func (p *Poller) pollFrom(ctx context.Context, at position) PollResult {
 // Invalidate makes the next poll retry the requests and renders whose failures are cached.
 func (p *Poller) Invalidate() {
 	p.mutex.Lock()
-	defer p.mutex.Unlock()
+	defer p.publishAndUnlock()
 	p.Source.AskAnew()
 	if !p.cache.expiresAt.IsZero() {
 		p.cache = renderCache{}
@@ -145,12 +149,23 @@ func (p *Poller) Invalidate() {
 
 // latest returns the commit that was rendered last, and reports whether it is recorded as accepted.
 func (p *Poller) latest() (result PollResult, isAccepted bool) {
-	p.mutex.Lock()
+	last := cmp.Or(p.published.Load(), &publishedPoll{})
+	return last.result, last.isAccepted
+}
+
+type publishedPoll struct {
+	result     PollResult
+	isAccepted bool
+}
+
+// publishAndUnlock ends a call that may have changed the result of latest.
+func (p *Poller) publishAndUnlock() {
 	defer p.mutex.Unlock()
+	last := &publishedPoll{result: p.selected, isAccepted: p.cache.isAccepted}
 	if p.cache.err != nil || p.cache.revision.Commit != p.selected.newest.Commit {
-		return PollResult{Revision: p.cache.revision, Err: p.cache.err}, p.cache.isAccepted
+		last.result = PollResult{Revision: p.cache.revision, Err: p.cache.err}
 	}
-	return p.selected, p.cache.isAccepted
+	p.published.Store(last)
 }
 
 // lastFetchError returns the error of the last poll if that has found no acceptable commit.
@@ -171,7 +186,7 @@ func (p *Poller) fetchHead(ctx context.Context) (fetchResult, error) {
 // accept durably records a fetched commit before it is applied. From then on only its descendants are accepted.
 func (p *Poller) accept(fetch fetchResult) error {
 	p.mutex.Lock()
-	defer p.mutex.Unlock()
+	defer p.publishAndUnlock()
 	commit := fetch.commit
 	if commit == nil {
 		return nil

@@ -81,7 +81,9 @@ func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result)
 	if !canContinueAfter(ctx, resumed) {
 		return resumed
 	}
-	return a.restartPods(ctx, req, a.applyDesiredTarget(ctx, req, resumed))
+	applied := a.applyDesiredTarget(ctx, req, resumed)
+	a.activateKeptEdits(ctx)
+	return a.restartPods(ctx, req, applied)
 }
 
 // applyDesiredTarget applies the pinned revision, the newest commit or the confirmed revision. resumed is the result of
@@ -95,6 +97,9 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 	}
 	if result, ok := resultWithoutPoll(req, pin != "", resumed, pinned); ok {
 		return result
+	}
+	if reason := pinned.waitReason(); reason != nil {
+		req.retryPinAt = reason.RetryAt
 	}
 	a.drift.detect(ctx)
 	commit := a.pollCommit(ctx, req)
@@ -120,6 +125,9 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 	a.logged.commit.forCommit(commit.Revision.Commit).logResult(ctx, a.Log, result)
 	if result.isCommitUnusable() && !result.isSuperseded() {
 		result = a.fallBackToConfirmed(ctx, req, result)
+	}
+	if req.repair.Outcome == lifecycle.Degraded || result.Outcome == lifecycle.Unchanged {
+		result = combineResults(req.repair, result, ctx.Err() != nil)
 	}
 	return combineResults(resumed, result, ctx.Err() != nil)
 }
@@ -157,6 +165,8 @@ func (a *Agent) startAttempt(req *request) {
 	for _, subscriber := range a.startSubscribers {
 		subscriber()
 	}
+	req.retryPinAt = time.Time{}
+	req.repair = unchanged
 	if targetChanged := a.Requests.take(req); targetChanged {
 		a.fix = fixAttempt{}
 	}

@@ -31,6 +31,8 @@ type syncRecord struct {
 	verifiedAt time.Time         // verifiedAt is when source.url last offered an acceptable commit before this sync.
 	place      *nodeselect.Place // place is the node's position in the rollout of the desired revision, if known.
 	retryAt    time.Time         // retryAt is when a refusal by other nodes should be checked again, or zero.
+	// hasAbandonedFetch is true if this sync has canceled a request to Git in favor of more urgent work.
+	hasAbandonedFetch bool
 }
 
 // startRecord starts the record of a sync, and carries over the fields that outlast a sync.
@@ -39,6 +41,7 @@ func (a *Agent) startRecord() {
 	a.record.verifiedAt = lastVerifiedAt(a.record.last, previous)
 	a.record.last = state.LastSync{Newest: previous.Newest, Desired: previous.Desired, Warnings: previous.Warnings}
 	a.record.fetch = fetchResult{}
+	a.record.hasAbandonedFetch = false
 }
 
 // recordCommit saves the newest commit before it is applied. A change can take an hour, and the status must show the

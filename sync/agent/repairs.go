@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/rollout/edits"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -33,6 +34,14 @@ func (a *Agent) setCommitsAhead(commit PollResult) {
 	if commit.Err == nil {
 		newest := state.Revision{Origin: commit.newest, Manifests: commit.newestManifests}
 		a.Rollout.Edits().SetAhead(a.Store.State(), commit.Revision, newest)
+		a.Rollout.Edits().ForgetReverted(newest.Manifests)
+	}
+}
+
+// activateKeptEdits restarts the failing Pods whose kept edits the kubelet ignores. With `drift: report`, perch writes to no edit.
+func (a *Agent) activateKeptEdits(ctx context.Context) {
+	if !a.settings.ReportDrift && ctx.Err() == nil {
+		a.Rollout.ActivateKeptEdits(ctx, caller{agent: a, isAlone: func() bool { return false }})
 	}
 }
 
@@ -59,7 +68,14 @@ func (p *podWatch) judgeConfirmedManifests(ctx context.Context, tracker podTrack
 		if history == nil || history.last.IsProbePending {
 			continue
 		}
-		p.rollout.RecordPodHealth(manifest, history.isDisturbed || history.keepsCrashing() || hasFailed(manifest))
+		switch hasCrashed := len(history.crashes) > 0 || history.keepsCrashing(); {
+		case history.last.Problem != "" && !hasCrashed:
+			p.rollout.RecordPodHealth(manifest, edits.Health{IsBroken: true, MayBeStarting: true, Restarts: history.last.Restarts})
+		case history.isDisturbed, history.keepsCrashing():
+			p.rollout.RecordPodHealth(manifest, edits.Health{IsBroken: true})
+		case !hasFailed(manifest): // A failing Pod that is ready keeps its record, unless startWatch finds that it has not crashed.
+			p.rollout.RecordPodHealth(manifest, edits.Health{})
+		}
 		if history.isDisturbed && !history.wasServerDown && hasFailed(manifest) {
 			p.rollout.PutEditBack(ctx, manifest)
 		}

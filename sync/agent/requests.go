@@ -3,7 +3,9 @@ package agent
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
+	"time"
 )
 
 // request holds the options of one call of Reconcile.
@@ -13,6 +15,12 @@ type request struct {
 	skipSlot          bool // skipSlot changes the node without waiting for other nodes.
 	forceRepair       bool // forceRepair repairs all drift, including manual upgrades.
 	isOperatorWaiting bool // isOperatorWaiting is true if an operator has just pinned a revision.
+	isPolling         bool // isPolling is true for a drift repair during a poll, which occupies the Poller.
+
+	// retryPinAt is when the pinned revision should be tried again, or zero if it is not waiting.
+	retryPinAt time.Time
+	// repair is the result of the last drift repair that has changed the node during the poll of the current attempt.
+	repair Result
 
 	// supersede cancels the current attempt.
 	supersede context.CancelCauseFunc
@@ -26,9 +34,15 @@ type request struct {
 type Requests struct {
 	mutex   sync.Mutex
 	pending request
-	cancel  context.CancelCauseFunc // cancel ends the most recent step. Calling it after that step is harmless.
+	// steps holds the steps that RecheckHolds cancels. One may run during the poll of another.
+	steps []cancelableStep
 	// maintenance is the request whose command is waiting, or nil.
 	maintenance *maintenanceRequest
+}
+
+type cancelableStep struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 }
 
 // RecheckHolds interrupts the sync in progress, which restarts with the revision that is pinned now.
@@ -36,8 +50,8 @@ func (r *Requests) RecheckHolds() {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	r.pending.isOperatorWaiting = true
-	if r.cancel != nil {
-		r.cancel(errSuperseded)
+	for _, step := range r.steps {
+		step.cancel(errSuperseded)
 	}
 }
 
@@ -87,7 +101,8 @@ func (r *Requests) withCancel(ctx context.Context) (context.Context, context.Can
 	ctx, cancel := context.WithCancelCause(ctx)
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	r.cancel = cancel
+	r.steps = slices.DeleteFunc(r.steps, func(step cancelableStep) bool { return step.ctx.Err() != nil })
+	r.steps = append(r.steps, cancelableStep{ctx, cancel})
 	if r.pending.isOperatorWaiting {
 		cancel(errSuperseded)
 	}

@@ -20,6 +20,7 @@ const (
 // Run reconciles the node until ctx is done: at startup, on the schedule, on request, when a result asks for a requeue,
 // and when the manifest directory changes. Errors are logged and recorded, and none of them ends the loop.
 func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-chan struct{}) {
+	a.isDaemon = true
 	if a.node != Unobserved {
 		a.pods.since = now()
 		defer a.fleet.reportShutdown(ctx)
@@ -165,20 +166,23 @@ func (a *Agent) nextTrigger(ctx context.Context, events *eventQueue) (Trigger, b
 	return 0, false
 }
 
-// sleep waits for a duration or an event. Like a blocking step of a change, it keeps probing the peers that are unready,
-// because one may be ready for less than a round of tasks before it restarts again.
+// sleep waits for a duration or an event. Like a blocking step of a change, it keeps checking the Pods that are starting, and the
+// peers that are unready, because one may be ready for less than a round of tasks before it restarts again.
 func (a *Agent) sleep(ctx context.Context, events *eventQueue, duration time.Duration) {
 	for end := time.Now().Add(duration); ; {
-		delay, hasUnreadyPeer := a.Rollout.Cluster().RecoveryProbeDelay()
-		isProbeNext := hasUnreadyPeer && delay < time.Until(end)
-		if !isProbeNext {
-			delay = time.Until(end)
+		wakeAt := wait.Earliest(end, a.starts.check(ctx))
+		var probeAt time.Time
+		if delay, hasUnreadyPeer := a.Rollout.Cluster().RecoveryProbeDelay(); hasUnreadyPeer {
+			probeAt = time.Now().Add(delay)
 		}
-		events.awaitUrgentEvent(ctx, time.After(delay), func() bool { return true })
-		if !isProbeNext || events.hasEvent() || ctx.Err() != nil {
+		wakeAt = wait.Earliest(wakeAt, probeAt)
+		events.awaitUrgentEvent(ctx, time.After(time.Until(wakeAt)), func() bool { return true })
+		if wakeAt.Equal(end) || events.hasEvent() || ctx.Err() != nil {
 			return
 		}
-		a.Rollout.Cluster().Peers.DetectRecoveries(ctx)
+		if isDue(probeAt) {
+			a.Rollout.Cluster().Peers.DetectRecoveries(ctx)
+		}
 	}
 }
 

@@ -59,39 +59,3 @@ func (s *standInWatch) record(standIns []state.StandIn) {
 	s.store.SaveLastSync(last) //nolint:errcheck // saveRecord reports the error at the end of the next sync.
 	s.onChange()
 }
-
-// pollWithStandIns runs poll, and keeps checking the stand-ins meanwhile, because Git may be down together with the
-// API server. On a node with stand-ins, poll runs on another goroutine and must use nothing but the Poller. A poll
-// that renders several commits calls extendDeadline for each of them.
-func (a *Agent) pollWithStandIns(ctx context.Context, poll func(extendDeadline func())) {
-	nextCheck := a.standIns.check(ctx)
-	deadline := time.Now().Add(a.settings.MaxPollDuration)
-	a.heartbeat(a.settings.MaxPollDuration)
-	defer a.heartbeat(0)
-	if nextCheck.IsZero() {
-		poll(func() { a.heartbeat(a.settings.MaxPollDuration) })
-		return
-	}
-	done := make(chan struct{})
-	extended := make(chan struct{})
-	go func() {
-		defer close(done)
-		poll(func() { extended <- struct{}{} })
-	}()
-	checkDue := time.After(max(time.Until(nextCheck), time.Second))
-	for {
-		select {
-		case <-done:
-			return
-		case <-extended:
-			deadline = time.Now().Add(a.settings.MaxPollDuration)
-			a.heartbeat(a.settings.MaxPollDuration)
-		case <-checkDue:
-			nextCheck = a.standIns.check(ctx)
-			checkDue = time.After(max(time.Until(nextCheck), time.Second))
-			if remaining := time.Until(deadline); remaining > 0 { // An image pull resets the watchdog's timeout.
-				a.heartbeat(remaining)
-			}
-		}
-	}
-}

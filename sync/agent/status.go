@@ -14,6 +14,7 @@ func (a *Agent) Status() status.Node {
 	current.Etcd = a.data.Etcd
 	current.Place = a.record.place
 	current.WatchingSince = a.pods.since
+	current.MissingManifests = a.drift.missing
 	current.UpdateHealth(a.node != Unobserved)
 	return current
 }

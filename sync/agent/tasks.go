@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -58,6 +59,11 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		// This retries a repair that is held. It comes last, because it may be due in every round.
 		{run: when(func() bool { return !a.settings.ReportDrift && a.drift.isRepairDue() }), trigger: TriggerDrift},
 	}
+}
+
+// checkWhileBlocked runs the checks that cannot wait for the end of a poll or a change. It returns when the next one is due, or zero.
+func (a *Agent) checkWhileBlocked(ctx context.Context) time.Time {
+	return wait.Earliest(a.standIns.check(ctx), a.starts.check(ctx))
 }
 
 func (a *Agent) renewMirrorPods(ctx context.Context) { a.Rollout.Mirrors().RenewMirrors(ctx) }

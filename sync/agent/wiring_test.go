@@ -96,6 +96,10 @@ func (*observedNode) ObservePods(context.Context, render.Manifests) ([]health.Po
 	return nil, errors.ErrUnsupported
 }
 
+func (*observedNode) Report(context.Context, render.Manifests) (health.Report, error) {
+	return health.Report{}, errors.ErrUnsupported
+}
+
 func (n *observedNode) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	starts := map[string]health.ContainerStart{}
 	for file, startedAt := range n.startTimes {

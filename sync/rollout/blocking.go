@@ -90,23 +90,17 @@ func (w *waiter) RunBlocking(ctx context.Context, step func()) {
 	}
 }
 
-// runMaintenance runs the volume check and the stand-in check if they are due. It returns the time of the next check, or
-// zero if the node has neither volumes nor stand-ins.
+// runMaintenance runs the volume check and the caller's checks if they are due. It returns the time of the next check, or
+// zero if there is none.
 func (w *waiter) runMaintenance(ctx context.Context) time.Time {
 	w.writeLock.Lock()
 	defer w.writeLock.Unlock()
 	nextVolumeCheck := w.volumes.RestoreIfDue()
-	var nextStandInCheck time.Time
-	if hasChanged := w.standIns.DuringChange(func() { nextStandInCheck = w.caller.CheckStandIns(ctx) }); hasChanged {
+	var nextCallerCheck time.Time
+	if hasChanged := w.standIns.DuringChange(func() { nextCallerCheck = w.caller.CheckWhileBlocked(ctx) }); hasChanged {
 		w.cancelInstall(errStandInChanged)
 	}
-	if nextVolumeCheck.IsZero() {
-		return nextStandInCheck
-	}
-	if nextStandInCheck.IsZero() || nextVolumeCheck.Before(nextStandInCheck) {
-		return nextVolumeCheck
-	}
-	return nextStandInCheck
+	return wait.Earliest(nextVolumeCheck, nextCallerCheck)
 }
 
 // ReportProgress describes the current step for display.

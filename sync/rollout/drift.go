@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
@@ -20,6 +21,8 @@ type Drift struct {
 	Kept []string
 	// HasEditedPod is true if one of the other entries is a manifest that still defines a Pod.
 	HasEditedPod bool
+	// Missing holds the confirmed manifests whose Pods no file defines any longer.
+	Missing render.Manifests
 	// Unmanaged maps the name of each unmanaged file to a description of its content.
 	Unmanaged map[string]string
 }
@@ -39,7 +42,7 @@ func (r *Rollout) DetectDrift(ctx context.Context) (Drift, error) {
 		return Drift{}, err
 	}
 	r.node.ObserveKubelet(ctx, scan.Pods())
-	drift := Drift{Unmanaged: scan.UnmanagedFiles(owned)}
+	drift := Drift{Unmanaged: scan.UnmanagedFiles(owned), Missing: manifestset.FindMissing(owned, scan.Pods())}
 	upgrades := upgraderepair.Find(scan, owned)
 	for _, upgrade := range upgrades {
 		drift.Versions = append(drift.Versions, upgrade.String())

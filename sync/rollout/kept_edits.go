@@ -161,26 +161,9 @@ func (k keptEdits) warnings() (warnings []state.Warning) {
 		}
 		advice := lifecycle.Advice{Problem: fmt.Sprintf("a manual edit of Pod %s is kept, because %s", edit, reason), Fix: edits.Advice}
 		if reason == edits.ReasonPushed {
-			advice.Fix = "the edit stays until a commit that changes the Pod is confirmed, or until you run `perch sync --repair-drift`"
+			advice.Fix = "the edit stays until that commit is reverted, a commit that changes the Pod is confirmed, or you run `perch sync --repair-drift`"
 		}
 		warnings = append(warnings, state.NewWarnings(state.WarningEdit, advice)...)
-	}
-	return warnings
-}
-
-// uidWarnings returns a warning for each edited manifest that still has a UID, whether perch keeps the edit or not.
-func (k keptEdits) uidWarnings() (warnings []state.Warning) {
-	scan, err := k.dir.Scan()
-	if err != nil {
-		return nil // The sync reports the error.
-	}
-	for _, m := range scan.Pods() {
-		if m.Stamp.UID != "" && m.Stamp.Digest != m.Digest {
-			warnings = append(warnings, state.NewWarnings(state.WarningEdit, lifecycle.Advice{
-				Problem: fmt.Sprintf("the kubelet ignores the edit of Pod %s, apart from new images, because its manifest has a UID", m),
-				Fix:     "delete metadata.uid from " + m.File + ", which restarts the Pod",
-			})...)
-		}
 	}
 	return warnings
 }

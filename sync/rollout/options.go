@@ -67,9 +67,9 @@ type Caller interface {
 	// IsAlone reports whether an operator has requested that the node not wait for its peers. The result can change in
 	// the middle of a change.
 	IsAlone() bool
-	// CheckStandIns is called while the change blocks. It calls Sync if a check is due, and returns the time of the
-	// next check, or zero if there are no stand-ins.
-	CheckStandIns(ctx context.Context) time.Time
+	// CheckWhileBlocked is called while the change blocks. It checks the stand-ins and the Pods that are starting if that is
+	// due, and returns the time of the next check, or zero if there are none.
+	CheckWhileBlocked(ctx context.Context) time.Time
 	// PublishRollback is called when a rollback starts. The function that it returns is called when the rollback ends.
 	PublishRollback(ctx context.Context) (stop func())
 }
@@ -83,8 +83,8 @@ func (NoCaller) CheckCurrent(context.Context, state.Revision) error { return nil
 // IsAlone implements Caller.
 func (NoCaller) IsAlone() bool { return false }
 
-// CheckStandIns implements Caller.
-func (NoCaller) CheckStandIns(context.Context) time.Time { return time.Time{} }
+// CheckWhileBlocked implements Caller.
+func (NoCaller) CheckWhileBlocked(context.Context) time.Time { return time.Time{} }
 
 // PublishRollback implements Caller.
 func (NoCaller) PublishRollback(context.Context) (stop func()) { return func() {} }

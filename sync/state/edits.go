@@ -36,6 +36,9 @@ type BrokenPod struct {
 	IsStamped bool `json:"stamped,omitempty"`
 	// Volumes lists the digests of the volumes that the Pod mounts.
 	Volumes []string `json:"volumes,omitempty"`
+	// MayBeStarting is true if the Pod was only unready, without a recent crash. Restarts is then its restart count at that time.
+	MayBeStarting bool  `json:"starting,omitempty"`
+	Restarts      int32 `json:"restarts,omitempty"`
 }
 
 // PushedEdit describes an edit that a commit also makes.

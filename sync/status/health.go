@@ -48,6 +48,18 @@ func (n *Node) ObservePods(ctx context.Context, staticPodPath string, report Rep
 	return pods
 }
 
+// AddMissingManifests completes ObservePods with the Pods that it could not see, because their manifests are gone.
+func (n *Node) AddMissingManifests(missing render.Manifests) {
+	n.MissingManifests = missing
+	if n.Live != nil {
+		for _, m := range missing {
+			report := health.PodReport{File: m.File, Pod: m.String(), Wave: m.Wave(), DesiredDigest: m.Digest, Known: true, Reason: "its manifest is missing or invalid"}
+			n.Live.Pods = append(n.Live.Pods, report)
+		}
+	}
+	n.UpdateHealth(n.Health != NotChecked)
+}
+
 // UpdateHealth sets Health from the live Pods if ObservePods has been called, and otherwise from the last health check.
 // If checks are disabled, Health is NotChecked regardless of earlier results.
 func (n *Node) UpdateHealth(checksEnabled bool) {
@@ -58,7 +70,7 @@ func (n *Node) UpdateHealth(checksEnabled bool) {
 		n.Health = NotChecked
 	case n.IsRestoring, n.InProgress != nil && !n.IsChanging():
 		n.Health = Unhealthy
-	case n.Live != nil && n.Live.Lockout != nil, len(n.FailingPods) > 0 && n.InProgress == nil:
+	case n.Live != nil && n.Live.Lockout != nil, len(n.FailingPods)+len(n.MissingManifests) > 0 && n.InProgress == nil:
 		n.Health = Unhealthy
 	case n.Live != nil:
 		n.Health = aggregateHealth(n.Live.Pods)

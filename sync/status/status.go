@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
@@ -77,6 +78,8 @@ type Node struct {
 	// Backups is nil until the first attempt to take a backup.
 	Backups *state.Backups `json:"backups,omitempty"`
 
+	// MissingManifests holds the Pods that the node should run, but that no file in the manifest directory defines.
+	MissingManifests render.Manifests `json:"-"`
 	// Records holds the results of past changes, oldest first, as printed by `perch history`.
 	Records []state.Record `json:"-"`
 	// Facts holds the facts about past changes that decisions are based on.

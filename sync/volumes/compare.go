@@ -19,6 +19,8 @@ type difference struct {
 	name        string
 	description string
 	isDirectory bool
+	// isMissing is true if nothing has taken the place of the path.
+	isMissing bool
 	// file is the desired file. It is nil for a directory or an added path.
 	file   *configmap.File
 	repair func() error
@@ -63,11 +65,20 @@ func (c *comparison) lstat(name string) fs.FileInfo {
 	return info
 }
 
+// isAbsent reports whether a path can be created without replacing anything, in its own place or in that of a directory above it.
+func (c *comparison) isAbsent(name string) bool {
+	if parent := path.Dir(name); parent != name && slices.Contains(c.missing, parent) {
+		return c.isAbsent(parent)
+	}
+	return c.lstat(name) == nil
+}
+
 func (c *comparison) compareDirectory(name string) {
 	d := difference{name: name, isDirectory: true}
 	switch info := c.lstat(name); {
 	case info == nil || !info.IsDir():
 		c.missing = append(c.missing, name)
+		d.isMissing = c.isAbsent(name)
 		d.description = fmt.Sprintf("directory %q is missing", name)
 		d.repair = func() error { return c.replaceDirectory(name) }
 	case info.Mode().Perm() != directoryMode:
@@ -84,6 +95,7 @@ func (c *comparison) compareFile(file configmap.File) {
 		c.differences = append(c.differences, difference{
 			name:        file.Path,
 			description: fmt.Sprintf("%q %s", file.Path, drift),
+			isMissing:   c.isAbsent(file.Path),
 			file:        &file,
 			repair:      func() error { return c.replaceFile(file) },
 		})

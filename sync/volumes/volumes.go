@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/render/configmap"
@@ -41,6 +42,21 @@ func (d *Dir) Write(f configmap.Directory) error { return d.write(f, (*volume).r
 
 // Create creates a volume if its directory is missing. It does not modify the files of an existing volume.
 func (d *Dir) Create(f configmap.Directory) error { return d.write(f, (*volume).restoreChecksums) }
+
+// RestoreMissing is like Create, but also restores the missing files of an existing volume.
+func (d *Dir) RestoreMissing(f configmap.Directory) error {
+	return d.write(f, func(v *volume) error { return v.repairSelected(func(d difference) bool { return d.isMissing }) })
+}
+
+// IsEdited reports whether an existing volume has drift that RestoreMissing would leave, or cannot be read.
+func (d *Dir) IsEdited(f configmap.Directory) (isEdited bool) {
+	err := d.read(f, func(v *volume) error {
+		differences, err := v.compare()
+		isEdited = slices.ContainsFunc(differences, func(d difference) bool { return !d.isMissing })
+		return err
+	})
+	return isEdited || err != nil
+}
 
 // write creates a volume, or calls update if it exists.
 func (d *Dir) write(f configmap.Directory, update func(*volume) error) error {

@@ -131,7 +131,9 @@ func (v *volume) createFile(name string, file configmap.File) error {
 }
 
 // repair reverts all drift in an existing volume.
-func (v *volume) repair() error {
+func (v *volume) repair() error { return v.repairSelected(func(difference) bool { return true }) }
+
+func (v *volume) repairSelected(isSelected func(difference) bool) error {
 	if err := v.restoreChecksums(); err != nil {
 		return err
 	}
@@ -142,6 +144,9 @@ func (v *volume) repair() error {
 	// A Secret that cannot be decrypted must not keep the other files from being repaired.
 	var errs []error
 	for _, difference := range differences {
+		if !isSelected(difference) {
+			continue
+		}
 		err := difference.repair()
 		if err == nil {
 			err = durable.SyncDirIn(v.root, path.Dir(v.path(difference.name)))

@@ -107,6 +107,15 @@ func (k *Kubelet) ObservePods(ctx context.Context, manifests render.Manifests) (
 	return observations, nil
 }
 
+// Report fakes health.Node.Report.
+func (k *Kubelet) Report(ctx context.Context, manifests render.Manifests) (report health.Report, err error) {
+	observations, err := k.ObservePods(ctx, manifests)
+	for _, o := range observations {
+		report.Pods = append(report.Pods, health.PodReport{File: o.Manifest.File, Known: true, Ready: o.Problem == "", Restarts: o.Restarts})
+	}
+	return report, err
+}
+
 func (k *Kubelet) checkPod(manifest render.Manifest) error {
 	k.mutex.Lock()
 	k.syncPods()

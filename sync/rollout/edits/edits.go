@@ -116,19 +116,38 @@ func (k *Keeper) RememberPushed(confirmed, installed render.Manifests) {
 	})
 }
 
+// ForgetReverted ends the keeping of each edit whose commit was reverted, so that the newest verified commit has the confirmed
+// manifest again. No later change would end such an edit.
+func (k *Keeper) ForgetReverted(newest render.Manifests) {
+	k.update(func(facts *state.Edits) {
+		maps.DeleteFunc(facts.Pushed, func(file string, edit state.PushedEdit) bool {
+			return manifestset.Contains(newest, render.Manifest{File: file, Digest: edit.Base})
+		})
+	})
+}
+
 // IsHeld reports whether a hold applies to a Pod.
 func (k *Keeper) IsHeld(m render.Manifest) bool {
 	holds := k.store.Holds()
 	return holds.Node != nil || len(holds.FilterHeld([]string{m.String()})) > 0
 }
 
+// Health is what was seen of a Pod. The zero value means that it works.
+type Health struct {
+	IsBroken bool
+	// MayBeStarting and Restarts are those of state.BrokenPod.
+	MayBeStarting bool
+	Restarts      int32
+}
+
 // RecordHealth records whether a Pod works with its confirmed manifest. isUnedited is called only if that is news, and must
 // report whether the manifest and the mounted files are still the confirmed ones.
-func (k *Keeper) RecordHealth(installed render.Manifest, isBroken bool, isUnedited func() bool) {
+func (k *Keeper) RecordHealth(installed render.Manifest, seen Health, isUnedited func() bool) {
 	apply := func(facts *state.Edits) {
-		if isBroken {
+		if seen.IsBroken {
 			facts.Broken[installed.File] = state.BrokenPod{
 				Digest: installed.Digest, IsStamped: installed.Stamp.Digest != "", Volumes: configmap.ReferencedDigests(installed.Data),
+				MayBeStarting: seen.MayBeStarting, Restarts: seen.Restarts,
 			}
 			return
 		}
@@ -141,6 +160,32 @@ func (k *Keeper) RecordHealth(installed render.Manifest, isBroken bool, isUnedit
 	if isNews && isUnedited() {
 		k.update(apply)
 	}
+}
+
+// ListStarting returns the files of the Pods that count as broken, but may only have been starting.
+func (k *Keeper) ListStarting() (files []string) {
+	k.acquire()
+	defer k.lock.Unlock()
+	for file, pod := range k.facts.Broken {
+		if pod.MayBeStarting {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+// RecordReady records that such a Pod is ready without any edit. It no longer counts as broken, unless it has restarted since.
+func (k *Keeper) RecordReady(file string, restarts int32) {
+	k.update(func(facts *state.Edits) {
+		switch pod := facts.Broken[file]; {
+		case !pod.MayBeStarting:
+		case restarts <= pod.Restarts:
+			delete(facts.Broken, file)
+		default:
+			pod.MayBeStarting = false
+			facts.Broken[file] = pod
+		}
+	})
 }
 
 // Forget ends the keeping of the edits of some manifests, and of the files that their Pods mount.

@@ -70,7 +70,7 @@ func TestKeeper_KeepsOnlySafeEditsOfABrokenPod(t *testing.T) {
 			keeper := edits.NewKeeper(store, volumes.New(t.TempDir()), logrus.New())
 			confirmed := newManifest(t, dir, c.confirmed, "")
 			confirmed.Stamp.Digest = confirmed.Digest
-			keeper.RecordHealth(confirmed, true, func() bool { return true })
+			keeper.RecordHealth(confirmed, edits.Health{IsBroken: true}, func() bool { return true })
 			if reason := keeper.FindReason(confirmed, newManifest(t, dir, c.edit, c.suffix)); (reason != "") != c.isKept {
 				t.Errorf("the reason is %q; want the edit kept: %t", reason, c.isKept)
 			}

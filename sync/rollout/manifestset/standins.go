@@ -34,3 +34,10 @@ func Active(scan manifestdir.Scan, set render.Manifests, isRollback bool) render
 		return !isRollback && !IsStandIn(found[0])
 	})
 }
+
+// FindMissing returns the manifests of a set whose Pods no installed manifest defines. A stand-in is meant to be absent.
+func FindMissing(set, installed render.Manifests) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
+		return IsStandIn(m) || slices.ContainsFunc(installed, func(found render.Manifest) bool { return found.String() == m.String() })
+	})
+}

@@ -68,6 +68,9 @@ func (v *Manager) findReasonToKeep(policy driftPolicy, m mount) string {
 	if reason := policy.reasonToKeep(m); reason != "" || policy.isForced || !v.config.Edits.IsMountedByBrokenPod(m.digest) {
 		return reason
 	}
+	if volume, err := v.config.Store.LoadVolume(m.digest); err == nil && !v.config.Dir.IsEdited(volume) {
+		return "" // A missing file is no repair, and the Pod would not survive its next restart.
+	}
 	scan, err := v.config.ManifestDir.Scan()
 	isUnsafe := func(pod render.Manifest) bool {
 		return slices.Contains(m.pods, pod.String()) && !v.config.Edits.AreMountedFilesSafe(pod)
@@ -118,7 +121,7 @@ func (v *Manager) Repair(putBack bool) []Drift {
 	var kept []Drift
 	for _, m := range active {
 		reason := v.findReasonToKeep(policy, m)
-		differences, err := v.writeMount(m, reason != "")
+		differences, err := v.writeMount(m, reason)
 		switch {
 		case err != nil && !v.config.Dir.Has(m.digest):
 			v.failures = append(v.failures,

@@ -162,20 +162,20 @@ func (v *Manager) writeMounts(mounts []mount, policy driftPolicy) error {
 	}
 	var errs []error
 	for _, m := range mounts {
-		keep := false
+		var keepReason string
 		if i := indexOfMount(active, m.digest); i >= 0 {
-			keep = v.findReasonToKeep(policy, active[i]) != ""
+			keepReason = v.findReasonToKeep(policy, active[i])
 		}
-		if _, err := v.writeMount(m, keep); err != nil {
+		if _, err := v.writeMount(m, keepReason); err != nil {
 			errs = append(errs, fmt.Errorf("write the files that %s: %w", describePods(m.pods), err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// writeMount creates a missing volume. It repairs drift in an existing volume, or returns the differences if keepDrift
-// is true.
-func (v *Manager) writeMount(m mount, keepDrift bool) (kept []string, err error) {
+// writeMount creates a missing volume. It repairs drift in an existing volume, or returns the differences if there is a
+// reason to keep them. Beside the edits that repair a Pod, it still restores missing files.
+func (v *Manager) writeMount(m mount, keepReason string) (kept []string, err error) {
 	volume, err := v.config.Store.LoadVolume(m.digest)
 	switch {
 	case err != nil && v.config.Dir.Has(m.digest): // The volume was found on this node, or the next poll restores the lost copy.
@@ -185,11 +185,15 @@ func (v *Manager) writeMount(m mount, keepDrift bool) (kept []string, err error)
 	case err != nil:
 		return nil, err
 	}
-	if err := v.config.Dir.Create(volume); err != nil {
+	create := v.config.Dir.Create
+	if keepReason == string(edits.ReasonBroken) {
+		create = v.config.Dir.RestoreMissing
+	}
+	if err := create(volume); err != nil {
 		return nil, err
 	}
 	differences, _, err := v.config.Dir.Differences(volume)
-	needsRepair := len(differences) > 0 && !keepDrift
+	needsRepair := len(differences) > 0 && keepReason == ""
 	if err != nil || !needsRepair {
 		return differences, err
 	}
@@ -226,7 +230,7 @@ func (v *Manager) restoreMissing(additional ...render.Manifests) {
 		if v.config.Dir.Has(m.digest) {
 			continue
 		}
-		if _, err := v.writeMount(m, true); err == nil {
+		if _, err := v.writeMount(m, ""); err == nil {
 			v.config.Log.WithField("directory", v.config.Dir.Path(m.digest)).
 				Warnf("restored the missing files that %s; restart containers that were running without them", describePods(m.pods))
 		}

@@ -6,8 +6,10 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -23,11 +25,32 @@ func readStatusWith(ctx context.Context, c config.AgentConfiguration, report sta
 	now.SetName(c.Node.Name)
 	if err == nil {
 		pods := now.ObservePods(ctx, c.Kubelet.StaticPodPath, report)
+		now.AddMissingManifests(manifestset.FindMissing(listExpectedManifests(c, now), pods))
 		now.Certificates = listCertificates(c, pods)
 		_, memberErr := etcd.SelectMember(pods)
 		now.HasExternalEtcd = errors.Is(memberErr, etcd.ErrExternal)
 	}
 	return now, err
+}
+
+// listExpectedManifests returns the manifests that perch owns, unless a change removes them. It returns none if the Pods were not
+// observed, or if the state cannot be read, which a sync reports.
+func listExpectedManifests(c config.AgentConfiguration, now status.Node) render.Manifests {
+	if now.Live == nil || now.Confirmed == nil {
+		return nil
+	}
+	store, err := state.OpenReadOnly(c.State.Dir)
+	if err != nil {
+		return nil
+	}
+	confirmed, _ := store.Load(now.Confirmed.Digest)
+	owned := manifestset.SelectFiles(confirmed.Manifests, store.Ownership().Files)
+	if now.InProgress == nil {
+		return owned
+	}
+	next, _ := store.Load(now.InProgress.To.Digest)
+	remaining := manifestset.WithoutFilesOf(next.Manifests, manifestset.StandIns(next.Manifests))
+	return manifestset.SelectFiles(owned, manifestset.Files(remaining))
 }
 
 // NewControlNode returns the handle through which the current operator holds, releases or rolls back this node.
