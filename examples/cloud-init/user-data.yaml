@@ -23,4 +23,4 @@ write_files:
     perch setup "$@"
 runcmd:
 # Join the node to its cluster before this command.
-- /usr/local/sbin/install-perch 0.7.0 --url https://git.example.com/fleet.git --token-file /etc/perch/token
+- /usr/local/sbin/install-perch 0.8.0 --url https://git.example.com/fleet.git --token-file /etc/perch/token

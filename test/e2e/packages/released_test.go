@@ -12,7 +12,7 @@ import (
 )
 
 // lastRelease and lastReleaseVersion are the commit and the version of the newest release.
-const lastRelease, lastReleaseVersion = "3fa302b7", "v0.6.0"
+const lastRelease, lastReleaseVersion = "bc21bfa1", "v0.7.0"
 
 func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	released := buildReleasedDeb(t)

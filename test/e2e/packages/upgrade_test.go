@@ -16,11 +16,6 @@ func upgraded(r *rig) {
 			r.Fatalf("%s is empty", path)
 		}
 	}
-	// Releases up to 0.6.0 do not store the node's name. Adding it is all that the new agent may change.
-	const stateFile, kindLine, nodeLine = "/var/lib/perch/state.json", "  \"kind\": \"State\",\n", "  \"node\": \"perch-1\",\n"
-	if !strings.Contains(kept[stateFile], kindLine+nodeLine) {
-		kept[stateFile] = strings.Replace(kept[stateFile], kindLine, kindLine+nodeLine, 1)
-	}
 	manifests, before, pid := r.manifests(), r.lives(), r.property("perch", "MainPID")
 
 	r.install(r.built.newerDeb)

@@ -33,6 +33,7 @@ var versions = []struct{ described, version string }{
 	{"v0.5.1-dev.253.g1234567", "0.5.1~dev.253.g1234567"},
 	{"v0.5.1", "0.5.1"},
 	{"v0.6.0-dev.1989.g3fa302b7", "0.6.0~dev.1989.g3fa302b7"},
+	{"v0.7.0-dev.2059.gbc21bfa1", "0.7.0~dev.2059.gbc21bfa1"},
 	{"v0.10.0", "0.10.0"},
 	{"v1.0.0-alpha", "1.0.0~alpha"},
 	{"v1.0.0", "1.0.0"},
