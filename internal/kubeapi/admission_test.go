@@ -33,7 +33,7 @@ func TestClient_CheckAdmission(t *testing.T) {
 				}
 				_, _ = fmt.Fprintf(w, `{"message": %q}`, test.message)
 			}))
-			client, err := FromKubeconfig(file, "")
+			client, err := NewKubeletClient(file, "", "")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -15,27 +15,38 @@ import (
 	"github.com/perch-gitops/perch/internal/kubeconfig"
 )
 
-// FromKubeconfig returns a client with the credential and the trust of a kubeconfig. If serverURL is not empty, the client
-// connects there instead, but still expects a certificate for the name in the kubeconfig. An error means that the
-// credential is missing, has expired or comes from a plugin, or that the kubeconfig does not verify its server.
-func FromKubeconfig(file, serverURL string) (Client, error) {
-	return FromKubeconfigIn(os.ReadFile, file, serverURL)
+// NewKubeletClient is like FromKubeconfigIn for the kubelet. rotatedCertificate is the file in which the kubelet rotates its client
+// certificate and key, or empty if rotation is disabled. Once that file exists, the kubelet ignores the certificate in its
+// kubeconfig, which may have expired long ago (k8s.io/client-go/util/certificate, getCurrentCertificateOrBootstrap).
+func NewKubeletClient(file, rotatedCertificate, serverURL string) (Client, error) {
+	if info, err := os.Stat(rotatedCertificate); err != nil || !info.Mode().IsRegular() {
+		rotatedCertificate = ""
+	}
+	return loadClient(os.ReadFile, file, rotatedCertificate, serverURL)
 }
 
-// FromKubeconfigIn is like FromKubeconfig, but gets the kubeconfig and the files that it names from readFile.
+// FromKubeconfigIn returns a client with the credential and the trust of a kubeconfig. If serverURL is not empty, the client
+// connects there instead, but still expects a certificate for the name in the kubeconfig. An error means that the
+// credential is missing, has expired or comes from a plugin, or that the kubeconfig does not verify its server.
+// readFile provides the kubeconfig and the files that it names.
 func FromKubeconfigIn(readFile func(string) ([]byte, error), file, serverURL string) (Client, error) {
+	return loadClient(readFile, file, "", serverURL)
+}
+
+// loadClient takes the client certificate and its key from pairFile, unless that is empty.
+func loadClient(readFile func(string) ([]byte, error), file, pairFile, serverURL string) (Client, error) {
 	data, err := readFile(file)
 	if err != nil {
 		return Client{}, err
 	}
-	client, err := parseClient(readFile, data, filepath.Dir(file), serverURL)
+	client, err := parseClient(readFile, data, filepath.Dir(file), pairFile, serverURL)
 	if err != nil {
 		return Client{}, fmt.Errorf("%s: %w", file, err)
 	}
 	return client, nil
 }
 
-func parseClient(readFile func(string) ([]byte, error), data []byte, dir, serverURL string) (Client, error) {
+func parseClient(readFile func(string) ([]byte, error), data []byte, dir, pairFile, serverURL string) (Client, error) {
 	cluster, user, err := parseCurrent(data, dir)
 	if err != nil {
 		return Client{}, err
@@ -49,6 +60,10 @@ func parseClient(readFile func(string) ([]byte, error), data []byte, dir, server
 	client := Client{URL: cmp.Or(serverURL, strings.TrimSuffix(cluster.Server, "/"))}
 	if client.TLS, err = newTLSConfig(readFile, cluster); err != nil {
 		return Client{}, err
+	}
+	if pairFile != "" {
+		user.ClientCertificate, user.ClientCertificateData = pairFile, nil
+		user.ClientKey, user.ClientKeyData = pairFile, nil
 	}
 	err = client.setCredential(readFile, user)
 	return client, err

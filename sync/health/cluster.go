@@ -89,7 +89,7 @@ func (p *ClusterProber) CheckPeerAdmission(ctx context.Context, installed render
 	errs := slices.Repeat([]error{ErrAdmissionUnknown}, len(peers))
 	var requests sync.WaitGroup
 	for i, peer := range peers {
-		client, err := kubeapi.FromKubeconfig(p.kubeconfigPath(), peer)
+		client, err := p.NewKubeletClient(peer)
 		if err != nil {
 			continue
 		}

@@ -100,6 +100,8 @@ type Config struct {
 
 	// KubeletKubeconfig is the path of the kubelet's kubeconfig while no kubelet runs. It is empty for a standalone kubelet.
 	KubeletKubeconfig string
+	// RotatedCertificate is the file in which the kubelet rotates its client certificate. It is empty if rotation is disabled.
+	RotatedCertificate string
 	// ListPeers returns the URLs of the API servers on other nodes, assuming the given port where it is unknown. It may be nil.
 	ListPeers func(port string) []string
 

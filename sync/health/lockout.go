@@ -44,8 +44,10 @@ func (n *Node) ReadKubeletView(ctx context.Context, installed render.Manifests) 
 	return &view
 }
 
-// KubeletKubeconfig returns the path of the running kubelet's kubeconfig, or an empty string if it is unknown.
-func (n *Node) KubeletKubeconfig() string { return n.kubeconfigPath() }
+// NewKubeletClient returns a client with the running kubelet's current credential. An empty serverURL selects the kubelet's own server.
+func (c *connection) NewKubeletClient(serverURL string) (kubeapi.Client, error) {
+	return kubeapi.NewKubeletClient(c.kubeconfigPath(), c.config.RotatedCertificate, serverURL)
+}
 
 // newLocalKubeletClient returns a client that sends the kubelet's credential to this node's API server, even if the kubelet
 // itself uses a load balancer.
@@ -54,7 +56,7 @@ func (c *connection) newLocalKubeletClient(manifests render.Manifests) (kubeapi.
 	if url == "" {
 		return kubeapi.Client{}, false
 	}
-	client, err := kubeapi.FromKubeconfig(c.kubeconfigPath(), url)
+	client, err := c.NewKubeletClient(url)
 	return client, err == nil
 }
 
@@ -82,7 +84,7 @@ func (n *Node) checkLockout(ctx context.Context, desired DesiredState, tracker *
 
 // reportLockout returns nil unless the API server in the kubelet's kubeconfig definitely locks the kubelet out.
 func (n *Node) reportLockout(ctx context.Context) *EndpointStatus {
-	client, err := kubeapi.FromKubeconfig(n.kubeconfigPath(), "")
+	client, err := n.NewKubeletClient("")
 	if err != nil {
 		return nil
 	}

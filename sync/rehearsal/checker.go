@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/keyring"
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -18,8 +19,8 @@ import (
 // Cluster provides read-only access to the real cluster, for the checks of a control plane.
 type Cluster struct {
 	NodeName string
-	// KubeletKubeconfig returns the path of the kubelet's kubeconfig, or an empty string.
-	KubeletKubeconfig func() string
+	// NewKubeletClient returns a client with the kubelet's credential. An empty serverURL selects the kubelet's own server.
+	NewKubeletClient func(serverURL string) (kubeapi.Client, error)
 	// HasStarted reports whether a container of a temporary Pod is running or has exited.
 	HasStarted func(context.Context, render.Manifest) bool
 	// Storage reads the real etcd. It may be keysurvey.Disconnected.

@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/kubeconfig"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
@@ -135,9 +136,11 @@ func newScriptedCluster(t *testing.T, faults ...string) (*Rehearser, *scriptedCl
 	c.writeKubeconfig("client.conf", kubeconfig.Cluster{Server: "https://real.example:6443", ProxyURL: "http://proxy.example"}, kubeconfig.User{TokenFile: "token"})
 	r.Host = c
 	r.Cluster = &Cluster{
-		NodeName:          "cp-1",
-		KubeletKubeconfig: func() string { return filepath.Join(c.files, "kubelet.conf") },
-		HasStarted:        c.hasStarted,
+		NodeName: "cp-1",
+		NewKubeletClient: func(serverURL string) (kubeapi.Client, error) {
+			return kubeapi.NewKubeletClient(filepath.Join(c.files, "kubelet.conf"), "", serverURL)
+		},
+		HasStarted: c.hasStarted,
 	}
 	r.RealVolumes = volumes.New(t.TempDir())
 	return r, c

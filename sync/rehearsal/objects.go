@@ -122,7 +122,7 @@ func (c *checker) readRealNode(ctx context.Context) (*realNode, error) {
 		c.node = &realNode{}
 		cluster := c.rehearser.Cluster
 		var kubelet kubeapi.Client
-		if kubelet, c.nodeErr = kubeapi.FromKubeconfig(cluster.KubeletKubeconfig(), ""); c.nodeErr == nil {
+		if kubelet, c.nodeErr = cluster.NewKubeletClient(""); c.nodeErr == nil {
 			c.nodeErr = kubelet.Get(ctx, kubeapi.NodePath(cluster.NodeName), c.node)
 		}
 	}

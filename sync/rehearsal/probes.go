@@ -46,7 +46,7 @@ func (p *controlPlane) probeOwnProbes(ctx context.Context) error {
 
 func (p *controlPlane) probeKubeletCredential(ctx context.Context) error {
 	cluster := p.checker.rehearser.Cluster
-	kubelet, err := kubeapi.FromKubeconfig(cluster.KubeletKubeconfig(), p.server.Access.Admin.URL)
+	kubelet, err := cluster.NewKubeletClient(p.server.Access.Admin.URL)
 	if err != nil {
 		return temppod.NewVerdictError(temppod.Skipped, "the kubelet has no credential that perch can use")
 	}

@@ -65,6 +65,15 @@ func (k Kubelet) ClientCertificatePath() string {
 	return filepath.Join(k.CertDir, "kubelet-client-current.pem")
 }
 
+// RotatedCertificatePath is like ClientCertificatePath, but returns an empty string if rotation is disabled, because the kubelet
+// then ignores that file.
+func (k Kubelet) RotatedCertificatePath() string {
+	if !k.RotatesCertificates {
+		return ""
+	}
+	return k.ClientCertificatePath()
+}
+
 // isCertificateRotationEnabled reports whether the kubelet rotates its client certificate.
 func isCertificateRotationEnabled(file kubeletConfiguration, flags kubeletFlags) bool {
 	value, isSet := flags.values["rotate-certificates"]

@@ -23,10 +23,7 @@ func ClusterConfig(c config.AgentConfiguration, version string) fleet.Config {
 		return cluster
 	}
 	cluster.Kubeconfig = c.Kubelet.KubeconfigPath
-	cluster.Kubelet = &fleet.KubeletIdentity{Servers: c.Kubernetes.Servers, ListPeers: c.ListPeerAPIServers}
-	if c.Kubelet.RotatesCertificates {
-		cluster.Kubelet.RotatedCertificate = c.Kubelet.ClientCertificatePath()
-	}
+	cluster.Kubelet = &fleet.KubeletIdentity{Servers: c.Kubernetes.Servers, ListPeers: c.ListPeerAPIServers, RotatedCertificate: c.Kubelet.RotatedCertificatePath()}
 	return cluster
 }
 

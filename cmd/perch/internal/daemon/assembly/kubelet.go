@@ -95,7 +95,7 @@ func (n *Node) newRehearser(dir *manifestdir.Dir, kubelet Kubelet) *rehearsal.Re
 	rehearser := &rehearsal.Rehearser{Runner: n.newPodRunner(dir, kubelet)}
 	// The checks of a control plane send requests to real programs, and read from the real cluster.
 	if local, isReal := kubelet.(localKubelet); isReal {
-		rehearser.Cluster = &rehearsal.Cluster{NodeName: n.config.Node.Name, KubeletKubeconfig: local.KubeletKubeconfig, HasStarted: local.HasStarted}
+		rehearser.Cluster = &rehearsal.Cluster{NodeName: n.config.Node.Name, NewKubeletClient: local.Node.NewKubeletClient, HasStarted: local.HasStarted}
 		rehearser.Cluster.Storage = n.newStorageReader()
 	}
 	return rehearser
@@ -160,6 +160,7 @@ func HealthConfig(c config.AgentConfiguration) health.Config {
 		StopStuck:          c.Runtime.StopStuck,
 		KubeletStateFile:   filepath.Join(c.State.Dir, "kubelet.json"),
 		KubeletKubeconfig:  kubeconfig,
+		RotatedCertificate: c.Kubelet.RotatedCertificatePath(),
 		ListPeers:          c.ListPeerAPIServers,
 	}
 }
