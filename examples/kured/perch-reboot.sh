@@ -3,7 +3,14 @@
 set -eu
 PATH=$PATH:/usr/local/bin:/opt/bin
 
-if ! systemctl is-enabled --quiet perch.service && ! systemctl is-active --quiet perch.service; then
+# A package may enable the service before perch is set up. Only exit code 1 means that: a node with a broken configuration or
+# a broken perch must still wait for its turn.
+expects_agent() {
+  systemctl is-enabled --quiet perch.service || return 1
+  perch config check --if-set || [ $? != 1 ]
+}
+
+if ! systemctl is-active --quiet perch.service && ! expects_agent; then
   exec systemctl reboot
 fi
 
