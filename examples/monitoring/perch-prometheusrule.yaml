@@ -85,7 +85,7 @@ spec:
         summary: A hold on {{ $labels.instance }} has been active for more than a day
         description: >-
           New commits are not applied to a held node or Pod. Run `perch status` on the node to see the hold and its
-          reason, and `perch release` to remove it.
+          reason, and the command that removes it.
     - alert: PerchWindowWaiting
       expr: perch_waiting{for="window"} == 1
       for: 8d

@@ -105,6 +105,9 @@ func (n Node) holdNode(reason string, keepsStandIns bool) (CommandResult, error)
 	if err != nil {
 		return result, fmt.Errorf("%w; to hold the node anyway, run: touch %s", err, n.HoldFile)
 	}
+	if hold := result.Holds.Node; hold != nil && hold.File != "" {
+		result.Message += fmt.Sprintf("; %s also holds the node, so remove that file before the release", hold.File)
+	}
 	if canceled != "" {
 		result.Message += fmt.Sprintf("; canceled the pending rollback to %s", canceled)
 	}

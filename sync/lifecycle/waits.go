@@ -43,8 +43,9 @@ type WaitReason struct {
 
 // WaitReasons holds every reason for which a revision can wait, by the name of its check.
 var WaitReasons = map[string]WaitReason{
-	CheckHold:    {Summary: "held by an operator; run `perch release` on the node to continue"},
-	CheckPodHold: {Summary: "a Pod is held by an operator; run `perch release` on the node to continue"},
+	// Only the node knows how its hold ends: `perch release` does not remove a hold file, and needs the name of a held Pod.
+	CheckHold:    {Summary: "held by an operator; run `perch status` on the node for next steps"},
+	CheckPodHold: {Summary: "a Pod is held by an operator; run `perch status` on the node for next steps"},
 	CheckVersion: {
 		Summary:  "a control plane version was changed outside of Git, for example by kubeadm upgrade; run `perch status` on the node for next steps",
 		NeedsFix: true,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // A node that is off is not Ready, and the next group may go on without it. That is not so while it holds a slot: this very commit may be
@@ -58,6 +59,17 @@ func TestAGroupThatTheCommitDoesNotChangeOpensNothing(t *testing.T) {
 		f.Members = append(f.Members, member("z-1", "last", last))
 		if why := find(t, NewReport(f), "z-1").Reason; !strings.Contains(why, c.why) {
 			t.Errorf("%s: %q", name, why)
+		}
+	}
+}
+
+// No agent publishes whether a file holds its node, or which Pod is held. A plain `perch release` fails in both cases.
+func TestReport_RefersToTheStatusOfAHeldNode(t *testing.T) {
+	for _, check := range []string{lifecycle.CheckHold, lifecycle.CheckPodHold} {
+		f := groups(runs)
+		f.Members = append(f.Members, member("c-2", "canary", func(m *fleet.Member) { m.WaitingFor = check }))
+		if reason := find(t, NewReport(f), "c-2").Reason; !strings.Contains(reason, "held by an operator; run `perch status`") {
+			t.Errorf("a node that waits for %s has the reason %q, want the advice to run perch status", check, reason)
 		}
 	}
 }
