@@ -15,7 +15,8 @@ import (
 )
 
 // keepOrRepairAdvice is the advice for manual edits that the agent leaves in place.
-const keepOrRepairAdvice = "to keep the edits, run `perch init --into CLONE` (copy mounted files manually), then commit and push; to undo them, run `perch sync --repair-drift`"
+const keepOrRepairAdvice = "to keep the edits, push the same change (`perch init --into CLONE` imports manifests into a generated repository); " +
+	"to undo them, run `perch sync --repair-drift`"
 
 // namePhase returns the heading of the node's state. A node in the phase Confirmed gets another one unless it has reached
 // the newest commit, because readers take "Confirmed" for the verdict on that commit.

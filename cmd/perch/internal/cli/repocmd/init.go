@@ -33,6 +33,8 @@ type initOptions struct {
 	agentVars nodeselect.Vars
 	// hasNodeFlag is true if the nodes were named with --node or --from.
 	hasNodeFlag bool
+	// usesDefaultDir is true without --manifests.
+	usesDefaultDir bool
 
 	manifestDir    string
 	from           []string
@@ -65,6 +67,9 @@ With --into, the nodes are added to an existing repository without affecting the
 updated to match its current manifests; use this to import the manifests written by kubeadm upgrade. Your own files,
 patches, comments and stand-ins are preserved. The command lists the flags and volumes that are in the repository but
 missing on the node. A repository from an older perch init keeps its layout until you convert it with --convert.
+If you import your edit of a manifest that perch has written, the commit restarts that Pod once more.
+
+On a node that is set up, and without --node, the node name and the default of --manifests come from the agent configuration.
 
 Secrets must not be committed, so a value that looks like a secret is an error. The command lists the files that Pods
 mount from this node. With --with-files, it copies them into ConfigMaps that no Pod uses yet. Files that may contain
@@ -97,6 +102,7 @@ secrets stay on the node. Comments in manifests are not preserved.`,
 			if i.pod != "" {
 				return runInitStandIn(cmd, o, findPod, i.pod, args[0], i.allowedSecrets)
 			}
+			i.usesDefaultDir = !cmd.Flags().Changed("manifests")
 			if err := errors.Join(i.complete(o.ConfigPath), i.validateTargetDir(args[0])); err != nil {
 				return cli.WithExitCode(cli.ExitUsage, err)
 			}
@@ -152,17 +158,30 @@ func (i *initOptions) complete(configPath string) error {
 		agentConfig, _ := config.Check(configPath, nil) //nolint:errcheck // The valid part of the configuration is enough.
 		maps.Copy(i.agentLabels, agentConfig.Node.Labels)
 		i.agentVars = agentConfig.Node.Vars
-		name, err := config.NodeName()
-		if err != nil {
+		if err := i.locateNode(configPath); err != nil {
 			return fmt.Errorf("determine node name: %w; specify it with --node", err)
 		}
-		i.node.Name = name
 	}
 	maps.Copy(i.agentLabels, i.node.Labels)
 	if len(i.from) > 0 {
 		return i.validateFrom()
 	}
 	return i.node.Validate()
+}
+
+// locateNode sets the name and the manifest directory that this node's agent uses. Without a valid agent configuration, it
+// sets the kubelet's node name.
+func (i *initOptions) locateNode(configPath string) error {
+	agentConfig, err := config.Load(configPath)
+	if err != nil {
+		i.node.Name, err = config.NodeName()
+		return err
+	}
+	i.node.Name = agentConfig.Node.Name
+	if i.usesDefaultDir {
+		i.manifestDir = agentConfig.Kubelet.StaticPodPath
+	}
+	return nil
 }
 
 // validateTargetDir returns an error if dir is inside a manifest directory.
@@ -292,6 +311,9 @@ func (i *initOptions) verify(ctx context.Context, repository scaffold.Repository
 	scan, err := manifestdir.New(source.dir).Scan()
 	if err != nil {
 		return "", err
+	}
+	if i.into {
+		scan = scan.WithEdits(source.findEdits())
 	}
 	problems := []error{scan.CheckConflicts(set, nil)}
 	for _, change := range scan.Plan(set, nil) {

@@ -31,13 +31,16 @@ func (results initResults) printText(out io.Writer) error {
 			r.printUpdate(w)
 		} else {
 			added = append(added, r.Node)
-			sources = append(sources, r.source)
+			if len(r.EditedPods) == 0 {
+				sources = append(sources, r.source)
+			}
 			r.printAddition(w)
 		}
+		printList(w, "Pods that were edited on this node, which perch restarts once when it applies the commit", r.EditedPods)
 		r.printUnlistedWarning(w)
 		r.printOmissions(w)
 	}
-	if len(added) > 0 {
+	if len(sources) > 0 {
 		w.Printf("\nThe rendered manifests match %s, so the first perch run restarts no Pod.\n", strings.Join(sources, ", "))
 	}
 	first.printNextSteps(w, added, updated)
@@ -82,7 +85,11 @@ func (r InitResult) printAddition(w *terminal.Writer) {
 
 // printUpdate prints the result for a node that was already in the repository.
 func (r InitResult) printUpdate(w *terminal.Writer) {
-	w.Printf("Imported the current manifests of node %s into the repository in %s. The import restarts no Pod on any node.\n", r.Node, r.Dir)
+	unaffected := "any node"
+	if len(r.EditedPods) > 0 {
+		unaffected = "other nodes"
+	}
+	w.Printf("Imported the current manifests of node %s into the repository in %s. The import restarts no Pod on %s.\n", r.Node, r.Dir, unaffected)
 	switch {
 	case r.baseUpgraded && r.isLegacy:
 		w.Printf("Most nodes now run this version, so the base was upgraded. The remaining nodes are patched in their overlays.\n")
@@ -112,7 +119,9 @@ func (r InitResult) printUnlistedWarning(w *terminal.Writer) {
 
 func (r InitResult) printNextSteps(w *terminal.Writer, added, updated []string) {
 	message := "Add " + strings.Join(added, ", ")
-	if len(added) == 0 {
+	if len(added) == 0 && len(r.EditedPods) > 0 {
+		message = "Import the edits on " + strings.Join(updated, ", ")
+	} else if len(added) == 0 {
 		message = "Import the upgrade of " + strings.Join(updated, ", ")
 	}
 	w.Printf("\nNext, review and push the repository:\n\n  cd %s\n", r.Dir)
@@ -142,7 +151,7 @@ func (r InitResult) printNextSteps(w *terminal.Writer, added, updated []string) 
 		w.Printf("\n")
 	}
 	if len(updated) > 0 {
-		w.Printf("\nThen, if a node is held, release it:\n\n  perch release\n")
+		w.Printf("\nThen, if a node is held, run this there to see how to release it:\n\n  perch status\n")
 	}
 }
 

@@ -31,6 +31,8 @@ type InitResult struct {
 	AbsentPods []string `json:"absent"`
 	// PodsToStart lists the Pods that the repository assigns to this node but that it does not run yet.
 	PodsToStart []string `json:"starts,omitempty"`
+	// EditedPods lists the Pods whose manifests were edited after perch had written them. The commit restarts them.
+	EditedPods []string `json:"edited,omitempty"`
 	// PendingPods lists the Pods that this node runs from another commit. The repository keeps its version of them.
 	PendingPods  []string               `json:"pending,omitempty"`
 	SkippedFiles []scaffold.SkippedFile `json:"leftOut"`
@@ -105,6 +107,9 @@ func (i *initOptions) newResult(dir, digest string, repository scaffold.Reposito
 		isLegacy:             scaffold.IsLegacy(repository.Tree()),
 		hasUnlistedNodes:     repository.HasUnlistedNodes,
 		labels:               i.node.Labels,
+	}
+	for _, m := range source.findEdits() {
+		result.EditedPods = append(result.EditedPods, m.String())
 	}
 	for _, m := range source.scanned.Manifests {
 		result.Pods = append(result.Pods, m.String())

@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 )
 
@@ -216,4 +217,15 @@ func (s *nodeSource) validateLeaveOut(ctx context.Context, tree fs.FS) error {
 		}
 	}
 	return nil
+}
+
+// findEdits returns the manifests that were edited after perch had written them. The agent rewrites such a file even if a commit
+// has the same content, because the stamp is that of the earlier content.
+func (s *nodeSource) findEdits() (edits render.Manifests) {
+	for _, m := range s.scanned.Manifests {
+		if m.Stamp.Digest != "" && m.Stamp.Digest != m.Digest {
+			edits = append(edits, m)
+		}
+	}
+	return edits
 }
