@@ -32,9 +32,10 @@ func (e *OtherNodeError) Problem() string {
 	return fmt.Sprintf("the stored state belongs to node %s, but this node is %s, so perch changes nothing", e.Stored, e.Current)
 }
 
-// Fix describes both ways out.
+// Fix describes the ways out.
 func (e *OtherNodeError) Fix() string {
-	return "if the name has changed by mistake, change it back; if this machine is a clone or was renamed on purpose, run `perch reset-state`"
+	return "if this machine is a clone, or its Node was renamed on purpose, run `perch reset-state`; otherwise, change the name back, " +
+		"or set `node.name: " + e.Stored + "` in the agent configuration if the kubelet keeps that name"
 }
 
 // CheckNode returns an *OtherNodeError if the state has revisions of a node with another name.
