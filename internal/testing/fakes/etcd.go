@@ -50,6 +50,8 @@ type member struct {
 	lastSnapshotAt time.Time
 	// fragmentedAt is when Fragment was last called.
 	fragmentedAt time.Time
+	// partitionedUntil is the end of the time in which the member reaches no other one.
+	partitionedUntil time.Time
 }
 
 // Add adds the member of the next node. The member runs as the Pod in the given file.
@@ -69,6 +71,34 @@ func (m *member) checkServing() error {
 	}
 	return m.kubelet.CheckServing(m.file)
 }
+
+// Partition cuts a node off from the others for the given time. Its member keeps running without a leader.
+func (e *Etcd) Partition(node int, duration time.Duration) {
+	m := e.members[node]
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.partitionedUntil = time.Now().Add(duration)
+}
+
+// IsPartitioned reports whether a node is cut off from the others.
+func (e *Etcd) IsPartitioned(node int) bool { return e.members[node].isPartitioned() }
+
+func (m *member) isPartitioned() bool {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	return time.Now().Before(m.partitionedUntil)
+}
+
+// findLeader returns the leader that the member follows, or zero.
+func (m *member) findLeader() uint64 {
+	if m.isPartitioned() {
+		return 0
+	}
+	return m.etcd.findLeader()
+}
+
+// CountVoters returns the number of members.
+func (e *Etcd) CountVoters() int { return len(e.listVoters()) }
 
 // Remove removes a node's member, and reports whether that succeeded. It requires a quorum both with and without the
 // member. Only one member can be removed at a time.
@@ -97,11 +127,11 @@ func (e *Etcd) IsNeededForQuorum(node int) bool {
 	own := e.members[node]
 	running := 0
 	for _, m := range voters {
-		if m.checkRunning() == nil && m != own {
+		if m.checkRunning() == nil && m != own && !m.isPartitioned() {
 			running++
 		}
 	}
-	isRunningVoter := len(voters) > 1 && slices.Contains(voters, own) && own.checkRunning() == nil
+	isRunningVoter := len(voters) > 1 && slices.Contains(voters, own) && own.checkRunning() == nil && !own.isPartitioned()
 	othersHaveQuorum := running > len(voters)/2
 	return isRunningVoter && e.HasLeader() && !othersHaveQuorum
 }
@@ -118,7 +148,7 @@ func (e *Etcd) findLeader() uint64 {
 	var first, running int
 	voters := e.listVoters()
 	for _, m := range voters {
-		if m.checkServing() == nil {
+		if m.checkServing() == nil && !m.isPartitioned() {
 			running++
 			if first == 0 || m == e.preferredLeader.Load() {
 				first = m.id
@@ -166,6 +196,9 @@ func (e *Etcd) connect(node int, hasLeases bool) func(address string) (grpc.Clie
 			}
 			index--
 		}
+		if index != node && (e.IsPartitioned(node) || e.IsPartitioned(index)) {
+			return nil, syscall.EHOSTUNREACH
+		}
 		if e.members[index].checkServing() != nil || port != "2379" {
 			return nil, syscall.ECONNREFUSED
 		}
@@ -173,7 +206,7 @@ func (e *Etcd) connect(node int, hasLeases bool) func(address string) (grpc.Clie
 			{&etcdserverpb.Maintenance_ServiceDesc, e.members[index]},
 			{&etcdserverpb.Cluster_ServiceDesc, e.members[index]},
 		}
-		if hasLeases {
+		if hasLeases && !e.IsPartitioned(node) {
 			services = append(services, connection{{&etcdserverpb.Lease_ServiceDesc, e.leases}}...)
 		}
 		return services, nil
@@ -186,7 +219,7 @@ func (m *member) newHeader() *etcdserverpb.ResponseHeader {
 
 // Status implements etcdserverpb.MaintenanceServer.
 func (m *member) Status(context.Context, *etcdserverpb.StatusRequest) (*etcdserverpb.StatusResponse, error) {
-	response := &etcdserverpb.StatusResponse{Header: m.newHeader(), Version: "3.6.16", Leader: m.etcd.findLeader(), RaftIndex: 100, RaftAppliedIndex: 100}
+	response := &etcdserverpb.StatusResponse{Header: m.newHeader(), Version: "3.6.16", Leader: m.findLeader(), RaftIndex: 100, RaftAppliedIndex: 100}
 	response.DbSize, response.DbSizeInUse = databaseSizeBytes, databaseSizeBytes
 	if m.etcd.IsFragmented(m.id - 1) {
 		response.DbSize = fragmentedSizeBytes
@@ -196,7 +229,7 @@ func (m *member) Status(context.Context, *etcdserverpb.StatusRequest) (*etcdserv
 
 // MemberList implements etcdserverpb.ClusterServer.
 func (m *member) MemberList(_ context.Context, r *etcdserverpb.MemberListRequest) (*etcdserverpb.MemberListResponse, error) {
-	if r.Linearizable && !m.etcd.HasLeader() {
+	if r.Linearizable && m.findLeader() == 0 {
 		return nil, context.DeadlineExceeded
 	}
 	response := &etcdserverpb.MemberListResponse{Header: m.newHeader()}

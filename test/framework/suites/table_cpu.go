@@ -145,6 +145,10 @@ func simulatorShards() []Shard {
 		full:  variant{args: today(0) + "-simulate.repairs=4000"},
 		smoke: variant{args: "-simulate.repairs=10"},
 	}, Shard{
+		Name: "simulate-partitions", tests: []string{"TestFleet_SurvivesPartitions"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.partitions=2000"},
+		smoke: variant{args: "-simulate.partitions=10"},
+	}, Shard{
 		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
 		full:  variant{args: today(0) + "-simulate.late=2000"},
 		smoke: variant{args: "-simulate.late=10"},

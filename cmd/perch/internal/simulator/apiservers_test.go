@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,7 +41,11 @@ type probeRecorder struct {
 
 func (r probeRecorder) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := r.servers.RoundTrip(request)
-	if isPeer := request.URL.Hostname() != "127.0.0.1"; isPeer && (err != nil || response.StatusCode != http.StatusOK) {
+	isPeer := request.URL.Hostname() != "127.0.0.1"
+	if isPeer && r.node.world.etcd.IsPartitioned(r.node.index) {
+		response, err = nil, syscall.EHOSTUNREACH
+	}
+	if isPeer && (err != nil || response.StatusCode != http.StatusOK) {
 		r.node.sawUnreadyPeer.Store(time.Now().UnixNano())
 	}
 	return response, err

@@ -83,6 +83,7 @@ func (w *world) dropsEtcd() bool {
 // mends ends the faults of a node. What is flaky gets better by itself.
 func (n *simNode) mends() {
 	n.register()
+	n.world.etcd.Partition(n.index, 0)
 	n.stopKubelet(false)
 	n.holdByFile(false)
 	n.kubelet.LoseNormalPod(0, false)

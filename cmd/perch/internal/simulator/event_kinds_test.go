@@ -28,7 +28,7 @@ var (
 	subjects   = [][]happening{pushes, commands, lives, edits, outages, clusterEvents}
 	happenings = slices.Concat(subjects...)
 	// allHappenings includes those that only some worlds have.
-	allHappenings = slices.Concat(happenings, standInEvents, secretEvents, imageEvents, rehearsalEvents, restartEvents)
+	allHappenings = slices.Concat(happenings, standInEvents, secretEvents, imageEvents, rehearsalEvents, restartEvents, partitionEvents)
 )
 
 // pushes are what authors do to the repository.

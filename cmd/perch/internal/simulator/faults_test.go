@@ -39,7 +39,7 @@ func (n *simNode) inject(change func(*faults)) {
 // asksAPIServer says whether the API server gets a request of an agent, and the agent the answer.
 func (p *process) asksAPIServer(r *http.Request) fakes.Fault {
 	n := p.node
-	up := n.world.answers()
+	up := n.world.answers() && !n.world.etcd.IsPartitioned(n.index)
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	n.asked++

@@ -95,9 +95,9 @@ func newSimNode(w *world, index int, name string) *simNode {
 	}
 	n.kubelet = fakes.NewKubelet(n.folder())
 	n.kubelet.HasUniqueInodes = w.inodes
-	n.kubelet.CheckDependencies, n.kubelet.ExtraDelay = w.needs, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
+	n.kubelet.CheckDependencies, n.kubelet.ExtraDelay = n.checkDependencies, []time.Duration{1013, 1729, 2351}[index]*time.Microsecond // which have nothing in common
 	if checkHost := w.begin.checkHost; checkHost != nil {
-		n.kubelet.CheckDependencies = func(m render.Manifest) error { return cmp.Or(checkHost(n, m), w.needs(m)) }
+		n.kubelet.CheckDependencies = func(m render.Manifest) error { return cmp.Or(checkHost(n, m), n.checkDependencies(m)) }
 	}
 	w.etcd.Add(n.kubelet, "etcd.yaml")
 	if w.begin.election != nil {

@@ -28,6 +28,7 @@ var (
 	failedMaintenanceSeeds []uint64
 	failedClientSeeds      []uint64
 	failedRepairSeeds      []uint64
+	failedPartitionSeeds   []uint64
 	failedRebootSeeds      []uint64
 	failedIncidentSeeds    = []uint64{19, 60000018, 60000032, 60000090, 60000099, 60000131, 60000136, 60000137, 60000160, 60000282, 60000299, 86100091}
 )

@@ -34,6 +34,9 @@ func sequence(seed uint64) []event {
 	if r.IntN(6) == 0 {
 		insert(restartEvents)
 	}
+	if begin.nodes > 1 && r.IntN(3) == 0 {
+		events = slices.Insert(events, r.IntN(len(events)+1), drawPartitionEvents(r)...)
+	}
 	return events
 }
 

@@ -21,22 +21,22 @@ type memory struct {
 	put      map[string]state.Rejection // the revisions that it backs off from, as they were at first
 	hopeless map[string]bool            // the changes with which the node was unhealthy, and with what was before, too, if there was anything
 	called   map[string]bool            // the changes that an operator has ended, or etcd
-	// awaitedImages holds the degraded rollbacks that only lacked an image. Their restored Pods had recovered.
-	awaitedImages map[string]bool
-	last          state.Record
-	returned      time.Time              // since when it returns from a change
-	left          map[string][]time.Time // when it began to return from a revision, each time
-	flew          state.Transaction      // the change that was under way last
-	ran           map[string]bool        // the commits that it was confirmed to run
-	runs          []string               // the revisions that it was confirmed to run, each once in a row
-	manifests     atomic.Int64           // that perch has changed
-	began         int64                  // as many when it came to run the last of runs
-	moved         bool                   // for that one it had changed some
-	begun         string                 // the commit of Git that it has begun last
+	// wasPostponed holds the degraded rollbacks that only waited for an image or for etcd. Their restored Pods had recovered.
+	wasPostponed map[string]bool
+	last         state.Record
+	returned     time.Time              // since when it returns from a change
+	left         map[string][]time.Time // when it began to return from a revision, each time
+	flew         state.Transaction      // the change that was under way last
+	ran          map[string]bool        // the commits that it was confirmed to run
+	runs         []string               // the revisions that it was confirmed to run, each once in a row
+	manifests    atomic.Int64           // that perch has changed
+	began        int64                  // as many when it came to run the last of runs
+	moved        bool                   // for that one it had changed some
+	begun        string                 // the commit of Git that it has begun last
 }
 
 func newMemory() memory {
-	return memory{failed: map[string]bool{}, pardoned: map[string]time.Time{}, put: map[string]state.Rejection{}, hopeless: map[string]bool{}, awaitedImages: map[string]bool{}, called: map[string]bool{}, ran: map[string]bool{}, left: map[string][]time.Time{}}
+	return memory{failed: map[string]bool{}, pardoned: map[string]time.Time{}, put: map[string]state.Rejection{}, hopeless: map[string]bool{}, wasPostponed: map[string]bool{}, called: map[string]bool{}, ran: map[string]bool{}, left: map[string][]time.Time{}}
 }
 
 // learns takes down what a node has stored, and that what a confirmed commit names is perch's from then on.
@@ -80,7 +80,7 @@ func (n *simNode) learns(stored state.State) {
 		}
 		key := inProgress.To.Digest + inProgress.Started.String()
 		n.hopeless[key], n.called[key] = inProgress.Problem() != "", inProgress.Rollback.Blameless
-		n.awaitedImages[key] = inProgress.Rollback.AwaitsImages
+		n.wasPostponed[key] = inProgress.Rollback.IsPostponed()
 	}
 	if stored.Confirmed == nil {
 		return
@@ -201,7 +201,7 @@ func (n *simNode) proves(change state.Record) {
 func (n *simNode) blames(stored state.State, r state.Rejection) {
 	inProgress := stored.InProgress
 	key := r.Digest + n.last.Started.String()
-	stayedUnhealthy := n.last.Digest == r.Digest && n.hopeless[key] && !n.awaitedImages[key]
+	stayedUnhealthy := n.last.Digest == r.Digest && n.hopeless[key] && !n.wasPostponed[key]
 	if inProgress != nil && inProgress.To.Digest == r.Digest && inProgress.Problem() != "" || stayedUnhealthy {
 		n.world.fault("blamed: node %s blocks revision %s, and was unhealthy with what it ran before, too", n.name, r.Short())
 	}

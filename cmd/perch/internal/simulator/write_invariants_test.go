@@ -21,7 +21,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	n.pods = n.kubelet.CountStaticPods()
 	n.wasWorking = n.kubelet.CheckHealth(pod+".yaml") == nil
 	n.leavesHeld(inProgress, pod)
-	if pod == "etcd" && inProgress != nil && (inProgress.IsRollingBack() || n.world.lost(n.name)) { // a way back asks nobody, and whoever has taken its slot may ask at this very moment
+	if pod == "etcd" && inProgress != nil && n.world.lost(n.name) { // whoever has taken its slot may ask at this very moment
 		n.mutex.Lock()
 		n.ended = time.Now()
 		n.mutex.Unlock()
@@ -55,7 +55,12 @@ func (n *simNode) spares(p *process) {
 	if slices.ContainsFunc(n.world.nodes, (*simNode).justEnded) {
 		return
 	}
-	if inProgress != nil && !inProgress.IsRollingBack() && p.failing() == nil && n.world.etcd.IsNeededForQuorum(n.index) {
+	if inProgress == nil {
+		return
+	}
+	// A rollback does not wait in a cluster that can never spare a member.
+	isExempt := (inProgress.IsRollingBack() || p.failing() != nil) && n.world.etcd.CountVoters() < 3
+	if !isExempt && n.world.etcd.IsNeededForQuorum(n.index) {
 		n.world.fault("quorum: node %s takes down a member of etcd that a quorum rests on", n.name)
 	}
 }
@@ -150,10 +155,16 @@ func (n *simNode) leavesHeld(inProgress *state.Transaction, pod string) {
 	}
 	holds := state.ReadHolds(n.state(), "")
 	hold, held := holds.Pods["kube-system/"+pod]
-	if holds.Node != nil {
+	if holds.Node != nil && !n.isRequestedRollbackOfEtcd(*inProgress, *holds.Node, pod) {
 		hold, held = *holds.Node, true
 	}
 	if held && time.Since(hold.Since) > 5*time.Second {
 		n.world.fault("held: node %s is degraded, and writes over Pod %s, which is held since %s", n.name, pod, hold.Since)
 	}
+}
+
+// isRequestedRollbackOfEtcd reports whether a write is the postponed stop of an unedited member, in a rollback to the held revision.
+func (n *simNode) isRequestedRollbackOfEtcd(change state.Transaction, hold state.Hold, pod string) bool {
+	running, _ := n.kubelet.RunningManifest("etcd.yaml")
+	return pod == "etcd" && change.IsRollingBack() && hold.Revision == change.From.Digest && running.Stamp.Digest == running.Digest
 }
