@@ -137,6 +137,30 @@ func TestAgent_KeepsTheRepairOfABrokenPod(t *testing.T) {
 		s.wantProxy("a:1")
 		s.wantFile("proxy", "proxy-1")
 	})
+	t.Run("a mounted file that is merely missing is restored", func(t *testing.T) {
+		s := newRepairSite(t)
+		s.breakProxy()
+		s.editProxy()
+		s.removeFile(s.pathOf("proxy"))
+		s.restartAndReconcile(agent.TriggerDrift)
+		s.wantProxy("a:2")
+		s.wantFile("proxy", "proxy-1")
+	})
+	t.Run("a missing file is also restored beside a file that repairs the Pod", func(t *testing.T) {
+		s := newRepairSite(t)
+		s.put("pods/proxy/kustomization.yaml", "namespace: kube-system\nresources: [pod.yaml]\nconfigMapGenerator: [{name: proxy, literals: [policy=1, other=2]}]\n")
+		s.pushReadme()
+		s.sync(lifecycle.Confirmed)
+		s.breakProxy()
+		s.edit("proxy")
+		other := filepath.Join(filepath.Dir(s.pathOf("proxy")), "other")
+		s.removeFile(other)
+		s.restartAndReconcile(agent.TriggerDrift)
+		s.wantFile("proxy", "edited")
+		if data, err := os.ReadFile(other); string(data) != "2" {
+			t.Errorf("the missing file is now %q, %v", data, err)
+		}
+	})
 	t.Run("a missing or invalid manifest is no repair", func(t *testing.T) {
 		s := newRepairSite(t)
 		s.breakProxy()
@@ -183,6 +207,21 @@ func TestAgent_KeepsAnEditThatWasPushed(t *testing.T) {
 		s.sync(lifecycle.Confirmed)
 		s.wantDrift()
 	})
+	t.Run("a revert ends it, unless it also repairs the Pod", func(t *testing.T) {
+		for isBroken, want := range map[bool]string{false: "a:1", true: "a:2"} {
+			s := newRepairSite(t)
+			if isBroken {
+				s.breakProxy()
+			}
+			s.editProxy()
+			s.pushPod("proxy", "a:2", "proxy-1")
+			s.restartAndReconcile(agent.TriggerDrift)
+			s.wantProxy("a:2")
+			s.pushPod("proxy", "a:1", "proxy-1")
+			s.restartAndReconcile(agent.TriggerPoll)
+			s.wantProxy(want)
+		}
+	})
 	t.Run("a blocked commit is no reason", func(t *testing.T) {
 		s := newRepairSite(t)
 		s.brokenImage = "a:2"
@@ -217,6 +256,36 @@ func TestAgent_PutsAnEditBackAfterAFailedRepair(t *testing.T) {
 			}
 			s.restartAndReconcile(agent.TriggerDrift)
 			s.wantProxy(c.want)
+		})
+	}
+}
+
+// failingKubelet reports the proxy as unhealthy.
+type failingKubelet struct{ *node }
+
+func (failingKubelet) UnhealthyPods(context.Context, render.Manifests) (map[string]string, error) {
+	return map[string]string{"proxy.yaml": "it is not ready"}, nil
+}
+
+func TestAgent_RemovesTheUIDOfAKeptEdit(t *testing.T) {
+	for name, c := range map[string]struct {
+		trigger      agent.Trigger
+		reportsDrift bool
+	}{
+		"after the edit":         {trigger: agent.TriggerDrift},
+		"in a sync":              {trigger: agent.TriggerPoll},
+		"not with drift: report": {trigger: agent.TriggerPoll, reportsDrift: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newRepairSite(t)
+			s.forRollout.Node = failingKubelet{&s.node}
+			s.ReportDrift = c.reportsDrift
+			s.breakProxy()
+			s.site.edit("proxy.yaml", strings.Replace(s.file("proxy.yaml"), "\nspec:\n", "\n  uid: u1\nspec:\n  hostNetwork: true\n", 1))
+			s.restartAndReconcile(c.trigger)
+			if got := s.file("proxy.yaml"); !strings.Contains(got, "hostNetwork: true") || strings.Contains(got, "uid: u1") != c.reportsDrift {
+				t.Errorf("the manifest is\n%s", got)
+			}
 		})
 	}
 }

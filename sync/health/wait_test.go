@@ -375,3 +375,14 @@ func watchOf(t *testing.T, source kubelet.Source, pods ...*corev1.Pod) *kubelet.
 	}
 	return watch
 }
+
+func TestNode_LetsTheCallerEndAnUnhealthyWait(t *testing.T) {
+	t.Parallel()
+	previous := &fakeKubelet{pods: []*corev1.Pod{podOf("u1", "d1", "1", true)}}
+	n := newTestNode(t, previous, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}}, Config{Deadline: time.Minute})
+	errReplaced := errors.New("the manifest was replaced")
+	desired := DesiredState{Running: wanted(t, ""), OnUnhealthy: func(context.Context) error { return errReplaced }}
+	if err := n.Wait(t.Context(), desired); !errors.Is(err, errReplaced) {
+		t.Errorf("Wait() = %v, want %v", err, errReplaced)
+	}
+}

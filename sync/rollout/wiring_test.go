@@ -114,6 +114,8 @@ func (a hookedAgent) CheckCurrent(ctx context.Context, next state.Revision) erro
 
 // etcdHooks lets a test answer for the node's etcd member at any time. A nil function answers like etcddata.Disconnected.
 type etcdHooks struct {
+	IsRunning bool
+
 	RunningVersion        func(ctx context.Context, member render.Manifest) (string, error)
 	DatabaseSize          func(ctx context.Context, member render.Manifest) int64
 	LastSnapshotTime      func(old render.Manifest) time.Time
@@ -135,6 +137,8 @@ func (m hookedMember) RunningVersion(ctx context.Context, member render.Manifest
 	}
 	return m.hooks.RunningVersion(ctx, member)
 }
+
+func (m hookedMember) IsDown(context.Context, render.Manifest) bool { return !m.hooks.IsRunning }
 
 func (m hookedMember) DatabaseSize(ctx context.Context, member render.Manifest) int64 {
 	if m.hooks.DatabaseSize == nil {
