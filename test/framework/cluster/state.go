@@ -14,8 +14,9 @@ type Remembers struct {
 	Confirmed *struct{ Commit, Digest string }
 	InFlight  *struct {
 		To   struct{ Commit string }
-		Back *struct{ Reason string }
+		Back *struct{ Reason, Degraded string }
 	}
+	Deferred []struct{ Reason string }
 	Rejected []struct {
 		Commit, Reason string
 		Rehearsed      bool
