@@ -167,7 +167,7 @@ func (v statusView) suggestNextStep() string {
 	case v.Live != nil && !v.Live.Runtime.Healthy:
 		return "check why the container runtime is not responding" + suggestRuntimeLog(v.Live.Runtime.Address)
 	case isDegraded && v.InProgress != nil && v.InProgress.IsRollingBack() && v.InProgress.Rollback.AwaitsQuorum:
-		return "bring the missing etcd member back, and the rollback continues by itself; `perch etcd status` shows the members"
+		return "bring the missing etcd member back, and the rollback continues by itself; to replace that member instead, first run `perch hold` here"
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}
