@@ -89,13 +89,8 @@ func (p *ClusterProber) CheckPeerAdmission(ctx context.Context, installed render
 	errs := slices.Repeat([]error{ErrAdmissionUnknown}, len(peers))
 	var requests sync.WaitGroup
 	for i, peer := range peers {
-		client, err := p.NewKubeletClient(peer)
-		if err != nil {
-			continue
-		}
-		client.TLS.ServerName = "" // The kubeconfig may name this node, which the certificate of a peer does not.
 		requests.Go(func() {
-			if errs[i] = client.CheckAdmission(ctx, p.config.NodeName); errs[i] == nil {
+			if errs[i] = p.askOtherServer(ctx, peer); errs[i] == nil {
 				cancel()
 			}
 		})
@@ -107,7 +102,20 @@ func (p *ClusterProber) CheckPeerAdmission(ctx context.Context, installed render
 	if i := slices.IndexFunc(errs, func(err error) bool { return kubeapi.StatusCode(err) != 0 && !kubeapi.IsDenied(err) }); i >= 0 {
 		return errs[i]
 	}
+	// The endpoint may lead to a server that this node does not know. It may also lead back here, so its failure says nothing.
+	if endpoint, err := p.FindEndpoint(ctx, installed); err == nil && !endpoint.IsLocalAPIServer && p.askOtherServer(ctx, endpoint.URL) == nil {
+		return nil
+	}
 	return ErrAdmissionUnknown
+}
+
+func (p *ClusterProber) askOtherServer(ctx context.Context, server string) error {
+	client, err := p.NewKubeletClient(server)
+	if err != nil {
+		return ErrAdmissionUnknown
+	}
+	client.TLS.ServerName = "" // The kubeconfig may name this node, which the certificate of another server does not.
+	return client.CheckAdmission(ctx, p.config.NodeName)
 }
 
 func (p *ClusterProber) findKubeconfig() string {

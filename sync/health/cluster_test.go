@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -59,17 +60,20 @@ func TestClusterProber_ComparesOnlyWithPeersThatAnswer(t *testing.T) {
 	down := startPeer(http.StatusOK, http.StatusCreated)
 	down.Close()
 	for name, test := range map[string]struct {
-		peers []string
-		want  string
+		peers    []string
+		endpoint string
+		want     string
 	}{
-		"one verdict is enough":                {[]string{failing, down.URL, working}, "<nil>"},
-		"a peer fails too":                     {[]string{down.URL, failing}, "500 Internal Server Error"},
-		"a peer is down or denies the kubelet": {[]string{down.URL, denying}, ErrAdmissionUnknown.Error()},
-		"there is no peer":                     {nil, ErrAdmissionUnknown.Error()},
+		"one verdict is enough":                {peers: []string{failing, down.URL, working}, want: "<nil>"},
+		"a peer fails too":                     {peers: []string{down.URL, failing}, want: "500 Internal Server Error"},
+		"a peer is down or denies the kubelet": {peers: []string{down.URL, denying}, want: ErrAdmissionUnknown.Error()},
+		"there is no peer":                     {want: ErrAdmissionUnknown.Error()},
+		"the endpoint leads to another server": {endpoint: working, want: "<nil>"},
+		"the endpoint may lead to this server": {endpoint: failing, want: ErrAdmissionUnknown.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// As with kubeadm, the kubelet's server is its own node, which the certificates of the peers do not name.
-			prober := newProber(t, kubeconfig.Cluster{Server: "https://192.0.2.11:6443", CertificateAuthorityData: authority}, test.peers...)
+			prober := newProber(t, kubeconfig.Cluster{Server: cmp.Or(test.endpoint, "https://127.0.0.11:1"), CertificateAuthorityData: authority}, test.peers...)
 			if got := fmt.Sprint(prober.CheckPeerAdmission(t.Context(), nil)); got != test.want {
 				t.Errorf("CheckPeerAdmission() = %s, want %s", got, test.want)
 			}
