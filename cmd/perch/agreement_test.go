@@ -161,6 +161,9 @@ func (examined) Evidence() string { return "kubelet Pods API" }
 func (examined) ObservePods(context.Context, render.Manifests) ([]health.PodObservation, error) {
 	return nil, errors.ErrUnsupported
 }
+func (examined) Report(context.Context, render.Manifests) (health.Report, error) {
+	return health.Report{}, errors.ErrUnsupported
+}
 func (examined) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	return nil, nil
 }

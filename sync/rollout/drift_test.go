@@ -1,7 +1,6 @@
 package rollout_test
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -24,7 +23,11 @@ func TestRepairDrift_FollowsAManifestThatIsMovedBack(t *testing.T) {
 			return nil
 		}
 		m.write(file, string(original.Data))
-		return cmp.Or[error](want.OnUnhealthy(ctx), &health.UnhealthyError{Reason: "the old Pod does not terminate"})
+		err := want.OnUnhealthy(ctx)
+		if err == nil {
+			t.Error("the health check keeps waiting for a Pod that cannot appear")
+		}
+		return err
 	}
 	if outcome, err := m.Heal(t.Context()); outcome != lifecycle.Confirmed || m.read(file).Stamp != original.Stamp {
 		t.Errorf("want the operator's file to be confirmed; got %s with %+v: %v", outcome, m.read(file).Stamp, err)

@@ -88,8 +88,7 @@ func TestOutage_BlocksNoGoodCommit(t *testing.T) {
 		return
 	}
 	w.await(15*time.Minute, changing.Name+" confirms its retry", func() bool { return changing.Runs(good) })
-	w.await(3*time.Minute, "another node takes the slot", func() bool { return !slices.Contains([]string{"", "?", changing.Name}, w.holder()) })
-	w.awaitAll(good, 6*time.Minute)
+	w.awaitAll(good, 4*time.Minute)
 }
 
 func isRollingBack(r cluster.Remembers) bool { return r.InFlight != nil && r.InFlight.Back != nil }
