@@ -85,7 +85,7 @@ func (k *keeper) run(groups []string, log string, env []string, argv ...string) 
 	}
 	defer out.Close()
 	p := &process{
-		command: exec.Command("sh", append([]string{"-c", join, strings.Join(groups, " "), "nsenter", "--mount=" + k.namespace("mnt"), "--net=" + k.namespace("net"), "--"}, argv...)...),
+		command: exec.Command("sh", append([]string{"-c", join, strings.Join(groups, " "), "nsenter", "--mount=" + k.namespace("mnt"), "--net=" + k.namespace("net"), "--uts=" + k.namespace("uts"), "--"}, argv...)...),
 		done:    make(chan struct{}),
 	}
 	p.command.Stdout, p.command.Stderr = out, out
