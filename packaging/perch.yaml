@@ -81,6 +81,7 @@ source:
 #   snapshots: /var/lib/perch/etcd
 #   keep: 3                                # The number of snapshots to keep per member.
 #   etcdutl: /usr/local/bin/etcdutl        # The program that restores snapshots. By default, it is taken from the etcd image.
+#   image: registry.k8s.io/etcd:3.7.0-0    # The etcd of rehearsals and drills on a node with an external etcd. `perch setup` sets it.
 #   defragment: false                      # Set to true to restart the member when much of its database is unused. `perch check` names the flag that etcd needs.
 #   allowBootstrap: true                   # Set to false, as `perch setup` does, to refuse an etcd that has no data and could create a new cluster.
 # backup:                                  # Backups of etcd, the CAs and the manifests, in /var/lib/perch/backups. See `perch etcd --help`.

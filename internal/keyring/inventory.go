@@ -147,5 +147,15 @@ func CountKeys(samples []Sample) int {
 	return len(prefixes)
 }
 
+// DescribeKeys names each key in use once.
+func (i *Inventory) DescribeKeys() (names []string) {
+	for _, sample := range i.samples {
+		if sample.prefix != "" && !slices.Contains(names, sample.DescribeKey()) {
+			names = append(names, sample.DescribeKey())
+		}
+	}
+	return names
+}
+
 // Samples returns all samples, including those without a value.
 func (i *Inventory) Samples() []Sample { return i.samples }

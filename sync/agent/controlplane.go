@@ -33,7 +33,7 @@ func (a *Agent) describeControlPlane(installed render.Manifests) *status.Control
 	if !isControlPlane {
 		return nil
 	}
-	if member := a.data.Etcd; member != nil {
+	if member := a.data.Etcd; member != nil && !member.IsExternal {
 		summary.Etcd = &status.EtcdMember{Name: member.Name}
 		if member.QuotaBytes > 0 {
 			summary.Etcd.QuotaPercent = (100*member.SizeBytes + member.QuotaBytes - 1) / member.QuotaBytes

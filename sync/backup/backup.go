@@ -53,7 +53,9 @@ type Manager struct {
 	Etcd        *etcd.Client
 	// Etcdutl is the host path of the program that restores snapshots, or empty.
 	Etcdutl string
-	Space   headroom.Disk
+	// EtcdImage is the image that restores the snapshots of an external etcd, or empty.
+	EtcdImage string
+	Space     headroom.Disk
 	// NewDrillRunner returns the runner for one drill, and the function that releases it.
 	NewDrillRunner func() (*drill.Runner, func() error, error)
 	// IsAgentRunning reports whether an agent would continue a change that the state shows as in progress.
@@ -142,17 +144,13 @@ func (m *Manager) write(ctx context.Context, workDir string) (description archiv
 func (m *Manager) capture(ctx context.Context, snapshotPath string) (archive.Description, []archive.File, error) {
 	ctx, stop := m.cancelOnChange(ctx)
 	defer stop()
-	installed, member, err := m.FindMember()
-	if err != nil {
-		return archive.Description{}, nil, err
-	}
-	status, err := m.Etcd.Status(ctx, member.Pod)
+	installed, status, err := m.QueryEtcd(ctx)
 	if err == nil {
 		err = checkSource(status)
 	}
 	if err == nil {
 		// The snapshot may not shrink when it is compressed.
-		size := status.Local().SizeBytes
+		size := status.Source().SizeBytes
 		err = m.Space.Check(m.Dir(), etcd.EstimateSnapshotBytes(size)+size)
 	}
 	if err != nil {
@@ -164,8 +162,8 @@ func (m *Manager) capture(ctx context.Context, snapshotPath string) (archive.Des
 	if standInErr != nil {
 		files.omit("any stand-ins", standInErr)
 	}
-	description := m.describe(manifests, member, status, files)
-	saved, err := m.Etcd.SaveTemporarySnapshot(ctx, member.Pod, snapshotPath)
+	description := m.describe(manifests, status, files)
+	saved, err := status.SaveTemporarySnapshot(ctx, snapshotPath)
 	if err != nil {
 		return description, nil, preferCause(ctx, err)
 	}
@@ -180,7 +178,7 @@ func (m *Manager) capture(ctx context.Context, snapshotPath string) (archive.Des
 	return description, files.list, preferCause(ctx, err)
 }
 
-// checkSource returns an error unless the local member has the cluster's data. Any member serves a snapshot, even one that
+// checkSource returns an error unless the queried member has the cluster's data. Any member serves a snapshot, even one that
 // has long been cut off.
 func checkSource(status etcd.ClusterStatus) error {
 	if !status.HasQuorum {
@@ -195,8 +193,12 @@ func checkSource(status etcd.ClusterStatus) error {
 }
 
 // describe returns the description of a backup, except for the facts that only the snapshot has.
-func (m *Manager) describe(installed render.Manifests, member render.Manifest, status etcd.ClusterStatus, files *fileSet) archive.Description {
-	component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
+func (m *Manager) describe(installed render.Manifests, status etcd.ClusterStatus, files *fileSet) archive.Description {
+	image := m.EtcdImage
+	if member, err := etcd.SelectMember(installed); err == nil {
+		component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
+		image = component.Container.Image
+	}
 	description := archive.Description{
 		Time:             now(),
 		Node:             m.Node,
@@ -204,7 +206,7 @@ func (m *Manager) describe(installed render.Manifests, member render.Manifest, s
 		PerchVersion:     m.Version,
 		ManifestDir:      m.ManifestDir,
 		EncryptionConfig: findHostFile(installed, controlplane.APIServer, controlplane.EncryptionConfigFlag),
-		Etcd:             archive.Etcd{Version: status.Local().Version, Image: component.Container.Image, ClusterID: status.ID},
+		Etcd:             archive.Etcd{Version: status.Source().Version, Image: image, ClusterID: status.ID},
 		DropInDir:        m.Host.DropInDir,
 		KubeletFiles:     files.kubeletFiles,
 		SELinux:          files.labels,
@@ -228,7 +230,7 @@ func (m *Manager) describe(installed render.Manifests, member render.Manifest, s
 	return description
 }
 
-// FindMember returns the manifests in the manifest directory, and among them that of the etcd member to back up.
+// FindMember returns the manifests in the manifest directory, and among them that of the node's etcd member.
 func (m *Manager) FindMember() (installed render.Manifests, member render.Manifest, err error) {
 	scan, err := manifestdir.New(m.ManifestDir).Scan()
 	if err != nil {
@@ -237,6 +239,15 @@ func (m *Manager) FindMember() (installed render.Manifests, member render.Manife
 	installed = scan.Pods()
 	member, err = etcd.SelectMember(installed)
 	return installed, member, err
+}
+
+// QueryEtcd returns the manifests in the manifest directory, and the status of the etcd to back up, which may be external.
+func (m *Manager) QueryEtcd(ctx context.Context) (installed render.Manifests, status etcd.ClusterStatus, err error) {
+	installed, _, err = m.FindMember()
+	if err == nil || errors.Is(err, etcd.ErrExternal) {
+		status, err = m.Etcd.NodeStatus(ctx, installed, m.Volumes)
+	}
+	return installed, status, err
 }
 
 // listInactiveStandIns returns the stand-ins of the confirmed revision that are not in the manifest directory.

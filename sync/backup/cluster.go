@@ -5,9 +5,11 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
+	"path/filepath"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/backup/archive"
 )
 
 // identifyCluster returns the identifier of the cluster's CA. Without a CA, it derives one from the ID of the etcd cluster.
@@ -45,4 +47,19 @@ func IdentifyCAs(data []byte) (ids []string) {
 func hashBytes(data []byte) string {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])
+}
+
+// ListEtcdCAs returns the identifiers of the CAs with which the API server in a backup verifies its etcd.
+func ListEtcdCAs(contents archive.Contents) []string {
+	var manifests render.Manifests
+	for _, file := range contents.Files {
+		if filepath.Dir(file.Path) != contents.Description.ManifestDir {
+			continue
+		}
+		if manifest, err := render.Parse(filepath.Base(file.Path), file.Data); err == nil {
+			manifests = append(manifests, manifest)
+		}
+	}
+	bundle, _ := contents.FindFile(findHostFile(manifests, controlplane.APIServer, "etcd-cafile")) // A missing file names no CA.
+	return IdentifyCAs(bundle.Data)
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"hash/crc32"
 	"slices"
 	"sync"
 	"time"
@@ -65,18 +66,16 @@ func (s *Scheduler) Run(ctx context.Context) {
 // runOnce does the work that is due, and returns the time until the next backup. Failures are recorded and become warnings.
 func (s *Scheduler) runOnce(ctx context.Context) time.Duration {
 	m := s.Manager
-	_, member, err := m.FindMember()
+	offset, err := s.findOffset(ctx)
 	if errors.Is(err, etcd.ErrNoMember) {
 		s.setActiveSince(time.Time{})
 		return checkInterval
 	}
-	membership, err := m.Etcd.Membership(ctx, member.Pod)
 	since := s.setActiveSince(time.Now())
 	// A member that is down is reported only if that lasts, because it is still starting after a boot.
 	if err != nil && time.Since(since) < startupTimeout {
 		return startupInterval
 	}
-	offset := s.stagger(membership)
 	if !time.Now().Before(s.nextAttempt(m.readRecord().Local, since, offset)) && !m.isChanging() {
 		_, _ = m.Take(ctx)
 	}
@@ -98,7 +97,24 @@ func (s *Scheduler) setActiveSince(t time.Time) time.Time {
 	return s.activeSince
 }
 
-// stagger returns this node's offset from the schedule. All members sort the same list, so they need no coordination.
+// findOffset returns this node's offset from the schedule, together with an error if its etcd does not respond.
+func (s *Scheduler) findOffset(ctx context.Context) (time.Duration, error) {
+	m := s.Manager
+	switch _, member, err := m.FindMember(); {
+	case errors.Is(err, etcd.ErrExternal): // No list of members orders these nodes, so their names spread them.
+		const places = 60
+		next := s.Schedule.Next(time.Now())
+		_, _, err = m.QueryEtcd(ctx)
+		return time.Duration(crc32.ChecksumIEEE([]byte(m.Node))%places) * min(s.Schedule.Next(next).Sub(next), maxStagger) / places, err
+	case err != nil:
+		return 0, err
+	default:
+		membership, err := m.Etcd.Membership(ctx, member.Pod)
+		return s.stagger(membership), err
+	}
+}
+
+// stagger returns a member's offset from the schedule. All members sort the same list, so they need no coordination.
 func (s *Scheduler) stagger(membership etcd.Membership) time.Duration {
 	index := slices.IndexFunc(membership.Members, func(member etcd.Member) bool { return member.ID == membership.Local })
 	if index < 0 {
@@ -152,7 +168,7 @@ func isDrillDue(record state.Backups) bool {
 	switch {
 	case newest == nil || last == nil:
 		return newest != nil
-	case last.Verdict != string(temppod.Passed) && last.Backup != newest.Name:
+	case last.Verdict != string(temppod.Passed) && !last.LacksOnlyServer && last.Backup != newest.Name:
 		return time.Since(last.Time).Abs() >= drillRetryInterval
 	default:
 		return time.Since(last.Time).Abs() >= drillInterval

@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/drill"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
@@ -36,6 +37,8 @@ type DrillResult struct {
 	Caveat string `json:"caveat,omitempty"`
 	// Description is nil for a plain snapshot, and for a file that cannot be read.
 	Description *archive.Description `json:"description,omitempty"`
+
+	lacksOnlyServer bool
 }
 
 // Verify runs a restore drill on a backup or a plain snapshot. The reference is a path, a URL, a name, or empty for the newest
@@ -88,7 +91,13 @@ func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) Dril
 		result.Description = &unpacked.Contents.Description
 	}
 	installed, member, err := m.FindMember()
-	if err != nil {
+	if errors.Is(err, etcd.ErrExternal) {
+		if err := temppod.CheckEtcdImage(m.EtcdImage, unpacked.ClusterVersion); err != nil {
+			result.Verdict, result.Message = temppod.Inconclusive, err.Error()+"; "+temppod.EtcdImageFix
+			return result
+		}
+		member = temppod.DescribeEtcdImage(m.EtcdImage)[0]
+	} else if err != nil {
 		result.Message = err.Error()
 		return result
 	}
@@ -105,13 +114,14 @@ func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) Dril
 	result.Verdict = outcome.Verdict
 	result.Message = sanitize.Text(sanitize.OneLine(outcome.Message), maxMessageBytes)
 	result.Output = outcome.Output
+	result.lacksOnlyServer = outcome.LacksOnlyServer
 	return result
 }
 
 // recordDrill records what a drill says about this node's backups. A failure of another file, such as a damaged download,
 // says nothing about them.
 func (o *operation) recordDrill(result DrillResult, isNewest bool) {
-	record := state.Drill{Time: now(), Verdict: string(result.Verdict), Message: result.Message}
+	record := state.Drill{Time: now(), Verdict: string(result.Verdict), Message: result.Message, LacksOnlyServer: result.lacksOnlyServer}
 	switch d := result.Description; {
 	case isNewest:
 		record.Backup = o.record.Local.Last.Name

@@ -34,7 +34,7 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 		}
 	}
 	advice = append(advice, c.AdviseOnSafety(record)...)
-	if drill := record.Drill; drill != nil && drill.Verdict != string(temppod.Passed) {
+	if drill := record.Drill; drill != nil && drill.Verdict != string(temppod.Passed) && !drill.LacksOnlyServer {
 		outcome := "was " + strings.ToLower(drill.Verdict)
 		if drill.Verdict == string(temppod.Failed) {
 			outcome = "failed"

@@ -11,7 +11,7 @@ import (
 // ErrNoMember means that a node runs no etcd member. ErrExternal is the case in which it has an API server.
 var (
 	ErrNoMember = errors.New("this node runs no etcd member")
-	ErrExternal = fmt.Errorf("%w: its API server uses an external etcd, of which perch takes no backups", ErrNoMember)
+	ErrExternal = fmt.Errorf("%w: its API server uses an external etcd; run this command on an etcd host, or see docs/external-etcd.md", ErrNoMember)
 )
 
 // SelectMember returns the manifest of the member that holds the API server's objects, rather than, for example, its events.

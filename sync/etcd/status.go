@@ -28,6 +28,10 @@ type ClusterStatus struct {
 	Members   []MemberStatus `json:"members"`
 	// Alarms lists the names of the active alarms, such as NOSPACE.
 	Alarms []string `json:"alarms"`
+
+	// source is the member that was asked first, and sourceID its ID.
+	source   localMember
+	sourceID uint64
 }
 
 // MemberStatus is the state of one member. If Error is set, only its identity is known.
@@ -56,12 +60,17 @@ func (e *Client) Status(ctx context.Context, pod *corev1.Pod) (ClusterStatus, er
 	if err != nil {
 		return ClusterStatus{}, err
 	}
-	c, err := e.inspectCluster(ctx, local)
+	return e.statusThrough(ctx, local)
+}
+
+func (e *Client) statusThrough(ctx context.Context, source localMember) (ClusterStatus, error) {
+	c, err := e.inspectCluster(ctx, source)
 	if err != nil {
 		return ClusterStatus{}, err
 	}
 	self, _ := c.findLocalMember()
 	status := ClusterStatus{ID: fmt.Sprintf("%x", self.status.GetHeader().GetClusterId()), HasQuorum: c.quorumErr == nil, Alarms: c.listAlarms()}
+	status.source, status.sourceID = source, c.localID
 	for _, m := range c.members {
 		entry := MemberStatus{
 			ID:         fmt.Sprintf("%x", m.id),

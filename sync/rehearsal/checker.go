@@ -25,6 +25,8 @@ type Cluster struct {
 	HasStarted func(context.Context, render.Manifest) bool
 	// Storage reads the real etcd. It may be keysurvey.Disconnected.
 	Storage keysurvey.Reader
+	// IgnoresEtcd is true with `etcd.mode: none`. Such a node is not expected to have an image of etcd.
+	IgnoresEtcd bool
 }
 
 // outcomes maps the name of a check to nil, to a VerdictError, to an exitError, or to the last error before its timeout.

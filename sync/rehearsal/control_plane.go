@@ -58,8 +58,11 @@ func (c *checker) startControlPlane(ctx context.Context, change Change, started 
 func (p *controlPlane) startServer(ctx context.Context) (*temppod.Pod, error) {
 	r := p.checker.rehearser
 	server, _ := temppod.FindComponent(p.change.Resulting, controlplane.APIServer)
-	if _, hasEtcd := temppod.NewEtcdContainer(slices.Concat(p.change.Installed, p.change.Incoming)); !hasEtcd {
-		return nil, temppod.NewVerdictError(temppod.Skipped, externalEtcdReason)
+	if _, hasEtcd := temppod.NewEtcdContainer(slices.Concat(p.change.Installed, p.change.Incoming)); !hasEtcd && r.EtcdImage == "" {
+		if r.Cluster.IgnoresEtcd {
+			return nil, temppod.NewVerdictError(temppod.Skipped, externalEtcdReason)
+		}
+		return nil, temppod.NewVerdictError(temppod.Inconclusive, externalEtcdReason+", and etcd.image is not set; run `perch setup`")
 	}
 	pod, err := r.NewAPIServer(server.Manifest, r.newEnvironment(p.change, p.checker))
 	if err != nil {

@@ -80,6 +80,8 @@ type Drill struct {
 	// Verdict is Passed, Failed, Inconclusive or Skipped.
 	Verdict string `json:"verdict"`
 	Message string `json:"message,omitempty"`
+	// LacksOnlyServer is true if the drill was inconclusive only because an etcd host cannot test encryption keys. That is no warning.
+	LacksOnlyServer bool `json:"lacksOnlyServer,omitempty"`
 }
 
 // BackupStep is a step of a backup. If both fields are empty, the step is taking the backup.

@@ -24,9 +24,11 @@ type EtcdUsage struct {
 	Alarms []string `json:"alarms,omitempty"`
 }
 
-// EtcdObservation is what the agent has last seen of this node's etcd member.
+// EtcdObservation is what the agent has last seen of this node's etcd member, or of the external etcd of its API server.
 type EtcdObservation struct {
 	EtcdUsage
+	// IsExternal is true if no member runs on this node. The usage is then that of the largest database.
+	IsExternal bool `json:"external,omitempty"`
 	// Name is the name of the member.
 	Name string `json:"name,omitempty"`
 	// Others lists the other members of its cluster.

@@ -71,7 +71,7 @@ type Node struct {
 
 	// Etcd is what the agent has last seen of the node's etcd member.
 	Etcd *state.EtcdObservation `json:"etcd,omitempty"`
-	// HasExternalEtcd is true if the node has an API server but no etcd member, so that perch takes no backups.
+	// HasExternalEtcd is true if the node has an API server but no etcd member.
 	HasExternalEtcd bool `json:"externalEtcd,omitempty"`
 	// IsRestoring is true while `perch etcd restore` is unfinished, which suspends the agent.
 	IsRestoring bool `json:"restoring,omitempty"`

@@ -57,6 +57,11 @@ func (r *Runner) addAPIServer(pod *Pod, env Environment, server controlplane.Com
 		return err
 	}
 	etcd, hasEtcd := NewEtcdContainer(slices.Concat(env.Installed, env.Incoming))
+	etcdIndex := 0 // The kubelet starts containers in order.
+	if !hasEtcd {
+		etcd, hasEtcd = NewEtcdContainer(DescribeEtcdImage(r.EtcdImage))
+		etcdIndex = len(pod.Object.Spec.Containers) // A pull of this image must not delay the check of the arguments.
+	}
 	if !hasEtcd {
 		return nil
 	}
@@ -94,8 +99,7 @@ func (r *Runner) addAPIServer(pod *Pod, env Environment, server controlplane.Com
 			return err
 		}
 	}
-	// The kubelet starts containers in order.
-	pod.Object.Spec.Containers = slices.Insert(pod.Object.Spec.Containers, 0, etcd)
+	pod.Object.Spec.Containers = slices.Insert(pod.Object.Spec.Containers, etcdIndex, etcd)
 	container.VolumeMounts = append(slices.Clone(container.VolumeMounts), scratch)
 	pod.AddStep(Step{Kind: StepStart, Container: server.Name, Program: server.Name}, container, slices.Concat(invocation.Program, flags, arguments))
 	pod.readyzURL = url + readyzPath

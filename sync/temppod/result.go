@@ -30,6 +30,8 @@ type Result struct {
 	HasBadArguments bool `json:"-"`
 	// HasLowMemoryLimit is true if a container was killed under a memory limit that the change introduces or lowers.
 	HasLowMemoryLimit bool `json:"-"`
+	// LacksOnlyServer is true if a drill on an etcd host has read all data, but could not test its encryption keys.
+	LacksOnlyServer bool `json:"-"`
 }
 
 // VerdictError ends a check without success. Any other error of a probe may pass with time.

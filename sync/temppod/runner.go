@@ -59,6 +59,8 @@ type Runner struct {
 	Node Node
 	Host Host
 	Log  logrus.FieldLogger
+	// EtcdImage is the image of a temporary etcd on a node without a member. It may be empty.
+	EtcdImage string
 	// MaxPods is the number of Pods that the kubelet admits.
 	MaxPods int
 	// MemoryThresholds lists the kubelet's eviction thresholds for memory, such as "1Gi" or "5%".

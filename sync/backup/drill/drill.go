@@ -36,6 +36,8 @@ const (
 	nodesDir = "minions/"
 )
 
+var errNoServer = errors.New("this node has no API server to test")
+
 // Runner runs drills and restores on one node.
 type Runner struct {
 	temppod.Runner
@@ -76,6 +78,7 @@ func (r *Runner) Run(ctx context.Context, d Request) temppod.Result {
 	if result.Message, err = r.run(ctx, d); err != nil {
 		result.Verdict = cmp.Or(temppod.VerdictOf(err), temppod.Inconclusive)
 		result.Message = err.Error()
+		result.LacksOnlyServer = errors.Is(err, errNoServer) && etcd.IsDedicatedHost(d.Installed)
 	}
 	if verdict, ok := errors.AsType[*temppod.VerdictError](err); ok {
 		result.Output = verdict.Output
@@ -105,8 +108,8 @@ func (r *Runner) run(ctx context.Context, d Request) (string, error) {
 	}
 	summary := fmt.Sprintf("etcd restored and read %d objects", data.count)
 	if !hasServer {
-		if sample, isEncrypted := data.keys.FindUntested(keyring.Keyring{}, nil); isEncrypted {
-			return "", temppod.NewVerdictError(temppod.Inconclusive, "%s, but this node has no API server to test %s; run `perch etcd verify` on a node with one", summary, sample.DescribeKey())
+		if keys := data.keys.DescribeKeys(); len(keys) > 0 {
+			return "", fmt.Errorf("%s, but %w %s; run `perch etcd verify` on a node with one", summary, errNoServer, strings.Join(keys, " and "))
 		}
 		return summary + "; this node has no API server to read them", nil
 	}

@@ -35,15 +35,25 @@ func Advise(o *state.EtcdObservation) (advice []lifecycle.Advice) {
 			Fix:     "stop the control plane there now, because it serves other data, and rejoin it as docs/nodes.md describes",
 		})
 	}
+	page := "docs/nodes.md"
+	if o.IsExternal {
+		page = "docs/external-etcd.md"
+	}
 	for _, name := range slices.Sorted(maps.Keys(o.Lost)) {
 		if time.Since(o.Lost[name]) >= lostMemberDelay {
 			advice = append(advice, lifecycle.Advice{
 				Problem: "the etcd member " + name + " does not respond",
-				Fix:     "restart no other member, and repair that node, or replace it as docs/nodes.md describes",
+				Fix:     "restart no other member, and repair that node, or replace it as " + page + " describes",
 			})
 		}
 	}
-	return append(advice, AdviseOnUsage(o.EtcdUsage)...)
+	for _, a := range AdviseOnUsage(o.EtcdUsage) {
+		if o.IsExternal {
+			a.Fix = "on an etcd host, " + a.Fix + "; if perch does not run there, see " + page
+		}
+		advice = append(advice, a)
+	}
+	return advice
 }
 
 // AdviseOnUsage returns the problems of a member's database.

@@ -1,5 +1,6 @@
 // Package monitor watches this node's etcd member beside the agent's loop: how full its database is, whether the other
-// members respond and are still in its cluster, and whether a restart should defragment it.
+// members respond and are still in its cluster, and whether a restart should defragment it. On a control-plane node without
+// a member, it watches the etcd of the API server.
 package monitor
 
 import (
@@ -26,6 +27,7 @@ const interval = time.Minute
 type Monitor struct {
 	Etcd                  *etcd.Client
 	StateDir, ManifestDir string
+	Files                 etcd.MountedFiles
 	// Defragments is true if the agent may restart the member to defragment it.
 	Defragments bool
 
@@ -67,6 +69,13 @@ func (m *Monitor) observe(ctx context.Context) {
 		return // The agent's loop reports this.
 	}
 	member, err := etcd.SelectMember(scan.Pods())
+	if previous != nil && previous.IsExternal != errors.Is(err, etcd.ErrExternal) {
+		previous = nil
+	}
+	if errors.Is(err, etcd.ErrExternal) {
+		m.observeExternal(ctx, scan.Pods(), previous)
+		return
+	}
 	if errors.Is(err, etcd.ErrNoMember) {
 		m.store(nil)
 		return

@@ -192,6 +192,8 @@ type Etcd struct {
 	Keep int `json:"keep,omitempty"`
 	// Etcdutl is the path of the program that restores snapshots. By default it is taken from the image of the etcd Pod.
 	Etcdutl string `json:"etcdutl,omitempty"`
+	// Image is the image of the temporary etcd in rehearsals and drills, on a node that has no member.
+	Image string `json:"image,omitempty"`
 	// Defragment lets the agent restart the member when much of its database is unused.
 	Defragment bool `json:"defragment,omitempty"`
 	// AllowBootstrap lets the agent start an etcd member that could create a new cluster. It defaults to true, but

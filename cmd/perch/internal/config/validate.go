@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distribution/reference"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -40,6 +41,9 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 	report.requireOneOf("drift", c.Drift, DriftRepair, DriftReport)
 	if c.Etcd.Keep < 1 {
 		report("etcd.keep", "must be at least 1, got %d", c.Etcd.Keep)
+	}
+	if _, err := reference.ParseNormalizedNamed(c.Etcd.Image); c.Etcd.Image != "" && err != nil {
+		report("etcd.image", "must be the name of an image, got %q: %v", c.Etcd.Image, err)
 	}
 	if ip := c.Kubelet.NodeIP; ip != "" && net.ParseIP(ip) == nil {
 		report("kubelet.nodeIP", "must be an IP address, got %q", ip)

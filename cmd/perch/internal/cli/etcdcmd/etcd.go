@@ -29,7 +29,8 @@ func NewEtcdCommand(o *cli.Options) *cobra.Command {
 		Short: "Inspect, back up and recover etcd",
 		Long: `These commands run on a node with an etcd member. They take its address and
 certificates from its Pod, and need neither etcdctl, an API server nor a running
-agent.
+agent. With an external etcd, status, backup, backups and verify also run on a
+control-plane node.
 
 Exit codes:
   0  success

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -24,7 +25,8 @@ func newStatusCommand(o *cli.Options) *cobra.Command {
 		Short: "Show the members of the etcd cluster",
 		Long: `Query every member of this node's etcd cluster, and show its role, version,
 revision, size, size in use and quota, and the cluster's alarms. An asterisk
-marks the member on this node, which must be running.`,
+marks the member on this node, which must be running. A node without one queries
+the etcd of its API server.`,
 		Example: `  perch etcd status
 
   # Print the name of the leader
@@ -35,13 +37,9 @@ marks the member on this node, which must be running.`,
 			if err != nil {
 				return err
 			}
-			_, member, err := manager.FindMember()
+			_, status, err := manager.QueryEtcd(cmd.Context())
 			if err != nil {
 				return toExitError(err)
-			}
-			status, err := manager.Etcd.Status(cmd.Context(), member.Pod)
-			if err != nil {
-				return cli.WrapFailure(err)
 			}
 			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
 				return printStatus(out, status, width)
@@ -70,7 +68,8 @@ func printStatus(out io.Writer, status etcd.ClusterStatus, width int) error {
 		}
 	}
 	fullest.Alarms = status.Alarms
-	for _, advice := range monitor.AdviseOnUsage(fullest) {
+	isExternal := !slices.ContainsFunc(status.Members, func(m etcd.MemberStatus) bool { return m.IsLocal })
+	for _, advice := range monitor.Advise(&state.EtcdObservation{EtcdUsage: fullest, IsExternal: isExternal}) {
 		w.PrintColoredField("Warning", advice.String(), colors.Yellow)
 	}
 	w.Printf("\n")

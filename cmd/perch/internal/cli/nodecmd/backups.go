@@ -15,10 +15,10 @@ func (v statusView) printData() {
 			v.PrintColoredField("", "the member "+name+" has not responded since "+v.formatTime(v.Etcd.Lost[name]), v.colors.Red)
 		}
 	}
-	switch {
-	case v.HasExternalEtcd:
-		v.PrintField("Backups", "none: perch takes no backups of an external etcd")
-	case v.Etcd != nil || v.Backups != nil:
+	if v.HasExternalEtcd || v.Etcd != nil || v.Backups != nil {
 		v.PrintField("Backups", explain.DescribeBackups(v.Backups.Times(), v.now))
+	}
+	if v.Backups != nil && v.Backups.Drill != nil && v.Backups.Drill.LacksOnlyServer {
+		v.PrintField("", v.Backups.Drill.Message)
 	}
 }

@@ -49,6 +49,7 @@ func newBackupManager(c config.AgentConfiguration, members *etcd.Client, version
 		Volumes:     volumes.New(c.State.Volumes),
 		Etcd:        members,
 		Etcdutl:     c.Etcd.Etcdutl,
+		EtcdImage:   c.Etcd.Image,
 		Space:       c.BackupSpace(),
 		NewDrillRunner: func() (*drill.Runner, func() error, error) {
 			node, err := health.New(HealthConfig(c))
@@ -88,7 +89,7 @@ func (n *Node) newEtcdData(members *etcd.Client) (*etcdData, error) {
 	manager.IsAgentRunning = func() bool { return true }
 	return &etcdData{
 		backups: &backup.Scheduler{Manager: manager, Schedule: schedule, SkipsDrills: !*c.Health.Rehearse},
-		monitor: &monitor.Monitor{Etcd: members, StateDir: c.State.Dir, ManifestDir: c.Kubelet.StaticPodPath, Defragments: c.Etcd.Defragment},
+		monitor: &monitor.Monitor{Etcd: members, StateDir: c.State.Dir, ManifestDir: c.Kubelet.StaticPodPath, Files: manager.Volumes, Defragments: c.Etcd.Defragment},
 	}, nil
 }
 

@@ -81,6 +81,7 @@ func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet temppod.Node) temppod.
 		Log:     n.options.Log,
 		MaxPods: c.Kubelet.Rules.MaxPods(),
 
+		EtcdImage:        c.Etcd.Image,
 		MemoryThresholds: c.Kubelet.Rules.MemoryThresholds,
 		RealVolumes:      volumes.New(c.State.Volumes, c.Secrets.Identities...),
 		// A directory inherits the SELinux label of its parent, and operators label only the volumes directory.
@@ -97,6 +98,7 @@ func (n *Node) newRehearser(dir *manifestdir.Dir, kubelet Kubelet) *rehearsal.Re
 	if local, isReal := kubelet.(localKubelet); isReal {
 		rehearser.Cluster = &rehearsal.Cluster{NodeName: n.config.Node.Name, NewKubeletClient: local.Node.NewKubeletClient, HasStarted: local.HasStarted}
 		rehearser.Cluster.Storage = n.newStorageReader()
+		rehearser.Cluster.IgnoresEtcd = n.config.Etcd.Mode == config.HealthNone
 	}
 	return rehearser
 }

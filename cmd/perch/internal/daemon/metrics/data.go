@@ -14,6 +14,12 @@ func (m *Metrics) SetEtcd(observation *state.EtcdObservation) {
 // collectData sends the gauges for etcd's database and its backups.
 func collectData(ch chan<- prometheus.Metric, member state.EtcdObservation, backups *state.Backups) {
 	times := backups.Times()
+	if member.IsExternal && backups == nil { // The alerts expect backups wherever there is a size, and another tool may take them.
+		member.EtcdUsage = state.EtcdUsage{Alarms: member.Alarms}
+	}
+	if backups != nil && backups.Drill != nil && backups.Drill.LacksOnlyServer { // An etcd host can prove no more than that.
+		times.Drill = backups.Drill.Time
+	}
 	sendGauge(ch, unixSeconds(times.Backup), "perch_backup_timestamp_seconds", "Time of this node's newest backup as a Unix timestamp, or 0 if there is none.")
 	sendGauge(ch, unixSeconds(times.Copy), "perch_backup_copy_timestamp_seconds",
 		"Time of this node's newest backup that is in a destination as a Unix timestamp, or 0 if there is none.")

@@ -17,14 +17,16 @@ import (
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 func checkBackups(ctx context.Context, n *Node) Result {
 	member, err := etcd.SelectMember(n.installed)
 	if errors.Is(err, etcd.ErrExternal) {
-		return skip("perch takes no backups of an external etcd")
-	}
-	if err != nil {
+		if described := temppod.DescribeEtcdImage(n.Config.Etcd.Image); described != nil { // checkEtcd reports a missing image.
+			member = described[0]
+		}
+	} else if err != nil {
 		return skip(err.Error())
 	}
 	c := n.Config

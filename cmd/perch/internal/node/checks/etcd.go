@@ -13,18 +13,24 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
+const statusFix = "inspect the members with `perch etcd status`"
+
 func checkEtcd(ctx context.Context, n *Node) Result {
+	client := n.Config.NewEtcd(etcd.Config{})
+	if client != nil && etcd.IsExternal(n.installed) {
+		return n.checkExternalEtcd(ctx, client)
+	}
 	members := filterByComponent(n.installed, controlplane.Etcd)
 	if len(members) == 0 {
 		return skip("this node runs no etcd member")
 	}
-	client := n.Config.NewEtcd(etcd.Config{})
 	if client == nil {
 		return warn("etcd is changed without a quorum check or a snapshot", "remove etcd.mode and health.mode from "+n.options.ConfigPath)
 	}
-	const statusFix = "inspect the members with `perch etcd status`"
 	var problems []Result
 	var size int
 	for _, member := range members {
@@ -49,6 +55,33 @@ func checkEtcd(ctx context.Context, n *Node) Result {
 	}
 	problems = append(problems, n.checkEtcdDatabase(ctx, client, size)...)
 	return combine(problems, pass("%s healthy", humanize.Count(size, "member")))
+}
+
+// checkExternalEtcd only warns, because this node can neither repair nor harm the etcd of its API server.
+func (n *Node) checkExternalEtcd(ctx context.Context, client *etcd.Client) Result {
+	var problems []Result
+	var version string
+	status, err := client.NodeStatus(ctx, n.installed, volumes.New(n.Config.State.Volumes))
+	if err != nil {
+		problems = append(problems, warn(err.Error(), "check the members, and the files in the API server's --etcd-* flags"))
+	} else {
+		version = status.Source().Version
+	}
+	if err == nil && !status.HasQuorum {
+		problems = append(problems, warn("the external etcd has no quorum", statusFix))
+	}
+	for _, member := range status.Members {
+		if member.Error != "" {
+			problems = append(problems, warn("the etcd member "+member.Name+" does not respond to this node", statusFix))
+		}
+	}
+	for _, advice := range monitor.Advise(monitor.DescribeExternal(status, n.installed, nil)) {
+		problems = append(problems, warn(advice.Problem, advice.Fix))
+	}
+	if err := temppod.CheckEtcdImage(n.Config.Etcd.Image, version); err != nil {
+		problems = append(problems, warn(err.Error()+", so the tests that need a temporary etcd are inconclusive", temppod.EtcdImageFix))
+	}
+	return combine(problems, pass("%s of the external etcd healthy", humanize.Count(len(status.Members), "member")))
 }
 
 // checkEtcdDatabase reports a database that is nearly full or cannot be defragmented automatically, and members that the

@@ -100,6 +100,16 @@ func HasRenewableCertificate() bool {
 	return slices.ContainsFunc(listCredentials(DefaultCertificateDir, defaultKubeconfigDir), credential.hasLocalCA)
 }
 
+// ListRenewableFiles returns the files that kubeadm can renew on this node. It skips those of an external etcd.
+func ListRenewableFiles(hasLocalEtcd bool) (files []string) {
+	for _, c := range listCredentials(DefaultCertificateDir, defaultKubeconfigDir) {
+		if c.hasLocalCA() && (hasLocalEtcd || !strings.HasSuffix(c.ca, "/etcd/ca")) {
+			files = append(files, c.file)
+		}
+	}
+	return files
+}
+
 // runner holds the state of one run.
 type runner struct {
 	Options

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -28,7 +29,7 @@ const (
 func newBootstrapSetting(isAllowed bool) setting { return newSetting("etcd.allowBootstrap", isAllowed) }
 
 // buildConfig returns the existing configuration with the values of the flags and the detected settings.
-func (r *runner) buildConfig() (*document, error) {
+func (r *runner) buildConfig(ctx context.Context) (*document, error) {
 	d, err := r.file.parse()
 	if err != nil {
 		return nil, err
@@ -52,19 +53,23 @@ func (r *runner) buildConfig() (*document, error) {
 	// The configuration may be invalid until the detected settings are added, so it is validated afterward.
 	c, _ := config.Parse(r.ConfigPath, d.bytes())
 	settings := append(r.detectSettings(c), r.detectRenewal(d)...)
-	if isNew && d.get("backup") == nil {
+	image := detectEtcdImage(ctx, c)
+	settings = append(settings, image...)
+	r.noteExternalEtcd(c, isNew)
+	// A node that lacks the image was set up by a release that took no backups of an external etcd.
+	if (isNew || image != nil) && d.get("backup") == nil {
 		settings = append(settings, detectBackups(c)...)
 	}
 	return d, r.applySettings(d, settings...)
 }
 
-// detectBackups returns the settings that enable local backups on a node with etcd.
+// detectBackups returns the settings that enable local backups on a node with etcd or an API server.
 func detectBackups(c config.AgentConfiguration) []setting {
 	scan, err := manifestdir.New(c.Kubelet.StaticPodPath).Scan()
 	if err != nil || c.NewEtcd(etcd.Config{}) == nil {
 		return nil
 	}
-	if _, err := etcd.SelectMember(scan.Pods()); err != nil {
+	if _, err := etcd.SelectMember(scan.Pods()); err != nil && !errors.Is(err, etcd.ErrExternal) {
 		return nil
 	}
 	return []setting{newSetting("backup.schedule", backup.RecommendedSchedule)}

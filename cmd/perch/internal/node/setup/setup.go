@@ -113,7 +113,7 @@ func (r *runner) inspect(ctx context.Context) (err error) {
 	if r.file, err = readConfigFile(r.ConfigPath); err != nil {
 		return &InputError{err}
 	}
-	if r.desired, err = r.buildConfig(); err != nil {
+	if r.desired, err = r.buildConfig(ctx); err != nil {
 		return &InputError{err}
 	}
 	r.node, err = checks.Inspect(ctx, checks.Options{ConfigPath: r.ConfigPath, Content: r.desired.bytes(), Version: r.Version,

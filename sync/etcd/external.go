@@ -1,0 +1,99 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+)
+
+// This file reaches the etcd of a control-plane node that has no member. It uses the API server's endpoints and certificate, so it
+// does not matter how that etcd is run.
+
+// MountedFiles reads a file as a container sees it. It is implemented by volumes.Dir.
+type MountedFiles interface {
+	ReadMountedFile(m render.Manifest, container corev1.Container, file string) ([]byte, error)
+}
+
+// IsExternal reports whether a node has an API server, but no etcd member.
+func IsExternal(installed render.Manifests) bool {
+	_, err := SelectMember(installed)
+	return errors.Is(err, ErrExternal)
+}
+
+// IsDedicatedHost reports whether etcd is the only part of the control plane that a node runs.
+func IsDedicatedHost(installed render.Manifests) bool {
+	var names []string
+	for _, m := range installed {
+		for _, component := range controlplane.Detect(m.Pod) {
+			names = append(names, component.Name)
+		}
+	}
+	return slices.Equal(slices.Compact(names), []string{controlplane.Etcd})
+}
+
+// NodeStatus is like Status for the etcd that a node runs, or else for that of its API server, in which no member is local. It
+// returns ErrNoMember if the node has neither.
+func (e *Client) NodeStatus(ctx context.Context, installed render.Manifests, files MountedFiles) (ClusterStatus, error) {
+	if member, err := SelectMember(installed); err == nil {
+		return e.Status(ctx, member.Pod)
+	}
+	for _, m := range installed {
+		if server, isServer := controlplane.Find(m.Pod, controlplane.APIServer); isServer {
+			readFile := func(file string) ([]byte, error) { return files.ReadMountedFile(m, server.Container, file) }
+			return e.externalStatus(ctx, ListStorage(nil, server, readFile)[0])
+		}
+	}
+	return ClusterStatus{}, ErrNoMember
+}
+
+// externalStatus asks the endpoints in turn until one has a quorum. If none has, it returns the last answer.
+func (e *Client) externalStatus(ctx context.Context, s Storage) (last ClusterStatus, err error) {
+	remote, err := e.newServerDialer(s)
+	if err != nil {
+		return last, err
+	}
+	var errs []error
+	for _, endpoint := range s.Endpoints {
+		var status ClusterStatus
+		u, err := toDialableURL(endpoint)
+		if err == nil {
+			status, err = e.statusThrough(ctx, localMember{endpoint: u.String(), dialer: remote})
+		}
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		for i := range status.Members {
+			status.Members[i].IsLocal = false
+		}
+		if last = status; status.HasQuorum {
+			break
+		}
+	}
+	if len(last.Members) == 0 {
+		return last, fmt.Errorf("no member in the API server's --etcd-servers responds: %w", cmp.Or(errors.Join(errs...), errors.New("the flag is not set")))
+	}
+	return last, nil
+}
+
+// Source returns the member through which the cluster was queried. That is the local one, if there is one.
+func (s ClusterStatus) Source() MemberStatus {
+	return s.Members[slices.IndexFunc(s.Members, func(m MemberStatus) bool { return m.id == s.sourceID })]
+}
+
+// SaveTemporarySnapshot is like Client.SaveTemporarySnapshot for the Source.
+func (s ClusterStatus) SaveTemporarySnapshot(ctx context.Context, path string) (SnapshotFile, error) {
+	return s.source.saveSnapshot(ctx, path, saveOptions{progress: func(string) {}})
+}
+
+// ReachesOthers reports whether a member other than the Source has responded at the address that it advertises.
+func (s ClusterStatus) ReachesOthers() bool {
+	return slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.endpoint != "" })
+}
