@@ -45,7 +45,8 @@ returns this node to it.
 After a failure or a reboot, run the same command again to continue. On a new
 machine, it first installs the certificates and manifests from the backup. It
 replaces no file, and writes outside the directories of the kubelet and of
-Kubernetes only below --allow-path, which --yes does not imply.`,
+Kubernetes only below --allow-path, which --yes does not imply. With --files-only,
+it restores no data, and starts the control plane only if its etcd is external.`,
 		Example: `  perch etcd restore cp-1_3f9a0c1e_20261229T060000Z.tar.zst.age --identity key.txt
 
   # Continue with this member alone after two others were lost
@@ -99,8 +100,9 @@ Kubernetes only below --allow-path, which --yes does not imply.`,
 	set.StringSliceVar(&request.ConfirmedOff, "confirm-off", nil, "confirm that the unreachable members with these `names` are off")
 	set.StringArrayVar(&request.AllowedPaths, "allow-path", nil, "let a new machine receive the backup's files at or below this `path` (repeatable)")
 	set.BoolVar(&request.IgnoresDrill, "ignore-drill", false, "restore the data even if it fails the drill")
+	set.BoolVar(&request.IsFilesOnly, "files-only", false, "give a new machine the files of its own backup, and restore no data")
 	for _, other := range []string{"members", "join"} {
-		cmd.MarkFlagsMutuallyExclusive("from-member", "undo", "cancel-undo", other)
+		cmd.MarkFlagsMutuallyExclusive("files-only", "from-member", "undo", "cancel-undo", other)
 	}
 	return cmd
 }

@@ -26,15 +26,7 @@ func (r *Runner) cleanUpCluster(ctx context.Context) (remaining []string, err er
 	if err != nil {
 		return nil, err
 	}
-	var hasServer bool
-	controlPlane := selectControlPlane(all, member)
-	err = r.Operator.Await(ctx, r.machine.Config.Health.Deadline.Duration, func() error {
-		report, err := r.machine.Node.Report(ctx, controlPlane)
-		if hasServer = report.APIServer != nil; err == nil && hasServer && !isAPIServerReady(report, controlPlane) {
-			err = errors.New("the API server is not ready")
-		}
-		return err
-	})
+	hasServer, err := r.awaitAPIServer(ctx, selectControlPlane(all, member))
 	if err != nil {
 		return []string{"Once the API server works, run `perch fleet pause` if there are other agents, and restart the kubelet on this node."},
 			fmt.Errorf("the data is in place, but %w; see `perch status`", err)
@@ -58,6 +50,18 @@ func (r *Runner) cleanUpCluster(ctx context.Context) (remaining []string, err er
 	return remaining, nil
 }
 
+// awaitAPIServer reports whether there is an API server among the manifests, and waits until it is ready.
+func (r *Runner) awaitAPIServer(ctx context.Context, controlPlane render.Manifests) (hasServer bool, err error) {
+	err = r.Operator.Await(ctx, r.machine.Config.Health.Deadline.Duration, func() error {
+		report, err := r.machine.Node.Report(ctx, controlPlane)
+		if hasServer = report.APIServer != nil; err == nil && hasServer && !isAPIServerReady(report, controlPlane) {
+			err = errors.New("the API server is not ready")
+		}
+		return err
+	})
+	return hasServer, err
+}
+
 // isAPIServerReady also requires the API server's Pod to be ready. /readyz alone counts a denial as success, for servers without
 // anonymous access, but every server denies the request for a moment while it starts.
 func isAPIServerReady(report health.Report, manifests render.Manifests) bool {
@@ -74,6 +78,9 @@ func (r *Runner) resetFleet(ctx context.Context) (remaining []string) {
 	c := r.machine.Config
 	kubeconfigs := c.ListAdminKubeconfigs()
 	i := slices.IndexFunc(kubeconfigs, exists)
+	if i < 0 && r.isEtcdHost() {
+		return []string{"On a control-plane node, run `perch fleet pause` if workers have agents, and `perch fleet unlock` for each slot in `perch fleet status`."}
+	}
 	if i < 0 && !c.Kubernetes.IsEnabled() {
 		return nil
 	}

@@ -62,7 +62,7 @@ type installation struct {
 // installFiles writes the files of the backup, and starts the kubelet. It replaces no file, and starts no control plane.
 func (r *Runner) installFiles(ctx context.Context) error {
 	contents, err := r.machine.Backups.ReadContents(ctx, r.request.Backup, r.request.Identities)
-	if isOwnBackup := err == nil && contents.Description.Node == r.machine.Config.Node.Name; !isOwnBackup && !r.isNewMachine() {
+	if isOwnBackup := err == nil && contents.Description.Node == r.machine.Config.Node.Name; !isOwnBackup && !r.isNewMachine() && !r.request.IsFilesOnly {
 		return nil // The files of the abandoned backup serve for a snapshot, or for the backup of another node.
 	}
 	if err != nil {
@@ -71,7 +71,7 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	description := contents.Description
 	if description.Node != r.machine.Config.Node.Name {
 		return operator.Refuse("this node has no etcd manifest, and the backup has the certificates and manifests of node %q, not of %s; "+
-			"give this machine that name and address, or choose its own backup", description.Node, r.machine.Config.Node.Name)
+			"give this machine that name and address, or first install its own backup with --files-only", description.Node, r.machine.Config.Node.Name)
 	}
 	roots := r.listRoots()
 	if findRoot(roots, description.ManifestDir) == "" {
@@ -109,7 +109,10 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	if err := r.machine.RestartKubelet(ctx); err != nil {
 		return fmt.Errorf("restart the kubelet: %w", err)
 	}
-	return writeManifests(r.dir, plan.manifests)
+	if err := writeManifests(r.dir, plan.manifests); err != nil || !etcd.IsExternal(plan.manifests) {
+		return err
+	}
+	return r.startWithExternalEtcd(ctx, plan.manifests, description)
 }
 
 // askForPaths prints the command that allows the given paths, and returns the refusal.
@@ -174,7 +177,11 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 			plan.kept = append(plan.kept, file.Path)
 		}
 	}
-	if _, err := etcd.SelectMember(plan.manifests); err != nil {
+	switch _, err := etcd.SelectMember(plan.manifests); {
+	case errors.Is(err, etcd.ErrExternal) && r.request.IsFilesOnly:
+	case errors.Is(err, etcd.ErrExternal):
+		return plan, operator.Refuse("this node has an external etcd; restore the snapshot on the etcd hosts, and then add --files-only here, as docs/external-etcd.md describes")
+	case err != nil:
 		return plan, operator.Refuse("the backup has no manifest of etcd")
 	}
 	for _, dir := range listEmptyDirectories(contents) {
@@ -262,8 +269,10 @@ func writeManifests(dir *manifestdir.Dir, manifests render.Manifests) error {
 			}
 		}
 	}
-	member, _ := etcd.SelectMember(manifests) // The plan has one.
-	for _, m := range append(slices.DeleteFunc(slices.Clone(manifests), func(m render.Manifest) bool { return m.File == member.File }), member) {
+	if member, err := etcd.SelectMember(manifests); err == nil {
+		manifests = append(slices.DeleteFunc(slices.Clone(manifests), func(m render.Manifest) bool { return m.File == member.File }), member)
+	}
+	for _, m := range manifests {
 		if exists(filepath.Join(dir.Path(), m.File)) {
 			continue
 		}

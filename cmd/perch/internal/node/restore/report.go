@@ -43,6 +43,9 @@ func (r *Runner) showPlan(p *plan) {
 	show("Keeps", r.describeOwnManifests(p))
 	show("Stops", strings.Join(pods, ", "))
 	show("Old data", "is kept in "+filepath.Join(p.journal.DataDir, p.journal.Outgoing)+"; the cluster loses all writes that the source lacks")
+	if etcd.IsDedicatedHost(p.manifests) && r.request.Join == "" {
+		show("First", holdAdvice)
+	}
 }
 
 // describeOwnManifests names the manifests that differ from those in a backup of this node, or returns an empty string.
@@ -119,16 +122,20 @@ func (r *Runner) printNextSteps(steps []string) {
 		r.printSteps("The undo is canceled", append(steps, "Run `perch plan`, and then `perch release`."))
 		return
 	}
-	steps = append(steps, "Restart the kubelet on every worker, and any controller that misbehaves. They have cached the data from before.")
+	others, held, page := "worker", "control-plane node", "docs/nodes.md"
+	if r.isEtcdHost() {
+		others, held, page = "worker and control-plane node", "etcd host and control-plane node", "docs/external-etcd.md"
+	}
+	steps = append(steps, "Restart the kubelet on every "+others+", and any controller that misbehaves. They have cached the data from before.")
 	if len(j.LeftOut) > 0 && !j.IsUndo {
-		steps = append(steps, "Keep "+joinNames(j.LeftOut, " and ")+" off. Delete their Nodes, and add them again with empty data as docs/nodes.md describes.")
+		steps = append(steps, "Keep "+joinNames(j.LeftOut, " and ")+" off. Delete their Nodes, and add them again with empty data as "+page+" describes.")
 	}
 	for _, m := range j.Members {
 		if !j.IsUndo && slices.Contains(r.listConfirmedOff(), m.Name) {
 			steps = append(steps, "If `perch etcd status` shows "+m.Name+" as down, keep it off, "+replaceMemberAdvice+".")
 		}
 	}
-	steps = append(steps, "Run `perch plan` and `perch fleet status`, and repeat any pause that is missing. Then run `perch release` on each control-plane node.")
+	steps = append(steps, "Run `perch plan` and `perch fleet status`, and repeat any pause that is missing. Then run `perch release` on each "+held+".")
 	if r.isFleetPaused {
 		steps = append(steps, "The fleet is paused. If the other nodes may apply the newest commit, run `perch fleet resume`.")
 	}

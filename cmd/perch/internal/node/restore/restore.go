@@ -39,6 +39,8 @@ type Request struct {
 	FromMember    bool
 	Undo          bool
 	CancelUndo    bool
+	// IsFilesOnly gives a new machine the files of Backup, and leaves its snapshot unused.
+	IsFilesOnly bool
 
 	// Members lists the members of the new cluster as NAME or NAME=PEER-URL. It defaults to those in the snapshot.
 	Members []string
@@ -115,10 +117,16 @@ func (r *Runner) Run(ctx context.Context, request Request) error {
 	if len(r.machine.Config.Kubelet.Restart) == 0 {
 		return operator.Refuse("a restore must restart the kubelet; set kubelet.restart in the agent configuration")
 	}
+	if request.IsFilesOnly {
+		return r.installOnlyFiles(ctx)
+	}
 	if request.Backup != "" && (r.isNewMachine() || r.hasAbandonedInstallation()) {
 		if err := r.installFiles(ctx); err != nil || r.Operator.IsDryRun {
 			return err
 		}
+	}
+	if r.isEtcdHost() && request.Join == "" && !r.journal.IsUnfinished() {
+		r.Operator.Reportf("First %s.", holdAdvice)
 	}
 	switch {
 	case r.machine.KubeletErr != nil:

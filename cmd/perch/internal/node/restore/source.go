@@ -84,8 +84,14 @@ func (r *Runner) checkContent(p *plan, path string) error {
 			ids = backup.IdentifyCAs(value[max(0, bytes.Index(value, []byte("-----BEGIN"))):])
 		}
 	})
-	if contents := p.source.Contents; contents != nil { // A plain snapshot has no description that names its CA.
+	// An etcd host knows only etcd's CA, which is not among the objects in a snapshot.
+	switch contents, isHost := p.source.Contents, etcd.IsDedicatedHost(p.manifests); {
+	case contents != nil && isHost:
+		ids = append(backup.ListEtcdCAs(*contents), contents.Description.Cluster)
+	case contents != nil: // A plain snapshot has no description that names its CA.
 		ids = []string{contents.Description.Cluster}
+	case isHost:
+		ids = nil
 	}
 	if err := r.checkCA(p, ids); err != nil {
 		return err
