@@ -115,6 +115,8 @@ var floor = map[string]int{
 	"cmd/perch/internal/daemon/api":          9,
 	"sync/control":                           3,
 	"internal/httpserver":                    -1,
+	"cmd/perch/internal/repo/edit":           8,
+	"cmd/perch/internal/repo/nodesource":     9,
 	"cmd/perch/internal/repo/scaffold":       9,
 	"cmd/perch/internal/daemon/monitor":      3,
 	"sync/fleet/rule":                        2,

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/nodesource"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 )
 
@@ -34,8 +35,8 @@ type InitResult struct {
 	// EditedPods lists the Pods whose manifests were edited after perch had written them. The commit restarts them.
 	EditedPods []string `json:"edited,omitempty"`
 	// PendingPods lists the Pods that this node runs from another commit. The repository keeps its version of them.
-	PendingPods  []string               `json:"pending,omitempty"`
-	SkippedFiles []scaffold.SkippedFile `json:"leftOut"`
+	PendingPods  []string                 `json:"pending,omitempty"`
+	SkippedFiles []nodesource.SkippedFile `json:"leftOut"`
 	// CommentedFiles lists the manifests whose comments were not preserved.
 	CommentedFiles []string `json:"commentsLost"`
 
@@ -91,7 +92,7 @@ func (i *initOptions) newResult(dir, digest string, repository scaffold.Reposito
 		OmissionPatches:    repository.OmissionPatches,
 		ReplacingVariables: repository.ReplacingVariables,
 		NewVariables:       repository.NewVariables,
-		SkippedFiles:       append([]scaffold.SkippedFile{}, source.scanned.SkippedFiles...),
+		SkippedFiles:       append([]nodesource.SkippedFile{}, source.scanned.SkippedFiles...),
 		CommentedFiles:     append([]string{}, source.scanned.CommentedFiles...),
 		Downtimes:          explain.FindReducibleDowntimes(source.scanned.Manifests),
 		MountedFiles:       mounted,
@@ -117,7 +118,7 @@ func (i *initOptions) newResult(dir, digest string, repository scaffold.Reposito
 	return result
 }
 
-func formatSkippedFiles(files []scaffold.SkippedFile) string {
+func formatSkippedFiles(files []nodesource.SkippedFile) string {
 	var text strings.Builder
 	for _, f := range files {
 		fmt.Fprintf(&text, "\n  %s: %s", f.File, f.Reason)

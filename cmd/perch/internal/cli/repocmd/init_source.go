@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/nodesource"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -32,8 +33,8 @@ type nodeSource struct {
 	dirAlias string
 
 	leaveOut    []string
-	unextracted []scaffold.SkippedFile
-	scanned     scaffold.ScanResult
+	unextracted []nodesource.SkippedFile
+	scanned     nodesource.ScanResult
 }
 
 // stdinPath is the path that stands for standard input.
@@ -112,7 +113,7 @@ func (i *initOptions) openLocalSource(ctx context.Context) (*nodeSource, error) 
 	if i.staticPodURL == "" {
 		return source, nil
 	}
-	mergedDir, err := scaffold.MergeSources(ctx, i.manifestDir, i.staticPodURL)
+	mergedDir, err := nodesource.MergeSources(ctx, i.manifestDir, i.staticPodURL)
 	if mergedDir != "" {
 		source.dir = mergedDir
 		source.dirAlias = "(manifest directory or URL)"
@@ -147,7 +148,7 @@ func (s *nodeSource) openCopy(stdin io.Reader) error {
 	}
 	s.dir = dir
 	s.dirAlias = "(" + s.description + ")"
-	s.unextracted, err = scaffold.ExtractArchive(archive, dir)
+	s.unextracted, err = nodesource.ExtractArchive(archive, dir)
 	return err
 }
 
@@ -173,7 +174,7 @@ func (i *initOptions) scanSources(sources []*nodeSource) error {
 			return err == nil
 		})
 		var err error
-		if s.scanned, err = scaffold.ScanDir(s.dir, s.node.Name, s.leaveOut); err != nil {
+		if s.scanned, err = nodesource.ScanDir(s.dir, s.node.Name, s.leaveOut); err != nil {
 			return err
 		}
 		s.scanned.SkippedFiles = append(s.scanned.SkippedFiles, s.unextracted...)

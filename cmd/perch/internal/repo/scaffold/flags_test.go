@@ -15,6 +15,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -54,7 +55,7 @@ func TestImport_AnyFlagInBaseReachesEveryNode(t *testing.T) {
 func varyManifests(t *testing.T, random *rand.Rand, files map[string]string, node string) map[string]string {
 	t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		pod, err := decodeFields([]byte(files[name]))
+		pod, err := edit.DecodeFields([]byte(files[name]))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/nodesource"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
@@ -184,7 +185,7 @@ func pods(t *testing.T, node string, files map[string]string) (string, render.Ma
 // manifestsIn reads a folder as init does.
 func manifestsIn(t *testing.T, folder, node string) render.Manifests {
 	t.Helper()
-	found, err := ScanDir(folder, node, nil)
+	found, err := nodesource.ScanDir(folder, node, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,4 +263,12 @@ func (f testFleet) renderOthers(node string) map[string]string {
 		}
 	}
 	return digests
+}
+
+// put writes a file of the folder.
+func put(t *testing.T, folder, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
 }

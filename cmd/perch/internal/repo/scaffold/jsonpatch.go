@@ -9,9 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	kjson "sigs.k8s.io/json"
-	"sigs.k8s.io/yaml"
-
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
 )
@@ -60,19 +58,11 @@ func (s patchStages) jsonPatches(isAppended func(field string, item any) bool) [
 // decodePod decodes a Pod and ensures that it has an annotations map. During rendering kustomize records each object's
 // origin in that map, so patches must address individual annotations rather than the map as a whole.
 func decodePod(data []byte) (map[string]any, error) {
-	pod, err := decodeFields(data)
+	pod, err := edit.DecodeFields(data)
 	if metadata, ok := pod["metadata"].(map[string]any); ok && metadata["annotations"] == nil {
 		metadata["annotations"] = map[string]any{}
 	}
 	return pod, err
-}
-
-// decodeFields decodes a document as the kubelet does: keys are case-sensitive and integers are preserved.
-func decodeFields(data []byte) (fields map[string]any, err error) {
-	if data, err = yaml.YAMLToJSON(data); err == nil {
-		err = kjson.UnmarshalCaseSensitivePreserveInts(data, &fields)
-	}
-	return fields, err
 }
 
 // patchBuilder accumulates patch operations. Each operation applies to the result of the previous ones.

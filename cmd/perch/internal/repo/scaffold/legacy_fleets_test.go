@@ -130,7 +130,7 @@ func editBase(t *testing.T, random *rand.Rand, folder string, before map[string]
 	if err := yaml.Unmarshal(old, &pod); err != nil {
 		t.Fatal(err)
 	}
-	edit(random, pod)
+	editRandomly(random, pod)
 	text := written(t, pod)
 	put(t, folder, "base/"+filepath.Base(file), text)
 	defer put(t, folder, "base/"+filepath.Base(file), string(old))
@@ -157,8 +157,8 @@ func editBase(t *testing.T, random *rand.Rand, folder string, before map[string]
 	return reached
 }
 
-// edit makes a change as people do.
-func edit(random *rand.Rand, pod object) {
+// editRandomly makes a change as people do.
+func editRandomly(random *rand.Rand, pod object) {
 	metadata, spec := pod["metadata"].(object), pod["spec"].(object)
 	containers := spec["containers"].([]any)
 	c := containers[random.IntN(len(containers))].(object)

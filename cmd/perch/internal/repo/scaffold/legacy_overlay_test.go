@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 )
 
 const (
@@ -134,7 +136,7 @@ func TestAdd_OmissionsPatchCanBeDeleted(t *testing.T) {
 }
 
 func TestAdd_KeepsReferences(t *testing.T) {
-	for name, edit := range map[string][2]string{
+	for name, change := range map[string][2]string{
 		"another flag":      {"    - kube-apiserver\n", "    - kube-apiserver\n    - --v=3\n"},
 		"another variable":  {"      value: \"50\"\n", "      value: \"50\"\n    - {name: A, value: b}\n"},
 		"reordered volumes": {"", ""},
@@ -143,11 +145,11 @@ func TestAdd_KeepsReferences(t *testing.T) {
 			f := newLegacyFleet(t, "1.37", "cp-1", "cp-2")
 			f.customize()
 			files := f.installed("cp-1")
-			pod, err := decodeFields([]byte(replaceOnce(t, string(f.render("cp-1").Of("kube-apiserver.yaml").Data), edit[0], edit[1])))
+			pod, err := edit.DecodeFields([]byte(replaceOnce(t, string(f.render("cp-1").Of("kube-apiserver.yaml").Data), change[0], change[1])))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if edit[0] == "" {
+			if change[0] == "" {
 				slices.Reverse(asList(asMap(pod["spec"])["volumes"]))
 			}
 			files["kube-apiserver.yaml"] = written(t, pod)

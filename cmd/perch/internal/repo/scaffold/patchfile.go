@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 )
 
 // These are the headers of generated patch files. Each is followed by checksumPrefix and the checksum of the file's changes.
@@ -99,7 +101,7 @@ func parseGeneratedPatch(data []byte) (patchFile, bool) {
 	text := upgradeHeader(normalizeText(data))
 	var p patchFile
 	if err := yaml.UnmarshalStrict([]byte(text), &p.operations); err != nil {
-		if p.merge, err = decodeFields([]byte(text)); err != nil {
+		if p.merge, err = edit.DecodeFields([]byte(text)); err != nil {
 			return p, false
 		}
 	}

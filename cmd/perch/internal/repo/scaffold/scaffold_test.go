@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/nodesource"
 )
 
 var update = flag.Bool("update", false, "write the golden repositories anew")
@@ -87,6 +89,29 @@ func TestABaseHoldsNothingOfANode(t *testing.T) {
 					t.Errorf("%s: base/%s holds %s", cluster, name, own)
 				}
 			}
+		}
+	}
+}
+
+// If perch runs on the node already, the files have its annotations. They are no part of a Pod.
+func TestANodeOfPerchsOwn(t *testing.T) {
+	folder := filepath.Join(t.TempDir(), "fleet")
+	manifests := manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1")
+	stamped := t.TempDir()
+	for i, m := range manifests {
+		if put(t, stamped, m.File, string(m.Bytes(7))); i == 0 {
+			put(t, stamped, m.File, string(m.Update(7, "3a5f0c9d2b7e41668c0d9e8f7a6b5c4d")))
+		}
+	}
+	found, err := nodesource.ScanDir(stamped, "cp-1", nil)
+	if err != nil || len(found.CommentedFiles) > 0 {
+		t.Errorf("%v; comments of %q are said to be lost", err, found.CommentedFiles)
+	}
+	grow(t, folder, "cp-1", manifestsIn(t, stamped, "cp-1"))
+	wantNoChange(t, folder, "cp-1", stamped)
+	for name, text := range filesOf(t, folder) {
+		if strings.Contains(text, "perch/digest") || strings.Contains(text, "perch/attempt") || strings.Contains(text, "uid:") {
+			t.Errorf("%s holds a stamp", name)
 		}
 	}
 }

@@ -111,3 +111,12 @@ func createDirs(dir string) (created string, err error) {
 		created = path
 	}
 }
+
+// IsEmptyDir reports whether dir is missing or contains nothing but .git.
+func IsEmptyDir(dir string) (bool, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	}
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != ".git" }), err
+}

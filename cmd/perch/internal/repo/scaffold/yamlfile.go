@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 )
 
 // yamlFile is a YAML file that users also edit. Encoding preserves its comments, blank lines and line endings.
@@ -160,11 +162,11 @@ func leadingSpaces(line string) string {
 }
 
 func hasSameContent(a, b string) bool {
-	first, err := decodeFields([]byte(a))
+	first, err := edit.DecodeFields([]byte(a))
 	if err != nil {
 		return false
 	}
-	second, err := decodeFields([]byte(b))
+	second, err := edit.DecodeFields([]byte(b))
 	return err == nil && reflect.DeepEqual(first, second)
 }
 

@@ -1,4 +1,4 @@
-package scaffold
+package nodesource
 
 import (
 	"archive/tar"

@@ -1,4 +1,5 @@
-package scaffold
+// Package nodesource reads the static Pods of a node from its manifest directory, an archive of it, or a staticPodURL.
+package nodesource
 
 import (
 	"bytes"
@@ -127,12 +128,3 @@ func validateManifest(dir, nodeName string, m render.Manifest) error {
 }
 
 var commentPattern = regexp.MustCompile(`(?m)^\s*#| #`)
-
-// IsEmptyDir reports whether dir is missing or contains nothing but .git.
-func IsEmptyDir(dir string) (bool, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil
-	}
-	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != ".git" }), err
-}

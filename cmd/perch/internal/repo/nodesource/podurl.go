@@ -1,4 +1,4 @@
-package scaffold
+package nodesource
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 )
@@ -75,7 +76,7 @@ func fetchStaticPods(ctx context.Context, address string) ([]byte, error) {
 
 // splitPodList splits a Pod or a list of Pods into manifests, keyed by their file names in the manifest directory.
 func splitPodList(body []byte) (map[string][]byte, error) {
-	document, err := decodeFields(body)
+	document, err := edit.DecodeFields(body)
 	if err != nil {
 		return nil, err
 	}
