@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -120,7 +121,7 @@ func (r *NodeResult) run(ctx context.Context) error {
 	if r.DryRun {
 		return nil
 	}
-	return scaffold.NewEdit(tree.Files, r.edit.Files).Write(r.dir)
+	return edit.NewTree(tree.Files, r.edit.Files).Write(r.dir)
 }
 
 func (r NodeResult) printText(out io.Writer) error {

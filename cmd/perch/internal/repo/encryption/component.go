@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
@@ -49,7 +49,7 @@ func addComponent(ctx context.Context, cluster Cluster, fleet upgrade.Fleet, ser
 // enableComponent adds the edited kustomizations of some directories to files, and verifies the result by rendering it.
 func enableComponent(ctx context.Context, cluster Cluster, before upgrade.Fleet, dirs []string, files map[string][]byte) error {
 	for _, dir := range dirs {
-		name, data, err := scaffold.AddComponent(cluster.Files, dir, componentDir)
+		name, data, err := edit.AddComponent(cluster.Files, dir, componentDir)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func enableComponent(ctx context.Context, cluster Cluster, before upgrade.Fleet,
 		}
 		files[name] = data
 	}
-	after, err := cluster.Render(ctx, scaffold.NewEdit(cluster.Files, files).FS())
+	after, err := cluster.Render(ctx, edit.NewTree(cluster.Files, files))
 	if err != nil {
 		return err
 	}

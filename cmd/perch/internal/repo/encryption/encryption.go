@@ -16,7 +16,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/internal/sops"
 )
@@ -134,7 +134,7 @@ func editConfiguration(ctx context.Context, cluster Cluster, request Request, so
 		return Plan{}, err
 	}
 	plan.Files = map[string][]byte{source.name: text}
-	_, err = cluster.Render(ctx, scaffold.NewEdit(cluster.Files, plan.Files).FS())
+	_, err = cluster.Render(ctx, edit.NewTree(cluster.Files, plan.Files))
 	return plan, err
 }
 
@@ -143,7 +143,7 @@ func (p Plan) ListFiles() []string { return slices.Sorted(maps.Keys(p.Files)) }
 
 // Write applies the first step to a cluster. If that fails, the files are restored.
 func (p Plan) Write(cluster Cluster) error {
-	return scaffold.NewEdit(cluster.Files, p.Files).Write(cluster.Dir)
+	return edit.NewTree(cluster.Files, p.Files).Write(cluster.Dir)
 }
 
 func refuse(format string, args ...any) error {

@@ -9,6 +9,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -92,7 +93,7 @@ func insertMembershipReferences(list *kyaml.Node, at site) {
 		return
 	}
 	list.Content[cluster].Value = initialClusterFlag + "=" + render.Reference(at.variableName(initialClusterFlag))
-	optional := newStringNode(render.Reference(at.variableName(initialClusterStateFlag)))
+	optional := edit.NewStringNode(render.Reference(at.variableName(initialClusterStateFlag)))
 	if state := findFlag(initialClusterStateFlag); state >= 0 {
 		list.Content[state] = optional
 	} else {

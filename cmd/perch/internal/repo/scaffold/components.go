@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -74,7 +75,7 @@ func (r *Repository) updateComponents(ctx context.Context, existing fs.FS) error
 		}
 		current := componentGenerators[dir](after.listPods())
 		data, err := fs.ReadFile(r.tree, path.Join(dir, kustomizationFile))
-		text := releasedPhrases.Replace(normalizeText(data))
+		text := releasedPhrases.Replace(edit.NormalizeText(data))
 		if isUnedited := err == nil && slices.Contains(generated, text); isUnedited && current != generated[0] {
 			r.putComponent(ctx, dir, current, after)
 		}
@@ -100,17 +101,17 @@ func (f renderedFleet) listPods() [][]*corev1.Pod {
 
 // canEnable reports whether all nodes in before still render if the base lists a component, and at least one changes.
 func (r *Repository) canEnable(ctx context.Context, dir, text string, before renderedFleet) bool {
-	base, err := readYAMLFile(r.tree, findKustomization(r.tree, baseDir))
+	base, err := edit.ReadYAMLFile(r.tree, edit.FindKustomization(r.tree, baseDir))
 	if err != nil {
 		return false
 	}
-	items := append(slices.Clone(listItems(base.root, "components")), newStringNode(path.Join("..", dir)))
-	data, err := base.encode(withListItems(base.root, "components", items))
+	items := append(slices.Clone(edit.ListItems(base.Root, "components")), edit.NewStringNode(path.Join("..", dir)))
+	data, err := base.Encode(edit.WithListItems(base.Root, "components", items))
 	if err != nil {
 		return false
 	}
 	trial := r.clone()
-	trial.putFile(base.name, data)
+	trial.putFile(base.Name, data)
 	trial.putFile(path.Join(dir, kustomizationFile), []byte(text))
 	after, err := trial.renderFleet(ctx)
 	if err != nil {
@@ -129,7 +130,7 @@ func (r *Repository) canEnable(ctx context.Context, dir, text string, before ren
 
 // WritesComponent reports whether the import creates or updates an optional component.
 func (r Repository) WritesComponent(dir string) bool {
-	_, isWritten := r.tree.files[path.Join(dir, kustomizationFile)]
+	_, isWritten := r.tree.Files[path.Join(dir, kustomizationFile)]
 	return isWritten
 }
 

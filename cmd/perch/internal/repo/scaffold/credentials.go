@@ -13,6 +13,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 )
@@ -105,7 +106,7 @@ var (
 
 // findSecret describes the first suspected secret in a file, or returns "". The description never includes the value.
 func findSecret(name string, data []byte) string {
-	text := normalizeText(data)
+	text := edit.NormalizeText(data)
 	if kubeconfigCredentialPattern.MatchString(text) {
 		return name + " contains kubeconfig credentials"
 	}

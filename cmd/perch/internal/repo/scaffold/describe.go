@@ -7,6 +7,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -58,11 +59,11 @@ func (r *Repository) describeOverlay(running render.Manifests) error {
 	}
 	for _, m := range running {
 		for _, resource := range o.resources {
-			document, err := readYAMLFile(r.tree, path.Join(o.directory, resource.Value))
+			document, err := edit.ReadYAMLFile(r.tree, path.Join(o.directory, resource.Value))
 			if err != nil {
 				continue // The resource is a directory, such as the base.
 			}
-			pod := kyaml.NewRNode(document.root)
+			pod := kyaml.NewRNode(document.Root)
 			if isPod(pod) && pod.GetName() == m.Name && pod.GetNamespace() == m.Namespace {
 				addOnce(&r.OverlayOnlyPods, m.String())
 			}

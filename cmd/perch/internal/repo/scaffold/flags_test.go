@@ -102,13 +102,13 @@ func insertFlags(f testFleet, random *rand.Rand) map[string][]string {
 	added := map[string][]string{}
 	for _, source := range readSources(os.DirFS(f.directory), baseDir).pods {
 		name := path.Base(source.file)
-		list := findValue(findValue(findValue(source.document.YNode(), "spec"), "containers").Content[0], "command")
+		list := edit.FindValue(edit.FindValue(edit.FindValue(source.document.YNode(), "spec"), "containers").Content[0], "command")
 		var items []*kyaml.Node
 		for i, item := range list.Content {
 			items = append(items, item)
 			if random.IntN(2) == 0 || i == len(list.Content)-1 {
 				added[name] = append(added[name], fmt.Sprint(addedFlagPrefix, i, "=x"))
-				items = append(items, newStringNode(added[name][len(added[name])-1]))
+				items = append(items, edit.NewStringNode(added[name][len(added[name])-1]))
 			}
 		}
 		list.Content = items

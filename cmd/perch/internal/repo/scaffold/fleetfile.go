@@ -7,6 +7,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -18,15 +19,15 @@ nodes: []
 `
 
 // fleetEditor edits a valid fleet file. It preserves the rest of the file, including comments.
-type fleetEditor struct{ *yamlFile }
+type fleetEditor struct{ *edit.YAMLFile }
 
 // editFleet applies an edit to the fleet file. It returns an error if the result is invalid.
-func (r *Repository) editFleet(edit func(fleetEditor) error) error {
-	file, err := readYAMLFile(r.tree, nodeselect.File)
+func (r *Repository) editFleet(change func(fleetEditor) error) error {
+	file, err := edit.ReadYAMLFile(r.tree, nodeselect.File)
 	if err != nil {
 		return err
 	}
-	if err := edit(fleetEditor{file}); err != nil {
+	if err := change(fleetEditor{file}); err != nil {
 		return err
 	}
 	if err := r.putYAMLFile(file); err != nil {
@@ -38,17 +39,17 @@ func (r *Repository) editFleet(edit func(fleetEditor) error) error {
 
 // openCollection returns the list or mapping under a key, and creates it if it is missing or null.
 func (f fleetEditor) openCollection(parent *kyaml.Node, key string, kind kyaml.Kind) (*kyaml.Node, error) {
-	node := findValue(parent, key)
+	node := edit.FindValue(parent, key)
 	if node == nil {
 		node = &kyaml.Node{}
-		parent.Content = append(parent.Content, newStringNode(key), node)
+		parent.Content = append(parent.Content, edit.NewStringNode(key), node)
 	}
 	if err := f.checkUnshared(key, parent, node); err != nil {
 		return nil, err
 	}
 	if len(node.Content) == 0 {
 		// A comment after "key: []" would follow the last item of a block, so it moves to the key.
-		if keyNode := parent.Content[findKey(parent, key)]; keyNode.LineComment == "" {
+		if keyNode := parent.Content[edit.FindKey(parent, key)]; keyNode.LineComment == "" {
 			keyNode.LineComment = node.LineComment
 		}
 		*node = kyaml.Node{Kind: kind, HeadComment: node.HeadComment, FootComment: node.FootComment}
@@ -59,8 +60,8 @@ func (f fleetEditor) openCollection(parent *kyaml.Node, key string, kind kyaml.K
 // checkUnshared returns an error if an edit of the YAML nodes could affect other parts of the file.
 func (f fleetEditor) checkUnshared(field string, nodes ...*kyaml.Node) error {
 	for _, node := range nodes {
-		if node.Anchor != "" || node.Kind == kyaml.AliasNode || findKey(node, "<<") >= 0 {
-			return fmt.Errorf("%s line %d: %s: perch cannot edit YAML anchors and aliases; write the values out, and run the command again", f.name, node.Line, field)
+		if node.Anchor != "" || node.Kind == kyaml.AliasNode || edit.FindKey(node, "<<") >= 0 {
+			return fmt.Errorf("%s line %d: %s: perch cannot edit YAML anchors and aliases; write the values out, and run the command again", f.Name, node.Line, field)
 		}
 	}
 	return nil
@@ -68,8 +69,8 @@ func (f fleetEditor) checkUnshared(field string, nodes ...*kyaml.Node) error {
 
 // findListItem returns the item of a top-level list whose field has a value, or nil.
 func (f fleetEditor) findListItem(list, field, value string) *kyaml.Node {
-	for _, item := range listItems(f.root, list) {
-		if found := findValue(item, field); found != nil && found.Value == value {
+	for _, item := range edit.ListItems(f.Root, list) {
+		if found := edit.FindValue(item, field); found != nil && found.Value == value {
 			return item
 		}
 	}
@@ -83,19 +84,19 @@ func (f fleetEditor) addEntry(overlay, node string, selector *kyaml.Node) error 
 		if err != nil {
 			return err
 		}
-		names.Content = append(names.Content, newStringNode(node))
+		names.Content = append(names.Content, edit.NewStringNode(node))
 		return nil
 	}
-	overlays, err := f.openCollection(f.root, "overlays", kyaml.SequenceNode)
+	overlays, err := f.openCollection(f.Root, "overlays", kyaml.SequenceNode)
 	if err != nil {
 		return err
 	}
 	// Nodes are listed by name, so that an unlisted agent gets no control plane. A node can also move to an overlay of its
 	// own, which a selector could not exclude.
-	names := &kyaml.Node{Kind: kyaml.SequenceNode, Style: kyaml.FlowStyle, Content: []*kyaml.Node{newStringNode(node)}}
-	entry := newMappingNode(newStringNode("path"), newStringNode(overlay), newStringNode("nodeNames"), names)
+	names := &kyaml.Node{Kind: kyaml.SequenceNode, Style: kyaml.FlowStyle, Content: []*kyaml.Node{edit.NewStringNode(node)}}
+	entry := newMappingNode(edit.NewStringNode("path"), edit.NewStringNode(overlay), edit.NewStringNode("nodeNames"), names)
 	if selector != nil {
-		entry.Content = append(entry.Content, newStringNode("nodeSelector"), selector)
+		entry.Content = append(entry.Content, edit.NewStringNode("nodeSelector"), selector)
 	}
 	overlays.Content = append(overlays.Content, entry)
 	return nil
@@ -105,7 +106,7 @@ func (f fleetEditor) addEntry(overlay, node string, selector *kyaml.Node) error 
 func (f fleetEditor) moveEntry(from, to, node string) error {
 	entry := f.findListItem("overlays", "path", from)
 	if entry == nil {
-		return fmt.Errorf("%s: init cannot edit the entry of %s; write its values out, and run init again", f.name, from)
+		return fmt.Errorf("%s: init cannot edit the entry of %s; write its values out, and run init again", f.Name, from)
 	}
 	names, err := f.openCollection(entry, "nodeNames", kyaml.SequenceNode)
 	if err != nil {
@@ -116,24 +117,24 @@ func (f fleetEditor) moveEntry(from, to, node string) error {
 	case len(others) > 0:
 		names.Content = others
 	case f.findListItem("overlays", "path", to) == nil:
-		setString(findValue(entry, "path"), to)
+		edit.SetString(edit.FindValue(entry, "path"), to)
 		return nil
 	default:
-		overlays := findValue(f.root, "overlays")
+		overlays := edit.FindValue(f.Root, "overlays")
 		overlays.Content = slices.DeleteFunc(overlays.Content, func(item *kyaml.Node) bool { return item == entry })
 	}
-	return f.addEntry(to, node, findValue(entry, "nodeSelector"))
+	return f.addEntry(to, node, edit.FindValue(entry, "nodeSelector"))
 }
 
 // addNode appends an entry to nodes.
 func (f fleetEditor) addNode(name string, labels map[string]string) error {
-	nodes, err := f.openCollection(f.root, "nodes", kyaml.SequenceNode)
+	nodes, err := f.openCollection(f.Root, "nodes", kyaml.SequenceNode)
 	if err != nil {
 		return err
 	}
-	entry := newMappingNode(newStringNode("name"), newStringNode(name))
+	entry := newMappingNode(edit.NewStringNode("name"), edit.NewStringNode(name))
 	if len(labels) > 0 {
-		entry.Content = append(entry.Content, newStringNode("labels"), newLabelsNode(labels))
+		entry.Content = append(entry.Content, edit.NewStringNode("labels"), newLabelsNode(labels))
 	}
 	nodes.Content = append(nodes.Content, entry)
 	return nil
@@ -144,7 +145,7 @@ func newSelectorNode(labels map[string]string) *kyaml.Node {
 	if len(labels) == 0 {
 		return nil
 	}
-	selector := newMappingNode(newStringNode("matchLabels"), newLabelsNode(labels))
+	selector := newMappingNode(edit.NewStringNode("matchLabels"), newLabelsNode(labels))
 	selector.Style = kyaml.FlowStyle
 	return selector
 }
@@ -152,7 +153,7 @@ func newSelectorNode(labels map[string]string) *kyaml.Node {
 func newLabelsNode(labels map[string]string) *kyaml.Node {
 	node := &kyaml.Node{Kind: kyaml.MappingNode, Style: kyaml.FlowStyle}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		node.Content = append(node.Content, newStringNode(key), newStringNode(labels[key]))
+		node.Content = append(node.Content, edit.NewStringNode(key), edit.NewStringNode(labels[key]))
 	}
 	return node
 }

@@ -10,6 +10,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -19,23 +20,23 @@ const replacesPrefix = "# replaces: "
 
 // findVariables returns the mapping of a node's variables, or nil.
 func (f fleetEditor) findVariables(node string) *kyaml.Node {
-	return findValue(f.findListItem("nodes", "name", node), "vars")
+	return edit.FindValue(f.findListItem("nodes", "name", node), "vars")
 }
 
 // setVariable sets a variable of a listed node. Unless replaced is empty, it is recorded in the variable's comment.
 func (f fleetEditor) setVariable(node, key, value, replaced string) error {
 	entry := f.findListItem("nodes", "name", node)
 	if entry == nil {
-		return fmt.Errorf("%s: init cannot edit the entry of node %s; write its values out, and run init again", f.name, node)
+		return fmt.Errorf("%s: init cannot edit the entry of node %s; write its values out, and run init again", f.Name, node)
 	}
 	vars, err := f.openCollection(entry, "vars", kyaml.MappingNode)
 	if err != nil {
 		return err
 	}
-	scalar := findValue(vars, key)
+	scalar := edit.FindValue(vars, key)
 	if scalar == nil {
 		scalar = &kyaml.Node{}
-		vars.Content = append(vars.Content, newStringNode(key), scalar)
+		vars.Content = append(vars.Content, edit.NewStringNode(key), scalar)
 	}
 	if err := f.checkUnshared(key, scalar); err != nil {
 		return err
@@ -43,12 +44,12 @@ func (f fleetEditor) setVariable(node, key, value, replaced string) error {
 	if scalar.Value == "" {
 		scalar.Style = 0 // The quotes were needed only for the empty value.
 	}
-	setString(scalar, value)
+	edit.SetString(scalar, value)
 	if strings.ContainsFunc(value, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		scalar.Style = kyaml.DoubleQuotedStyle
 	}
 	if rest, recorded, found := cutReplaced(scalar.LineComment); found && recorded == value {
-		f.forgetComment(scalar.LineComment)
+		f.ForgetComment(scalar.LineComment)
 		scalar.LineComment = rest
 	}
 	if comment := formatReplaced(replaced); replaced != "" && !strings.HasSuffix(scalar.LineComment, comment) {
@@ -56,7 +57,7 @@ func (f fleetEditor) setVariable(node, key, value, replaced string) error {
 		// A comment cannot follow a value in flow style.
 		vars.Style = 0
 		entry.Style = 0
-		findValue(f.root, "nodes").Style = 0
+		edit.FindValue(f.Root, "nodes").Style = 0
 	}
 	return nil
 }
@@ -88,7 +89,7 @@ func readReplacedValues(tree fs.FS, node string) (nodeselect.Vars, error) {
 	if data, err := fs.ReadFile(tree, nodeselect.File); err != nil || !bytes.Contains(data, []byte(replacesPrefix)) {
 		return nil, err
 	}
-	file, err := readYAMLFile(tree, nodeselect.File)
+	file, err := edit.ReadYAMLFile(tree, nodeselect.File)
 	if err != nil {
 		return nil, err
 	}
@@ -105,9 +106,9 @@ func readReplacedValues(tree fs.FS, node string) (nodeselect.Vars, error) {
 
 // hasComment reports whether any node has a comment on a variable.
 func (f fleetEditor) hasComment(key string) bool {
-	for _, entry := range listItems(f.root, "nodes") {
-		vars := findValue(entry, "vars")
-		if at := findKey(vars, key); at >= 0 && len(collectComments(newMappingNode(vars.Content[at:at+2]...))) > 0 {
+	for _, entry := range edit.ListItems(f.Root, "nodes") {
+		vars := edit.FindValue(entry, "vars")
+		if at := edit.FindKey(vars, key); at >= 0 && len(edit.CollectComments(newMappingNode(vars.Content[at:at+2]...))) > 0 {
 			return true
 		}
 	}
@@ -116,14 +117,14 @@ func (f fleetEditor) hasComment(key string) bool {
 
 // removeVariable removes a variable from all nodes.
 func (f fleetEditor) removeVariable(key string) {
-	for _, entry := range listItems(f.root, "nodes") {
-		vars := findValue(entry, "vars")
-		at := findKey(vars, key)
+	for _, entry := range edit.ListItems(f.Root, "nodes") {
+		vars := edit.FindValue(entry, "vars")
+		at := edit.FindKey(vars, key)
 		if at < 0 {
 			continue
 		}
 		if vars.Content = slices.Delete(vars.Content, at, at+2); len(vars.Content) == 0 {
-			at = findKey(entry, "vars")
+			at = edit.FindKey(entry, "vars")
 			entry.Content = slices.Delete(entry.Content, at, at+2)
 		}
 	}

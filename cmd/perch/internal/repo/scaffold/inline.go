@@ -7,6 +7,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -58,12 +59,12 @@ type inliner struct {
 }
 
 func (in *inliner) inline(r *Repository, source string, pod render.Manifest) error {
-	file, err := readYAMLFile(r.tree, source)
+	file, err := edit.ReadYAMLFile(r.tree, source)
 	if err != nil {
 		return err
 	}
 	hasCandidate := false
-	walkStrings(file.root, site{pod: pod}, nil, func(node *kyaml.Node, at site, _ []any) {
+	walkStrings(file.Root, site{pod: pod}, nil, func(node *kyaml.Node, at site, _ []any) {
 		for _, item := range stringNodes(node) {
 			_, isShared := in.findSharedText(parseTemplate(item.Value), at)
 			hasCandidate = hasCandidate || isShared
@@ -73,7 +74,7 @@ func (in *inliner) inline(r *Repository, source string, pod render.Manifest) err
 		return nil // Editing the fleet file is slow for many nodes.
 	}
 	err = r.editFleet(func(f fleetEditor) error {
-		walkStrings(file.root, site{pod: pod}, nil, func(node *kyaml.Node, at site, _ []any) {
+		walkStrings(file.Root, site{pod: pod}, nil, func(node *kyaml.Node, at site, _ []any) {
 			for _, item := range slices.Clone(stringNodes(node)) {
 				t := parseTemplate(item.Value)
 				text, ok := in.findSharedText(t, at)
@@ -81,7 +82,7 @@ func (in *inliner) inline(r *Repository, source string, pod render.Manifest) err
 					continue
 				}
 				f.removeVariable(t.trailingKey())
-				setString(item, text)
+				edit.SetString(item, text)
 				if text == "" {
 					node.Content = slices.DeleteFunc(node.Content, func(other *kyaml.Node) bool { return other == item })
 				}

@@ -141,7 +141,7 @@ func (p *patchBuilder) diffMaps(path string, a, b map[string]any) {
 
 // diffLists adds the operations that turn a into b with as few item changes as possible. A test precedes each change.
 func (p *patchBuilder) diffLists(path string, a, b []any) {
-	common := computeLCSLengths(a, b)
+	common := edit.ComputeLCSLengths(a, b)
 	firstAppended := p.findAppended(path, a)
 	// i indexes a and j indexes b. After the operations so far, the patched list is b[:j] followed by a[i:].
 	for i, j := 0, 0; i < len(a) || j < len(b); {
@@ -218,22 +218,4 @@ func itemName(item any) string {
 	fields, _ := item.(map[string]any)
 	name, _ := fields["name"].(string)
 	return name
-}
-
-// computeLCSLengths returns a table whose entry [i][j] is the length of the longest common subsequence of a[i:] and b[j:].
-func computeLCSLengths(a, b []any) [][]int {
-	lengths := make([][]int, len(a)+1)
-	for i := range lengths {
-		lengths[i] = make([]int, len(b)+1)
-	}
-	for i := len(a) - 1; i >= 0; i-- {
-		for j := len(b) - 1; j >= 0; j-- {
-			if reflect.DeepEqual(a[i], b[j]) {
-				lengths[i][j] = lengths[i+1][j+1] + 1
-			} else {
-				lengths[i][j] = max(lengths[i+1][j], lengths[i][j+1])
-			}
-		}
-	}
-	return lengths
 }

@@ -13,6 +13,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -139,7 +140,7 @@ func (c *converter) findLabels(name string, pods render.Manifests) map[string]st
 
 // checkComponent returns an error if removing the component would lose anything or break an overlay.
 func (c *converter) checkComponent() error {
-	file, err := readYAMLFile(c.tree, componentFile)
+	file, err := edit.ReadYAMLFile(c.tree, componentFile)
 	if err != nil {
 		return err
 	}
@@ -148,19 +149,19 @@ func (c *converter) checkComponent() error {
 		problems = append(problems, fmt.Errorf("%s line %d: %s: the conversion removes this file; move this to a component of its own, and run init again",
 			componentFile, node.Line, field))
 	}
-	for i := 0; i < len(file.root.Content); i += 2 {
-		if key := file.root.Content[i]; !slices.Contains([]string{"apiVersion", "kind", "replacements"}, key.Value) {
+	for i := 0; i < len(file.Root.Content); i += 2 {
+		if key := file.Root.Content[i]; !slices.Contains([]string{"apiVersion", "kind", "replacements"}, key.Value) {
 			reject(key, key.Value)
 		}
 	}
-	for i, replacement := range listItems(file.root, "replacements") {
-		if name := findValue(findValue(replacement, "source"), "name"); name == nil || name.Value != valuesName {
+	for i, replacement := range edit.ListItems(file.Root, "replacements") {
+		if name := edit.FindValue(edit.FindValue(replacement, "source"), "name"); name == nil || name.Value != valuesName {
 			reject(replacement, fmt.Sprintf("replacements[%d]", i))
 		}
 	}
 	visitFiles(c.tree, ".", func(name string, _ []byte) {
 		dir := path.Dir(name)
-		if entry := findEntry(c.fleet, dir); (entry != nil && isOwnEntry(*entry)) || name != findKustomization(c.tree, dir) {
+		if entry := findEntry(c.fleet, dir); (entry != nil && isOwnEntry(*entry)) || name != edit.FindKustomization(c.tree, dir) {
 			return
 		}
 		if dir != path.Dir(componentFile) && slices.Contains(readSources(c.tree, dir).directories, path.Dir(componentFile)) {
@@ -224,7 +225,7 @@ func (c *converter) removeGeneratedPatches(ctx context.Context, node string) err
 	// The overlay is not rendered here, because a placeholder that a patch has removed may be an invalid value.
 	data, err := o.encode(o.userPatches())
 	if err == nil {
-		c.putFile(o.kustomization.name, data)
+		c.putFile(o.kustomization.Name, data)
 	}
 	return err
 }
@@ -241,11 +242,11 @@ func (c *converter) addMembershipVariable(ctx context.Context) error {
 			continue
 		}
 		key := site{pod: *m}.variableName(initialClusterStateFlag)
-		file, err := readYAMLFile(c.tree, source.file)
+		file, err := edit.ReadYAMLFile(c.tree, source.file)
 		if err != nil || countReferences(c.tree)[key] > 0 {
 			continue
 		}
-		walkStrings(file.root, site{pod: *m}, nil, func(node *kyaml.Node, at site, _ []any) { insertMembershipReferences(node, at) })
+		walkStrings(file.Root, site{pod: *m}, nil, func(node *kyaml.Node, at site, _ []any) { insertMembershipReferences(node, at) })
 		attempt := c.clone()
 		if err := attempt.putYAMLFile(file); err != nil || countReferences(attempt.tree)[key] == 0 {
 			continue
@@ -301,13 +302,13 @@ func (c *converter) verify(ctx context.Context) ([]ConvertedNode, error) {
 // explain adds the likely causes to an error of the conversion.
 func (c *converter) explain(err error) error {
 	var files []string
-	visitFiles(c.tree.lower, ".", func(name string, data []byte) {
+	visitFiles(c.tree.Lower, ".", func(name string, data []byte) {
 		if name != readmeFile && referencePattern.Match(data) {
 			files = append(files, name)
 		}
 	})
 	// The conversion escapes Pods itself. They are listed too, because it no longer does once the fleet file has nodes.
-	isUnescaped := func(name string) bool { return !readSources(c.tree.lower, name).hasFile(name) }
+	isUnescaped := func(name string) bool { return !readSources(c.tree.Lower, name).hasFile(name) }
 	if c.fleet.Nodes == nil && slices.ContainsFunc(files, isUnescaped) {
 		return fmt.Errorf("%w\nnode variables change the meaning of ${node. and $${ in %s; add nodes: [] to the fleet file (%s), "+
 			"put one more $ before each of them outside Secrets, check that perch diff shows no change, and run init again", err, strings.Join(files, ", "), nodeselect.File)
@@ -326,7 +327,7 @@ var legacyReadmeHashes = []string{
 // replaceReadme replaces a generated README. It returns false if the README still describes the legacy layout.
 func (c *converter) replaceReadme() bool {
 	data, _ := fs.ReadFile(c.tree, readmeFile)
-	text := normalizeText(data)
+	text := edit.NormalizeText(data)
 	if slices.Contains(legacyReadmeHashes, fmt.Sprintf("%x", sha256.Sum256([]byte(text)))) {
 		c.putFile(readmeFile, []byte(readme))
 		return true

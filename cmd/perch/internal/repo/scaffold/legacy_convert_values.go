@@ -10,6 +10,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -29,8 +30,8 @@ var generatedComments = []string{
 }
 
 // userComments returns the comments of a file that perch init did not write.
-func userComments(file *yamlFile) []string {
-	return slices.DeleteFunc(slices.Clone(file.comments), func(comment string) bool {
+func userComments(file *edit.YAMLFile) []string {
+	return slices.DeleteFunc(slices.Clone(file.Comments), func(comment string) bool {
 		return slices.ContainsFunc(generatedComments, func(start string) bool { return strings.HasPrefix(comment, start) })
 	})
 }
@@ -45,7 +46,7 @@ type legacyValues struct {
 
 // find returns a value, or false if the node has none because it does not run the Pod that uses it.
 func (v legacyValues) find(key string) (string, bool) {
-	node := findValue(v.data, key)
+	node := edit.FindValue(v.data, key)
 	if node == nil || node.Value == placeholder {
 		return "", false
 	}
@@ -53,8 +54,8 @@ func (v legacyValues) find(key string) (string, bool) {
 }
 
 func (v legacyValues) hasComment(key string) bool {
-	at := findKey(v.data, key)
-	return at >= 0 && len(collectComments(newMappingNode(v.data.Content[at:at+2]...))) > 0
+	at := edit.FindKey(v.data, key)
+	return at >= 0 && len(edit.CollectComments(newMappingNode(v.data.Content[at:at+2]...))) > 0
 }
 
 // convertValues replaces the component and the values files with references and variables.
@@ -63,7 +64,7 @@ func (c *converter) convertValues() error {
 	if err != nil {
 		return err
 	}
-	component, err := readYAMLFile(c.tree, componentFile)
+	component, err := edit.ReadYAMLFile(c.tree, componentFile)
 	if err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func (c *converter) convertValues() error {
 		if err := c.listNodes(f); err != nil {
 			return err
 		}
-		addHeadComments(f.root.Content[findKey(f.root, "nodes")], userComments(component))
+		addHeadComments(f.Root.Content[edit.FindKey(f.Root, "nodes")], userComments(component))
 		var problems []error
 		for _, values := range all {
 			problems = append(problems, values.writeVariables(f, templates))
@@ -103,23 +104,23 @@ func (c *converter) convertValues() error {
 func (c *converter) takeValues(node Node) (legacyValues, error) {
 	values := legacyValues{node: node.Name, identity: newIdentityVariables(node.Name, node.Manifests)}
 	dir := ownOverlay(node.Name)
-	kustomization, err := readYAMLFile(c.tree, findKustomization(c.tree, dir))
+	kustomization, err := edit.ReadYAMLFile(c.tree, edit.FindKustomization(c.tree, dir))
 	if err != nil {
 		return values, err
 	}
 	remove := func(field, name string) {
-		items := slices.DeleteFunc(listItems(kustomization.root, field), func(item *kyaml.Node) bool { return path.Join(dir, item.Value) == name })
-		kustomization.root = withListItems(kustomization.root, field, items)
+		items := slices.DeleteFunc(edit.ListItems(kustomization.Root, field), func(item *kyaml.Node) bool { return path.Join(dir, item.Value) == name })
+		kustomization.Root = edit.WithListItems(kustomization.Root, field, items)
 	}
 	remove("components", path.Dir(componentFile))
-	if file, err := readYAMLFile(c.tree, path.Join(dir, valuesFile)); err == nil && kyaml.NewRNode(file.root).GetName() == valuesName {
-		if file.hasMoreDocuments {
-			return values, errors.New(file.name + " has more than one YAML document; move the others to a file of their own, and run init again")
+	if file, err := edit.ReadYAMLFile(c.tree, path.Join(dir, valuesFile)); err == nil && kyaml.NewRNode(file.Root).GetName() == valuesName {
+		if file.HasMoreDocuments {
+			return values, errors.New(file.Name + " has more than one YAML document; move the others to a file of their own, and run init again")
 		}
-		values.data = findValue(file.root, "data")
+		values.data = edit.FindValue(file.Root, "data")
 		values.comments = userComments(file)
-		remove("resources", file.name)
-		c.removeFile(file.name)
+		remove("resources", file.Name)
+		c.removeFile(file.Name)
 	}
 	return values, c.putYAMLFile(kustomization)
 }
@@ -178,12 +179,12 @@ func findSharedTemplate(all []legacyValues, key string, taken map[string]bool) (
 
 // replacePlaceholders puts the templates into a Pod's slots, and escapes any text that would now be taken for a reference.
 func (c *converter) replacePlaceholders(source sourcePod, slots []slot, templates map[string]string) error {
-	file, err := readYAMLFile(c.tree, source.file)
+	file, err := edit.ReadYAMLFile(c.tree, source.file)
 	if err != nil {
 		return err
 	}
 	if c.fleet.Nodes == nil {
-		walkStrings(file.root, site{}, nil, func(node *kyaml.Node, _ site, _ []any) {
+		walkStrings(file.Root, site{}, nil, func(node *kyaml.Node, _ site, _ []any) {
 			for _, item := range stringNodes(node) {
 				item.Value = render.Escape(item.Value)
 			}
@@ -193,9 +194,9 @@ func (c *converter) replacePlaceholders(source sourcePod, slots []slot, template
 		if s.podName() != source.namespace+"/"+source.name {
 			continue
 		}
-		for _, found := range s.findNodes(kyaml.NewRNode(file.root)) {
+		for _, found := range s.findNodes(kyaml.NewRNode(file.Root)) {
 			if prefix, ok := strings.CutSuffix(found.YNode().Value, placeholder); ok {
-				setString(found.YNode(), prefix+templates[s.key])
+				edit.SetString(found.YNode(), prefix+templates[s.key])
 			}
 		}
 	}
@@ -204,7 +205,7 @@ func (c *converter) replacePlaceholders(source sourcePod, slots []slot, template
 
 // listNodes adds an entry for each node that an overlay names, so that perch validate checks them all.
 func (c *converter) listNodes(f fleetEditor) error {
-	if _, err := f.openCollection(f.root, "nodes", kyaml.SequenceNode); err != nil {
+	if _, err := f.openCollection(f.Root, "nodes", kyaml.SequenceNode); err != nil {
 		return err
 	}
 	for _, entry := range c.fleet.Overlays {
@@ -250,12 +251,12 @@ func (v legacyValues) writeVariables(f fleetEditor, templates map[string]string)
 		if err := f.setVariable(v.node, name, vars[name], ""); err != nil {
 			return err
 		}
-		if at := findKey(v.data, origins[name]); at >= 0 {
+		if at := edit.FindKey(v.data, origins[name]); at >= 0 {
 			mapping := f.findVariables(v.node)
-			to := findKey(mapping, name)
+			to := edit.FindKey(mapping, name)
 			mapping.Content[to].HeadComment = v.data.Content[at].HeadComment
 			mapping.Content[to+1].LineComment = v.data.Content[at+1].LineComment
-			moved := collectComments(newMappingNode(mapping.Content[to : to+2]...))
+			moved := edit.CollectComments(newMappingNode(mapping.Content[to : to+2]...))
 			comments = slices.DeleteFunc(comments, func(comment string) bool { return slices.Contains(moved, comment) })
 		}
 	}

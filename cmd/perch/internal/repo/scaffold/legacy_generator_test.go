@@ -35,7 +35,7 @@ func growLegacy(t *testing.T, dir, node string, manifests render.Manifests) Repo
 	if err != nil {
 		t.Fatal(err)
 	}
-	maps.Copy(r.tree.files, files)
+	maps.Copy(r.tree.Files, files)
 	r.putFile(readmeFile, []byte(filesOf(t, "testdata/legacy/335d436/1.37")[readmeFile]))
 	r.putFile(nodeselect.File, []byte(legacyFleetFile))
 	if err := errors.Join(r.addLegacyOverlay(t.Context(), nil, all), r.describe(all), r.Write(dir)); err != nil {

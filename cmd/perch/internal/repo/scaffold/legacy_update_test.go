@@ -153,7 +153,7 @@ func TestAnUpgradeIsWrittenWholeOrNotAtAll(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.tree.files["overlays/zz/none/\x00"] = nil // no file can have that name
+	r.tree.Files["overlays/zz/none/\x00"] = nil // no file can have that name
 	if err := r.Write(folder); err == nil {
 		t.Error("no error")
 	}

@@ -10,6 +10,7 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -93,22 +94,22 @@ func (o *overlay) updateValues(previous, current map[string]string) (bool, error
 	if maps.Equal(previous, current) || !o.repository.hasFile(name) {
 		return false, nil
 	}
-	file, err := readYAMLFile(o.repository.tree, name)
+	file, err := edit.ReadYAMLFile(o.repository.tree, name)
 	if err != nil {
 		return false, err
 	}
-	if name := findValue(findValue(file.root, "metadata"), "name"); name == nil || name.Value != valuesName {
+	if name := edit.FindValue(edit.FindValue(file.Root, "metadata"), "name"); name == nil || name.Value != valuesName {
 		return false, nil
 	}
 	changed := false
 	for key, value := range current {
-		node := findValue(findValue(file.root, "data"), key)
+		node := edit.FindValue(edit.FindValue(file.Root, "data"), key)
 		if node != nil && value != placeholder && value != previous[key] {
-			setString(node, value)
+			edit.SetString(node, value)
 			changed = true
 		}
 	}
-	data, err := file.encode(file.root)
+	data, err := file.Encode(file.Root)
 	if err != nil {
 		return false, err
 	}

@@ -132,7 +132,7 @@ func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error 
 		name := f.configMapName()
 		var sources []string
 		for _, file := range slices.Sorted(maps.Keys(f.files)) {
-			r.tree.files[path.Join(filesDir, name, file)] = escapeFile(r.tree, f.files[file])
+			r.tree.Files[path.Join(filesDir, name, file)] = escapeFile(r.tree, f.files[file])
 			sources = append(sources, path.Join(name, file))
 		}
 		generated = append(generated, map[string]any{"name": name, "namespace": f.manifest.Namespace, "files": sources})
@@ -148,7 +148,7 @@ func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error 
 		if err != nil {
 			return err
 		}
-		r.tree.files[path.Join(filesDir, file)] = text
+		r.tree.Files[path.Join(filesDir, file)] = text
 		target := map[string]any{"kind": "Pod", "namespace": m.Namespace, "name": regexp.QuoteMeta(m.Name)}
 		patches = append(patches, map[string]any{"path": file, "target": target})
 	}
@@ -161,8 +161,8 @@ func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error 
 	if err != nil {
 		return err
 	}
-	r.tree.files[path.Join(filesDir, kustomizationFile)] = append([]byte(filesHeader), text...)
-	withComponent := r.tree.withFile(baseFile, append(slices.Clone(r.tree.files[baseFile]), filesComponentEntry+"\n"...))
+	r.tree.Files[path.Join(filesDir, kustomizationFile)] = append([]byte(filesHeader), text...)
+	withComponent := r.tree.withFile(baseFile, append(slices.Clone(r.tree.Files[baseFile]), filesComponentEntry+"\n"...))
 	if _, err := renderOverlays(ctx, withComponent, []string{r.Overlay}, r.Node); err != nil {
 		return fmt.Errorf("convert mounted files to ConfigMaps: %w", err)
 	}

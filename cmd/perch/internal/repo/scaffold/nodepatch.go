@@ -6,6 +6,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -82,7 +83,7 @@ func restoreTemplates(source *kyaml.Node, field string, value any, vars nodesele
 	case map[string]any:
 		result := map[string]any{}
 		for key, child := range value {
-			result[key] = restoreTemplates(findValue(source, key), key, child, vars)
+			result[key] = restoreTemplates(edit.FindValue(source, key), key, child, vars)
 		}
 		return result
 	case []any:
@@ -109,7 +110,7 @@ func restoreTemplates(source *kyaml.Node, field string, value any, vars nodesele
 
 // hasListItem reports whether any list of the given field name in a YAML node has an item with the same key as item.
 func hasListItem(node *kyaml.Node, field string, item any) bool {
-	if list := findValue(node, field); list != nil {
+	if list := edit.FindValue(node, field); list != nil {
 		var items []any
 		if err := list.Decode(&items); err == nil && findItem(field, items, item) >= 0 {
 			return true

@@ -67,12 +67,12 @@ func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, er
 	if err := e.checkOtherNodes(ctx); err != nil {
 		return NodeEdit{}, err
 	}
-	maps.DeleteFunc(e.tree.files, func(name string, data []byte) bool {
+	maps.DeleteFunc(e.tree.Files, func(name string, data []byte) bool {
 		original, _ := fs.ReadFile(tree, name) // A missing file differs.
 		return bytes.Equal(original, data)
 	})
 	_, removesMember := findMember(e.before[change.Removed])
-	return NodeEdit{Files: e.tree.files, Survivor: e.survivors[0].Name, RemovesMember: removesMember, Notes: e.notes}, nil
+	return NodeEdit{Files: e.tree.Files, Survivor: e.survivors[0].Name, RemovesMember: removesMember, Notes: e.notes}, nil
 }
 
 func (e *nodeEditor) selectNodes(ctx context.Context) error {

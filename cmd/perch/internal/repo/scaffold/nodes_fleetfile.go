@@ -9,6 +9,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -16,14 +17,14 @@ import (
 func (e *nodeEditor) editNodeEntries(context.Context) error {
 	return e.editFleet(func(f fleetEditor) error {
 		if removed := f.findListItem("nodes", "name", e.Removed); removed != nil {
-			removeListItem(f.root, "nodes", removed)
+			removeListItem(f.Root, "nodes", removed)
 		}
-		rollout := findValue(f.root, "rollout")
+		rollout := edit.FindValue(f.Root, "rollout")
 		for _, list := range []struct {
 			parent *kyaml.Node
 			key    string
-		}{{f.root, "overlays"}, {rollout, "groups"}, {f.root, "windows"}} {
-			for _, entry := range listItems(list.parent, list.key) {
+		}{{f.Root, "overlays"}, {rollout, "groups"}, {f.Root, "windows"}} {
+			for _, entry := range edit.ListItems(list.parent, list.key) {
 				isUnused, err := e.editNodeNames(f, list.key, entry)
 				if err != nil {
 					return err
@@ -33,8 +34,8 @@ func (e *nodeEditor) editNodeEntries(context.Context) error {
 				}
 			}
 		}
-		if at := findKey(f.root, "rollout"); at >= 0 && len(rollout.Content) == 0 {
-			f.root.Content = slices.Delete(f.root.Content, at, at+2)
+		if at := edit.FindKey(f.Root, "rollout"); at >= 0 && len(rollout.Content) == 0 {
+			f.Root.Content = slices.Delete(f.Root.Content, at, at+2)
 		}
 		if e.Added.Name == "" {
 			return nil
@@ -44,12 +45,12 @@ func (e *nodeEditor) editNodeEntries(context.Context) error {
 }
 
 func removeListItem(parent *kyaml.Node, key string, item *kyaml.Node) {
-	*parent = *withListItems(parent, key, slices.DeleteFunc(listItems(parent, key), func(other *kyaml.Node) bool { return other == item }))
+	*parent = *edit.WithListItems(parent, key, slices.DeleteFunc(edit.ListItems(parent, key), func(other *kyaml.Node) bool { return other == item }))
 }
 
 // editNodeNames lets an entry match the new node if it matches all its models, and reports whether the entry has lost its last name.
 func (e *nodeEditor) editNodeNames(f fleetEditor, list string, entry *kyaml.Node) (isUnused bool, err error) {
-	names := findValue(entry, "nodeNames")
+	names := edit.FindValue(entry, "nodeNames")
 	if names == nil {
 		return false, f.checkUnshared(list, entry)
 	}
@@ -67,9 +68,9 @@ func (e *nodeEditor) editNodeNames(f fleetEditor, list string, entry *kyaml.Node
 	switch {
 	case e.Added.Name == "" || matches(e.Added):
 	case unmatched == 0:
-		names.Content = append(names.Content, newStringNode(e.Added.Name))
+		names.Content = append(names.Content, edit.NewStringNode(e.Added.Name))
 	case unmatched < len(e.models):
-		e.notes = append(e.notes, fmt.Sprintf("%s line %d: this entry of %s names only some control-plane nodes; add %s if it belongs there", f.name, names.Line, list, e.Added.Name))
+		e.notes = append(e.notes, fmt.Sprintf("%s line %d: this entry of %s names only some control-plane nodes; add %s if it belongs there", f.Name, names.Line, list, e.Added.Name))
 	}
 	return len(names.Content) == 0, nil
 }

@@ -3,6 +3,7 @@ package scaffold
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"path"
@@ -12,6 +13,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -23,7 +25,7 @@ type overlay struct {
 	directory     string
 	node          nodeselect.Node
 	siblings      []string // siblings lists other overlays of the node that are rendered together with this one.
-	kustomization *yamlFile
+	kustomization *edit.YAMLFile
 	resources     []*kyaml.Node
 	patches       []patchEntry
 }
@@ -47,11 +49,11 @@ func (e patchEntry) isGeneratedFile() bool { return e.file != "" }
 func openOverlay(r *Repository, node string) (*overlay, error) {
 	o := &overlay{repository: r, directory: ownOverlay(node), node: r.findNode(node)}
 	var err error
-	if o.kustomization, err = readYAMLFile(r.tree, findKustomization(r.tree, o.directory)); err != nil {
+	if o.kustomization, err = edit.ReadYAMLFile(r.tree, edit.FindKustomization(r.tree, o.directory)); err != nil {
 		return nil, err
 	}
-	o.resources = listItems(o.kustomization.root, "resources")
-	for _, item := range listItems(o.kustomization.root, "patches") {
+	o.resources = edit.ListItems(o.kustomization.Root, "resources")
+	for _, item := range edit.ListItems(o.kustomization.Root, "patches") {
 		o.patches = append(o.patches, o.parseEntry(item))
 	}
 	return o, nil
@@ -171,7 +173,7 @@ func (o *overlay) render(ctx context.Context, patches []patchEntry) (render.Mani
 	if err != nil {
 		return nil, err
 	}
-	tree := o.repository.tree.withFile(o.kustomization.name, data)
+	tree := o.repository.tree.withFile(o.kustomization.Name, data)
 	if o.isEmpty() {
 		return renderOverlays(ctx, tree, o.siblings, o.node)
 	}
@@ -180,7 +182,7 @@ func (o *overlay) render(ctx context.Context, patches []patchEntry) (render.Mani
 
 // isEmpty reports whether the overlay has no source of Pods, which is an error when it is rendered.
 func (o *overlay) isEmpty() bool {
-	return len(o.resources) == 0 && findKey(o.kustomization.root, "components") < 0 && findKey(o.kustomization.root, "bases") < 0
+	return len(o.resources) == 0 && edit.FindKey(o.kustomization.Root, "components") < 0 && edit.FindKey(o.kustomization.Root, "bases") < 0
 }
 
 func (o *overlay) encode(patches []patchEntry) ([]byte, error) {
@@ -188,8 +190,8 @@ func (o *overlay) encode(patches []patchEntry) ([]byte, error) {
 	for _, entry := range patches {
 		items = append(items, entry.node)
 	}
-	root := withListItems(o.kustomization.root, "resources", o.resources)
-	return o.kustomization.encode(withListItems(root, "patches", items))
+	root := edit.WithListItems(o.kustomization.Root, "resources", o.resources)
+	return o.kustomization.Encode(edit.WithListItems(root, "patches", items))
 }
 
 func (o *overlay) addPod(m render.Manifest) error {
@@ -198,7 +200,7 @@ func (o *overlay) addPod(m render.Manifest) error {
 	}
 	name := o.chooseFileName(m, ".yaml")
 	o.repository.putFile(path.Join(o.directory, name), escapeFile(o.repository.tree, m.Content()))
-	o.resources = append(o.resources, newStringNode(name))
+	o.resources = append(o.resources, edit.NewStringNode(name))
 	return nil
 }
 
@@ -271,7 +273,7 @@ func (o *overlay) save(ctx context.Context, pods render.Manifests) error {
 	if err != nil {
 		return err
 	}
-	o.repository.putFile(o.kustomization.name, data)
+	o.repository.putFile(o.kustomization.Name, data)
 	set, err := o.render(ctx, o.patches)
 	for _, m := range pods {
 		got := set.Of(m.File)
@@ -284,9 +286,9 @@ func (o *overlay) save(ctx context.Context, pods render.Manifests) error {
 		return nil
 	}
 	for _, field := range postPatchFields {
-		if at := findKey(o.kustomization.root, field); at >= 0 {
+		if at := edit.FindKey(o.kustomization.Root, field); at >= 0 {
 			err = fmt.Errorf("%w\n%s line %d: %s: kustomize applies this after all patches; if it differs from what the node runs, correct it and run init again",
-				err, o.kustomization.name, o.kustomization.root.Content[at].Line, field)
+				err, o.kustomization.Name, o.kustomization.Root.Content[at].Line, field)
 		}
 	}
 	return err
@@ -307,4 +309,17 @@ func formatList(field string, items []string) string {
 		return field + ": []\n"
 	}
 	return field + ":\n- " + strings.Join(items, "\n- ") + "\n"
+}
+
+var plainScalarPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9./_-]*$`)
+
+// quoteYAML returns text as a YAML scalar that is also valid in flow style. If quotes are needed, it uses JSON encoding,
+// which is valid YAML.
+func quoteYAML(text string) string {
+	isKeyword := slices.Contains([]string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}, strings.ToLower(text))
+	if plainScalarPattern.MatchString(text) && !isKeyword {
+		return text
+	}
+	encoded, _ := json.Marshal(text) //nolint:errchkjson // Strings always encode.
+	return string(encoded)
 }

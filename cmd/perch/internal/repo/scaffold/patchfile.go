@@ -98,7 +98,7 @@ func (p patchFile) checksum() string {
 
 // parseGeneratedPatch parses a patch file. It returns false unless init generated the file and no user has extended it.
 func parseGeneratedPatch(data []byte) (patchFile, bool) {
-	text := upgradeHeader(normalizeText(data))
+	text := upgradeHeader(edit.NormalizeText(data))
 	var p patchFile
 	if err := yaml.UnmarshalStrict([]byte(text), &p.operations); err != nil {
 		if p.merge, err = edit.DecodeFields([]byte(text)); err != nil {

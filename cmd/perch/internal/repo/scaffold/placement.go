@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -66,7 +67,7 @@ func (i *importer) openOwnOverlay(fleet nodeselect.Fleet) (*overlay, error) {
 	i.home = findHome(i.tree, fleet, i.node, i.running)
 	siblings := slices.DeleteFunc(selectOverlays(fleet, i.node), func(overlay string) bool { return overlay == i.home })
 	scratch := i.clone()
-	switch exists := i.hasFile(findKustomization(i.tree, own)); {
+	switch exists := i.hasFile(edit.FindKustomization(i.tree, own)); {
 	case i.home == own && !exists:
 		return nil, newMissingOverlayError(own)
 	case i.home != own && exists:
@@ -90,7 +91,7 @@ func (i *importer) openOwnOverlay(fleet nodeselect.Fleet) (*overlay, error) {
 
 // readSources returns the inputs of the overlay and its siblings, even if the overlay is not saved yet.
 func (o *overlay) readSources() sources {
-	tree := o.repository.tree.withFile(o.kustomization.name, o.kustomization.original)
+	tree := o.repository.tree.withFile(o.kustomization.Name, o.kustomization.Original)
 	return readSources(tree, append([]string{o.directory}, o.siblings...)...)
 }
 
@@ -108,7 +109,7 @@ func (i *importer) placeNode(o *overlay) error {
 		target = parent
 	}
 	if target != o.directory {
-		i.removeFile(o.kustomization.name)
+		i.removeFile(o.kustomization.Name)
 	}
 	if target == i.home {
 		return nil
@@ -124,11 +125,11 @@ func (i *importer) placeNode(o *overlay) error {
 // findSoleParent returns the overlay that this one refers to, provided that it consists of nothing else and has no
 // comment. Otherwise, it returns "".
 func (o *overlay) findSoleParent() string {
-	if len(o.patches) > 0 || len(o.resources) != 1 || len(o.kustomization.comments) > 0 {
+	if len(o.patches) > 0 || len(o.resources) != 1 || len(o.kustomization.Comments) > 0 {
 		return ""
 	}
-	for i := 0; i < len(o.kustomization.root.Content); i += 2 {
-		if !slices.Contains([]string{"apiVersion", "kind", "resources", "patches"}, o.kustomization.root.Content[i].Value) {
+	for i := 0; i < len(o.kustomization.Root.Content); i += 2 {
+		if !slices.Contains([]string{"apiVersion", "kind", "resources", "patches"}, o.kustomization.Root.Content[i].Value) {
 			return ""
 		}
 	}
@@ -136,7 +137,7 @@ func (o *overlay) findSoleParent() string {
 	if entries, err := fs.ReadDir(tree, o.directory); err != nil || len(entries) != 1 {
 		return ""
 	}
-	if parent := path.Join(o.directory, o.resources[0].Value); o.repository.hasFile(findKustomization(tree, parent)) {
+	if parent := path.Join(o.directory, o.resources[0].Value); o.repository.hasFile(edit.FindKustomization(tree, parent)) {
 		return parent
 	}
 	return ""

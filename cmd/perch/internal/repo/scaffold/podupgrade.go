@@ -11,6 +11,7 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -34,7 +35,7 @@ func (r *Repository) upgradePods(sources []sourcePod, node string, pods podVersi
 		if !isInAllVersions || unpatched.Digest == running.Digest {
 			continue
 		}
-		file, err := readYAMLFile(r.tree, pod.file)
+		file, err := edit.ReadYAMLFile(r.tree, pod.file)
 		if err != nil {
 			continue
 		}
@@ -43,8 +44,8 @@ func (r *Repository) upgradePods(sources []sourcePod, node string, pods podVersi
 			continue
 		}
 		upgrader := podUpgrader{pod: unpatched.Pod, identity: identity}
-		upgrader.upgrade(file.root, "", versions)
-		if data, err := file.encode(file.root); err == nil && !slices.Equal(data, file.original) {
+		upgrader.upgrade(file.Root, "", versions)
+		if data, err := file.Encode(file.Root); err == nil && !slices.Equal(data, file.Original) {
 			r.putFile(pod.file, data)
 			edited = true
 		}
@@ -84,7 +85,7 @@ func (u podUpgrader) upgrade(node *kyaml.Node, field string, v fieldVersions) {
 		image, _ := v.running.(string)
 		isDefinedInBase := field == "image" && v.unpatched == node.Value
 		if isDefinedInBase && imageRepository(image) == imageRepository(node.Value) {
-			setString(node, image)
+			edit.SetString(node, image)
 		}
 	}
 }
@@ -100,10 +101,10 @@ func imageRepository(image string) string {
 func (u podUpgrader) upgradeMapping(node *kyaml.Node, v fieldVersions) {
 	for _, key := range slices.Sorted(maps.Keys(asMap(v.running))) {
 		child := fieldVersions{previous: asMap(v.previous)[key], unpatched: asMap(v.unpatched)[key], running: asMap(v.running)[key]}
-		if value := findValue(node, key); value != nil {
+		if value := edit.FindValue(node, key); value != nil {
 			u.upgrade(value, key, child)
 		} else if added := u.newSharedNode(child); added != nil {
-			node.Content = append(node.Content, newStringNode(key), added)
+			node.Content = append(node.Content, edit.NewStringNode(key), added)
 		}
 	}
 }

@@ -105,7 +105,7 @@ func importNodes(ctx context.Context, existing layeredFS, nodes []Node) ([]Repos
 	var last Repository
 	current := existing
 	for i, node := range nodes {
-		r, err := importNode(ctx, current, node, existing.lower == nil)
+		r, err := importNode(ctx, current, node, existing.Lower == nil)
 		if err != nil && len(nodes) > 1 {
 			err = fmt.Errorf("node %s: %w", node.Name, err)
 		}
@@ -136,7 +136,7 @@ func importNodes(ctx context.Context, existing layeredFS, nodes []Node) ([]Repos
 
 func importNode(ctx context.Context, existing layeredFS, node Node, isNewRepository bool) (Repository, error) {
 	r := newRepository(existing, node.Node)
-	if isNewRepository && len(existing.files) == 0 {
+	if isNewRepository && len(existing.Files) == 0 {
 		if err := r.generate(node); err != nil {
 			return r, err
 		}
@@ -155,7 +155,7 @@ func importNode(ctx context.Context, existing layeredFS, node Node, isNewReposit
 // addExtras adds or updates the files that change no Pod.
 func (r *Repository) addExtras(ctx context.Context, existing layeredFS) error {
 	switch {
-	case existing.lower == nil:
+	case existing.Lower == nil:
 		r.putFile(renovateFile, []byte(renovateConfig))
 		r.newPaths = append(r.newPaths, renovateFile, path.Dir(GracefulDir))
 		return r.addComponents(ctx)

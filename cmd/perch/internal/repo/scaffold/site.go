@@ -6,6 +6,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 )
@@ -192,7 +193,7 @@ func walkStrings(node *kyaml.Node, at site, documents []any, visit func(node *ky
 	case node.Kind == kyaml.SequenceNode:
 		for i, item := range node.Content {
 			itemSite := at
-			if name := findValue(item, "name"); name != nil {
+			if name := edit.FindValue(item, "name"); name != nil {
 				itemSite = at.child(name.Value)
 			}
 			descend(item, itemSite, func(parent any) any {

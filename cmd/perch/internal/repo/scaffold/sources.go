@@ -6,9 +6,9 @@ import (
 	"path"
 	"slices"
 
-	"sigs.k8s.io/kustomize/api/konfig"
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -47,17 +47,17 @@ func (s *sources) add(tree fs.FS, name string) {
 	if name == "" || slices.Contains(s.directories, name) || s.hasFile(name) {
 		return
 	}
-	if kustomization, err := readYAMLFile(tree, findKustomization(tree, name)); err == nil {
+	if kustomization, err := edit.ReadYAMLFile(tree, edit.FindKustomization(tree, name)); err == nil {
 		s.directories = append(s.directories, name)
 		for _, field := range []string{"resources", "bases", "components"} {
-			for _, item := range listItems(kustomization.root, field) {
+			for _, item := range edit.ListItems(kustomization.Root, field) {
 				s.add(tree, path.Join(name, item.Value))
 			}
 		}
 		return
 	}
 	data, _ := fs.ReadFile(tree, name)
-	if document, err := kyaml.Parse(normalizeText(data)); err == nil && isPod(document) {
+	if document, err := kyaml.Parse(edit.NormalizeText(data)); err == nil && isPod(document) {
 		s.pods = append(s.pods, sourcePod{name, cmp.Or(document.GetNamespace(), "default"), document.GetName(), document})
 	}
 }
@@ -87,19 +87,9 @@ func (s sources) countPodsIn(set render.Manifests) int {
 	return count
 }
 
-// findKustomization returns the path of a directory's kustomization, or the default path if it has none.
-func findKustomization(tree fs.FS, dir string) string {
-	for _, name := range konfig.RecognizedKustomizationFileNames() {
-		if _, err := fs.Stat(tree, path.Join(dir, name)); err == nil {
-			return path.Join(dir, name)
-		}
-	}
-	return path.Join(dir, kustomizationFile)
-}
-
 // isPod reports whether a document is a Pod. It checks the structure first, because kyaml's accessors panic on a list of
 // odd length, such as a JSON patch.
 func isPod(document *kyaml.RNode) bool {
-	metadata := findValue(document.YNode(), "metadata")
+	metadata := edit.FindValue(document.YNode(), "metadata")
 	return metadata != nil && metadata.Kind == kyaml.MappingNode && document.GetKind() == "Pod"
 }

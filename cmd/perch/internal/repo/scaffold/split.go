@@ -11,6 +11,7 @@ import (
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -135,7 +136,7 @@ func (i *importer) newSplitter(tree fs.FS, file string, pod render.Manifest, ren
 }
 
 func (s *splitter) split(r *Repository, source string, desired, running render.Manifest) error {
-	file, err := readYAMLFile(r.tree, source)
+	file, err := edit.ReadYAMLFile(r.tree, source)
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,7 @@ func (s *splitter) split(r *Repository, source string, desired, running render.M
 	}
 	err = r.editFleet(func(f fleetEditor) error {
 		s.fleet = f
-		walkStrings(file.root, site{pod: desired}, []any{stages.source, stages.running}, s.visit)
+		walkStrings(file.Root, site{pod: desired}, []any{stages.source, stages.running}, s.visit)
 		return s.err
 	})
 	if err != nil {
@@ -308,7 +309,7 @@ func (s *splitter) defineVariable(node *kyaml.Node, name, prefix string, old tem
 		text, _ := old.expand(other.Vars)
 		s.setVariable(other.Name, key, strings.TrimPrefix(text, prefix), "")
 	}
-	setString(node, render.Escape(prefix)+render.Reference(key))
+	edit.SetString(node, render.Escape(prefix)+render.Reference(key))
 }
 
 func (s *splitter) setVariable(node, key, value, replaced string) {

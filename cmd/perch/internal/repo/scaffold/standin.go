@@ -115,7 +115,7 @@ func (s StandIn) addFile(file string, data []byte) {
 
 // CheckSecrets runs the package-level CheckSecrets on the stand-in's Pod.
 func (s StandIn) CheckSecrets(allowed []string) error {
-	manifest, err := render.Parse(podFile, s.repository.tree.files[path.Join(s.Overlay, podFile)])
+	manifest, err := render.Parse(podFile, s.repository.tree.Files[path.Join(s.Overlay, podFile)])
 	if err != nil {
 		return err
 	}

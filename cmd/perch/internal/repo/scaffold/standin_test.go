@@ -130,7 +130,7 @@ func TestSecretsOfAPodDoNotGetIntoItsStandIn(t *testing.T) {
 	if want := []string{"ConfigMap node-local-dns (Corefile: contains a password in a configuration)"}; !slices.Equal(made.Missing, want) {
 		t.Errorf("missing is %q, want %q", made.Missing, want)
 	}
-	for file, text := range made.repository.tree.files {
+	for file, text := range made.repository.tree.Files {
 		if strings.Contains(string(text), "admin") {
 			t.Errorf("%s has the ConfigMap's secret", file)
 		}

@@ -6,67 +6,27 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"testing/fstest"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
-// layeredFS layers pending changes over an existing tree. It implements only the operations that rendering needs: Open for
-// files and ReadDir for directories.
+// layeredFS is a tree with pending changes, and the cache through which it is rendered.
 type layeredFS struct {
-	lower   fs.FS             // lower is nil for a new repository.
-	files   map[string][]byte // files holds the contents to write, by path.
-	removed map[string]bool   // removed holds the files of lower that are to be removed.
-	cache   *renderCache
+	edit.Tree
+	cache *renderCache
 }
 
 // newLayer returns a tree without pending changes. It shares the cache of lower, which may be nil.
 func newLayer(lower fs.FS) layeredFS {
-	return layeredFS{lower: lower, files: map[string][]byte{}, removed: map[string]bool{}, cache: findCache(lower)}
+	return layeredFS{Tree: edit.NewTree(lower, nil), cache: findCache(lower)}
 }
 
 // withFile returns a view of the tree in which one file has other content.
 func (l layeredFS) withFile(name string, data []byte) layeredFS {
 	view := newLayer(l)
-	view.files[name] = data
+	view.Files[name] = data
 	return view
-}
-
-// pendingFS returns the pending files whose paths start with dir, as a file system.
-func (l layeredFS) pendingFS(dir string) fstest.MapFS {
-	tree := fstest.MapFS{}
-	for name, data := range l.files {
-		if dir == "." || strings.HasPrefix(name, dir) {
-			tree[name] = &fstest.MapFile{Data: data, Mode: 0o644}
-		}
-	}
-	return tree
-}
-
-func (l layeredFS) Open(name string) (fs.File, error) {
-	if file, err := l.pendingFS(name).Open(name); err == nil || l.lower == nil || l.removed[name] {
-		return file, err
-	}
-	return l.lower.Open(name)
-}
-
-func (l layeredFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	all, err := l.pendingFS(name).ReadDir(name)
-	if l.lower == nil {
-		return all, err
-	}
-	lowerEntries, lowerErr := fs.ReadDir(l.lower, name)
-	if err != nil && lowerErr != nil {
-		return nil, lowerErr
-	}
-	for _, e := range lowerEntries {
-		isReplaced := slices.ContainsFunc(all, func(upper fs.DirEntry) bool { return upper.Name() == e.Name() })
-		if !isReplaced && !l.removed[path.Join(name, e.Name())] {
-			all = append(all, e)
-		}
-	}
-	slices.SortFunc(all, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	return all, nil
 }
 
 // newRepository returns a Repository for changes to one node. existing is nil for a new repository.
@@ -77,18 +37,18 @@ func newRepository(existing fs.FS, node nodeselect.Node) Repository {
 // clone returns a copy of r whose files can be changed independently.
 func (r *Repository) clone() Repository {
 	cloned := *r
-	cloned.tree.files = maps.Clone(r.tree.files)
-	cloned.tree.removed = maps.Clone(r.tree.removed)
+	cloned.tree.Files = maps.Clone(r.tree.Files)
+	cloned.tree.Removed = maps.Clone(r.tree.Removed)
 	return cloned
 }
 
 // stackOn merges the pending changes of r with those of the earlier repository whose tree r is based on.
 func (r *Repository) stackOn(earlier Repository) {
 	merged := earlier.clone()
-	for name := range r.tree.removed {
+	for name := range r.tree.Removed {
 		merged.removeFile(name)
 	}
-	for name, data := range r.tree.files {
+	for name, data := range r.tree.Files {
 		merged.putFile(name, data)
 	}
 	r.tree = merged.tree
@@ -101,22 +61,22 @@ func (r *Repository) hasFile(name string) bool {
 }
 
 func (r *Repository) putFile(name string, data []byte) {
-	r.tree.files[name] = data
-	delete(r.tree.removed, name)
+	r.tree.Files[name] = data
+	delete(r.tree.Removed, name)
 }
 
 func (r *Repository) removeFile(name string) {
-	delete(r.tree.files, name)
+	delete(r.tree.Files, name)
 	if r.hasFile(name) {
-		r.tree.removed[name] = true
+		r.tree.Removed[name] = true
 	}
 }
 
 // putYAMLFile stores an edited file.
-func (r *Repository) putYAMLFile(file *yamlFile) error {
-	data, err := file.encode(file.root)
+func (r *Repository) putYAMLFile(file *edit.YAMLFile) error {
+	data, err := file.Encode(file.Root)
 	if err == nil {
-		r.putFile(file.name, data)
+		r.putFile(file.Name, data)
 	}
 	return err
 }

@@ -70,8 +70,8 @@ func TestARepositoryIsWrittenWholeOrNotAtAll(t *testing.T) {
 	t.Run("not where a file cannot be made", func(t *testing.T) {
 		above := t.TempDir()
 		broken := r
-		broken.tree.files = maps.Clone(r.tree.files)
-		broken.tree.files["base/\x00"] = nil
+		broken.tree.Files = maps.Clone(r.tree.Files)
+		broken.tree.Files["base/\x00"] = nil
 		if err := broken.Write(filepath.Join(above, "a", "fleet")); err == nil {
 			t.Error("no error")
 		}
@@ -153,7 +153,7 @@ func TestTheFleetFileKeepsWhatPeopleWroteIntoIt(t *testing.T) {
 	if err := r.editFleet(func(f fleetEditor) error { return f.addEntry("overlays/on", "on", selector) }); err != nil {
 		t.Fatal(err)
 	}
-	got := r.tree.files[nodeselect.File]
+	got := r.tree.Files[nodeselect.File]
 	want := strings.Replace(text, "overrides:", "- path: overlays/on\n  nodeNames: [\"on\"]\n  nodeSelector: {matchLabels: {a.b/c: \"\", tier: \"yes\"}}\noverrides:", 1)
 	if string(got) != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

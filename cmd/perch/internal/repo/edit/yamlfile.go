@@ -1,102 +1,100 @@
-package scaffold
+package edit
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
-
-	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 )
 
-// yamlFile is a YAML file that users also edit. Encoding preserves its comments, blank lines and line endings.
-type yamlFile struct {
-	name             string
-	root             *kyaml.Node // root is the top-level mapping, which callers edit in place.
+// YAMLFile is a YAML file that users also edit. Encoding preserves its comments, blank lines and line endings.
+type YAMLFile struct {
+	Name             string
+	Root             *kyaml.Node // Root is the top-level mapping, which callers edit in place.
 	document         *kyaml.Node
-	original         []byte
-	comments         []string
+	Original         []byte
+	Comments         []string
 	unedited         string // unedited is the encoding of the document before any edit.
-	hasMoreDocuments bool
+	HasMoreDocuments bool
 }
 
-func readYAMLFile(tree fs.FS, name string) (*yamlFile, error) {
+// ReadYAMLFile parses a file whose first document is a mapping.
+func ReadYAMLFile(tree fs.FS, name string) (*YAMLFile, error) {
 	data, err := fs.ReadFile(tree, name)
 	if err != nil {
 		return nil, err
 	}
-	f := &yamlFile{name: name, original: data, document: &kyaml.Node{}}
-	decoder := kyaml.NewDecoder(strings.NewReader(normalizeText(data)))
+	f := &YAMLFile{Name: name, Original: data, document: &kyaml.Node{}}
+	decoder := kyaml.NewDecoder(strings.NewReader(NormalizeText(data)))
 	if err := decoder.Decode(f.document); err != nil {
 		return nil, fmt.Errorf("parse %s: %w", name, err)
 	}
 	if len(f.document.Content) != 1 || f.document.Content[0].Kind != kyaml.MappingNode {
 		return nil, fmt.Errorf("parse %s: the document is not a mapping", name)
 	}
-	f.root = f.document.Content[0]
-	f.hasMoreDocuments = !errors.Is(decoder.Decode(&kyaml.Node{}), io.EOF)
-	f.comments = collectComments(f.document)
-	f.unedited, err = f.marshal(f.root)
+	f.Root = f.document.Content[0]
+	f.HasMoreDocuments = !errors.Is(decoder.Decode(&kyaml.Node{}), io.EOF)
+	f.Comments = CollectComments(f.document)
+	f.unedited, err = f.marshal(f.Root)
 	return f, err
 }
 
-// normalizeText removes a byte order mark and the carriage returns of a Windows checkout.
-func normalizeText(data []byte) string {
+// NormalizeText removes a byte order mark and the carriage returns of a Windows checkout.
+func NormalizeText(data []byte) string {
 	return strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
 }
 
-func (f *yamlFile) marshal(root *kyaml.Node) (string, error) {
+func (f *YAMLFile) marshal(root *kyaml.Node) (string, error) {
 	document := *f.document
 	document.Content = []*kyaml.Node{root}
-	style := kyaml.SequenceIndentStyle(kyaml.DeriveSeqIndentStyle(normalizeText(f.original)))
+	style := kyaml.SequenceIndentStyle(kyaml.DeriveSeqIndentStyle(NormalizeText(f.Original)))
 	data, err := kyaml.MarshalWithOptions(&document, &kyaml.EncoderOptions{SeqIndent: style})
 	if err != nil {
-		return "", fmt.Errorf("encode %s: %w", f.name, err)
+		return "", fmt.Errorf("encode %s: %w", f.Name, err)
 	}
 	return string(data), nil
 }
 
-// encode returns the file's text with root as its content. If nothing was edited, it returns the original bytes.
-func (f *yamlFile) encode(root *kyaml.Node) ([]byte, error) {
+// Encode returns the file's text with root as its content. If nothing was edited, it returns the original bytes.
+func (f *YAMLFile) Encode(root *kyaml.Node) ([]byte, error) {
 	text, err := f.marshal(root)
 	if err != nil {
 		return nil, err
 	}
 	if text == f.unedited {
-		return f.original, nil
+		return f.Original, nil
 	}
-	if f.hasMoreDocuments {
-		return nil, fmt.Errorf("%s has more than one YAML document, so perch cannot edit it; keep one document in the file, and run the command again", f.name)
+	if f.HasMoreDocuments {
+		return nil, fmt.Errorf("%s has more than one YAML document, so perch cannot edit it; keep one document in the file, and run the command again", f.Name)
 	}
-	missing := findMissingComments(f.comments, text)
-	if hasOwnLayout := f.unedited != normalizeText(f.original); hasOwnLayout || len(missing) > 0 {
-		if restored := restoreLayout(normalizeText(f.original), text, missing); restored != text && hasSameContent(restored, text) {
+	missing := findMissingComments(f.Comments, text)
+	if hasOwnLayout := f.unedited != NormalizeText(f.Original); hasOwnLayout || len(missing) > 0 {
+		if restored := restoreLayout(NormalizeText(f.Original), text, missing); restored != text && hasSameContent(restored, text) {
 			text = restored
 		}
 	}
-	for _, comment := range findMissingComments(f.comments, text) {
+	for _, comment := range findMissingComments(f.Comments, text) {
 		text += comment + "\n"
 	}
-	if bytes.Contains(f.original, []byte("\r\n")) {
+	if bytes.Contains(f.Original, []byte("\r\n")) {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
 	return []byte(text), nil
 }
 
-// forgetComment allows a comment to be removed. encode restores any other comment that has lost its node.
-func (f *yamlFile) forgetComment(comment string) {
-	f.comments = slices.DeleteFunc(f.comments, func(other string) bool { return other == comment })
+// ForgetComment allows a comment to be removed. Encode restores any other comment that has lost its node.
+func (f *YAMLFile) ForgetComment(comment string) {
+	f.Comments = slices.DeleteFunc(f.Comments, func(other string) bool { return other == comment })
 }
 
-func collectComments(node *kyaml.Node) []string {
+// CollectComments returns the comment lines of a node and its descendants.
+func CollectComments(node *kyaml.Node) []string {
 	var comments []string
 	for _, block := range []string{node.HeadComment, node.LineComment, node.FootComment} {
 		for line := range strings.Lines(block) {
@@ -106,7 +104,7 @@ func collectComments(node *kyaml.Node) []string {
 		}
 	}
 	for _, child := range node.Content {
-		comments = append(comments, collectComments(child)...)
+		comments = append(comments, CollectComments(child)...)
 	}
 	return comments
 }
@@ -120,7 +118,7 @@ func findMissingComments(comments []string, text string) []string {
 func restoreLayout(original, encoded string, missingComments []string) string {
 	oldLines, oldWords := splitLines(original)
 	newLines, newWords := splitLines(encoded)
-	common := computeLCSLengths(oldWords, newWords)
+	common := ComputeLCSLengths(oldWords, newWords)
 	var result []string
 	for i, j := 0, 0; i < len(oldLines) || j < len(newLines); {
 		switch {
@@ -162,16 +160,16 @@ func leadingSpaces(line string) string {
 }
 
 func hasSameContent(a, b string) bool {
-	first, err := edit.DecodeFields([]byte(a))
+	first, err := DecodeFields([]byte(a))
 	if err != nil {
 		return false
 	}
-	second, err := edit.DecodeFields([]byte(b))
+	second, err := DecodeFields([]byte(b))
 	return err == nil && reflect.DeepEqual(first, second)
 }
 
-// findKey returns the index of a key in the content of a mapping node, or -1. The value follows the key.
-func findKey(mapping *kyaml.Node, key string) int {
+// FindKey returns the index of a key in the content of a mapping node, or -1. The value follows the key.
+func FindKey(mapping *kyaml.Node, key string) int {
 	if mapping == nil || mapping.Kind != kyaml.MappingNode {
 		return -1
 	}
@@ -183,34 +181,34 @@ func findKey(mapping *kyaml.Node, key string) int {
 	return -1
 }
 
-// findValue returns the value of a key in a mapping node, or nil.
-func findValue(mapping *kyaml.Node, key string) *kyaml.Node {
-	if at := findKey(mapping, key); at >= 0 {
+// FindValue returns the value of a key in a mapping node, or nil.
+func FindValue(mapping *kyaml.Node, key string) *kyaml.Node {
+	if at := FindKey(mapping, key); at >= 0 {
 		return mapping.Content[at+1]
 	}
 	return nil
 }
 
-// listItems returns a copy of the list stored under key in a mapping node.
-func listItems(mapping *kyaml.Node, key string) []*kyaml.Node {
-	if list := findValue(mapping, key); list != nil {
+// ListItems returns a copy of the list stored under key in a mapping node.
+func ListItems(mapping *kyaml.Node, key string) []*kyaml.Node {
+	if list := FindValue(mapping, key); list != nil {
 		return slices.Clone(list.Content)
 	}
 	return nil
 }
 
-// withListItems returns a copy of a mapping node with the list under key replaced by items. An emptied list is removed.
-func withListItems(mapping *kyaml.Node, key string, items []*kyaml.Node) *kyaml.Node {
-	if slices.Equal(items, listItems(mapping, key)) {
+// WithListItems returns a copy of a mapping node with the list under key replaced by items. An emptied list is removed.
+func WithListItems(mapping *kyaml.Node, key string, items []*kyaml.Node) *kyaml.Node {
+	if slices.Equal(items, ListItems(mapping, key)) {
 		return mapping
 	}
 	result := *mapping
 	result.Content = slices.Clone(mapping.Content)
 	list := kyaml.Node{Kind: kyaml.SequenceNode}
-	at := findKey(mapping, key)
+	at := FindKey(mapping, key)
 	switch {
 	case at < 0:
-		result.Content = append(result.Content, newStringNode(key), &list)
+		result.Content = append(result.Content, NewStringNode(key), &list)
 	case len(items) == 0:
 		result.Content = slices.Delete(result.Content, at, at+2)
 	default:
@@ -223,31 +221,19 @@ func withListItems(mapping *kyaml.Node, key string, items []*kyaml.Node) *kyaml.
 	return &result
 }
 
-func newStringNode(value string) *kyaml.Node {
+// NewStringNode returns a scalar that is always read as a string.
+func NewStringNode(value string) *kyaml.Node {
 	node := &kyaml.Node{}
-	setString(node, value)
+	SetString(node, value)
 	return node
 }
 
-// setString sets a node to a string value and preserves its comments.
-func setString(node *kyaml.Node, value string) {
+// SetString sets a node to a string value and preserves its comments.
+func SetString(node *kyaml.Node, value string) {
 	node.Kind = kyaml.ScalarNode
 	node.Tag = kyaml.NodeTagString
 	node.Value = value
 	if kyaml.IsValueNonString(value) {
 		node.Style = kyaml.DoubleQuotedStyle
 	}
-}
-
-var plainScalarPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9./_-]*$`)
-
-// quoteYAML returns text as a YAML scalar that is also valid in flow style. If quotes are needed, it uses JSON encoding,
-// which is valid YAML.
-func quoteYAML(text string) string {
-	isKeyword := slices.Contains([]string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}, strings.ToLower(text))
-	if plainScalarPattern.MatchString(text) && !isKeyword {
-		return text
-	}
-	encoded, _ := json.Marshal(text) //nolint:errchkjson // Strings always encode.
-	return string(encoded)
 }
