@@ -105,7 +105,8 @@ func (r *NodeResult) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.edit, err = scaffold.EditNodes(ctx, tree.Files, r.change); err != nil {
+	pending := edit.NewTree(tree.Files, nil)
+	if r.edit, err = scaffold.EditNodes(ctx, pending, r.change); err != nil {
 		return &upgrade.RefusalError{Reason: err.Error()}
 	}
 	names := slices.Sorted(maps.Keys(r.edit.Files))
@@ -121,7 +122,8 @@ func (r *NodeResult) run(ctx context.Context) error {
 	if r.DryRun {
 		return nil
 	}
-	return edit.NewTree(tree.Files, r.edit.Files).Write(r.dir)
+	pending.Put(r.edit.Files)
+	return pending.Write(r.dir)
 }
 
 func (r NodeResult) printText(out io.Writer) error {

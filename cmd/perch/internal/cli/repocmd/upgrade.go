@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -173,11 +172,6 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 		return UpgradeResult{}, err
 	}
 	rootDir, _ := clusterdir.Locate(dir)
-	root, err := os.OpenRoot(rootDir)
-	if err != nil {
-		return UpgradeResult{}, err
-	}
-	defer root.Close() //nolint:errcheck // Each file is closed when it has been written.
 	tree := workTree.Files
 	renderFleet, err := upgrade.NewRenderer(flags.inventory.toOptions())
 	if err != nil {
@@ -195,7 +189,7 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 		return UpgradeResult{}, err
 	}
 	if !flags.dryRun {
-		if err := plan.Edits.InDir(workTree.Dir()).Write(root); err != nil {
+		if err := plan.Edits.InDir(workTree.Dir()).Write(rootDir); err != nil {
 			return UpgradeResult{}, err
 		}
 	}

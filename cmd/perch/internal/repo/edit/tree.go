@@ -3,8 +3,8 @@
 package edit
 
 import (
+	"errors"
 	"io/fs"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -17,13 +17,38 @@ type Tree struct {
 	Lower   fs.FS             // Lower is nil for a new repository.
 	Files   map[string][]byte // Files holds the contents to write, by path.
 	Removed map[string]bool   // Removed holds the files of Lower that are to be removed.
+	// Originals holds the content that each file of Lower had when it was first read. Write refuses to replace any other.
+	// If the map is nil, nothing is recorded.
+	Originals map[string][]byte
 }
 
 // NewTree returns a tree whose pending changes are the given files, which may be nil.
 func NewTree(lower fs.FS, files map[string][]byte) Tree {
-	t := Tree{Lower: lower, Files: map[string][]byte{}, Removed: map[string]bool{}}
-	maps.Copy(t.Files, files)
+	t := Tree{Lower: lower, Files: map[string][]byte{}, Removed: map[string]bool{}, Originals: map[string][]byte{}}
+	t.Put(files)
 	return t
+}
+
+// Put adds files to the pending changes.
+func (t Tree) Put(files map[string][]byte) {
+	for name, data := range files {
+		t.recordOriginal(name)
+		t.Files[name] = data
+		delete(t.Removed, name)
+	}
+}
+
+// recordOriginal records a missing file as an empty one. It leaves other errors to the caller's own read or write.
+func (t Tree) recordOriginal(name string) {
+	if _, isRecorded := t.Originals[name]; isRecorded || t.Originals == nil || t.Lower == nil {
+		return
+	}
+	if info, err := fs.Stat(t.Lower, name); err == nil && !info.Mode().IsRegular() {
+		return
+	}
+	if data, err := fs.ReadFile(t.Lower, name); err == nil || errors.Is(err, fs.ErrNotExist) {
+		t.Originals[name] = data
+	}
 }
 
 // pendingFS returns the pending files whose paths start with dir, as a file system.
@@ -42,6 +67,7 @@ func (t Tree) Open(name string) (fs.File, error) {
 	if file, err := t.pendingFS(name).Open(name); err == nil || t.Lower == nil || t.Removed[name] {
 		return file, err
 	}
+	t.recordOriginal(name)
 	return t.Lower.Open(name)
 }
 

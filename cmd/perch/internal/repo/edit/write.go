@@ -61,6 +61,9 @@ func (t Tree) writeFiles(dir string, newPaths []string) (err error) {
 		if err != nil && !isNew {
 			return err
 		}
+		if original, isRecorded := t.Originals[name]; isRecorded && !bytes.Equal(old, original) {
+			return fmt.Errorf("%s was modified by another process", name)
+		}
 		file := filepath.Join(dir, filepath.FromSlash(name))
 		created, err := createDirs(filepath.Dir(file))
 		undo = append(undo, func() error { return os.RemoveAll(created) })

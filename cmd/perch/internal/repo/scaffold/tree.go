@@ -25,6 +25,7 @@ func newLayer(lower fs.FS) layeredFS {
 // withFile returns a view of the tree in which one file has other content.
 func (l layeredFS) withFile(name string, data []byte) layeredFS {
 	view := newLayer(l)
+	view.Originals = nil // A view is never written.
 	view.Files[name] = data
 	return view
 }

@@ -1,16 +1,13 @@
 package upgrade
 
 import (
-	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"testing/fstest"
 
-	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 )
 
 // editedTree layers edited files over a repository, and remembers which files have been read. Only those can affect a
@@ -83,27 +80,12 @@ func (edits Edits) InDir(dir string) Edits {
 	return edits
 }
 
-// Write applies the edits to the repository in root. Files keep their mode and owner. If a file has changed since it was
-// read, or cannot be written, the earlier files are restored.
-func (edits Edits) Write(root *os.Root) error {
-	for i, edit := range edits {
-		if err := edit.write(root); err != nil {
-			for _, written := range edits[:i] {
-				err = errors.Join(err, durable.ReplaceIn(root, written.File, []byte(written.Before)))
-			}
-			return err
-		}
+// Write applies all edits to the repository in dir, or none if a file has changed since it was read or cannot be written.
+func (edits Edits) Write(dir string) error {
+	tree := edit.NewTree(nil, nil)
+	for _, e := range edits {
+		tree.Originals[e.File] = []byte(e.Before)
+		tree.Files[e.File] = []byte(e.After)
 	}
-	return nil
-}
-
-func (e Edit) write(root *os.Root) error {
-	data, err := root.ReadFile(e.File)
-	if err != nil {
-		return err
-	}
-	if string(data) != e.Before {
-		return fmt.Errorf("%s was modified by another process", e.File)
-	}
-	return durable.ReplaceIn(root, e.File, []byte(e.After))
+	return tree.Write(dir)
 }
