@@ -72,7 +72,9 @@ func (e *Error) Details() string {
 
 func (e *Error) headline() string {
 	const refused = "change refused, nothing was changed; "
-	isAboutChange := slices.ContainsFunc(e.Objections, func(o Objection) bool { return !isCondition(o.Guard, o.Of) || o.Of == endpointSubject })
+	isAboutChange := slices.ContainsFunc(e.Objections, func(o Objection) bool {
+		return !isCondition(o.Guard, o.Of) || o.Of == endpointSubject || o.Of == etcdAddressSubject
+	})
 	switch {
 	case e.Cause == CauseRollback && isAboutChange:
 		return refused + "run `perch release` to cancel the rollback, or use --override to force it:"

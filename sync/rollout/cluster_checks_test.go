@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -34,6 +35,7 @@ type usedCluster struct {
 	// isEndpointDown reports whether a request to the endpoint fails regardless of the manifests.
 	isEndpointDown func() bool
 	isNodeAddress  bool
+	isEtcdDown     bool
 	// webhookErr fails each dry run regardless of the manifests, and peerErr is the result of asking the other nodes.
 	webhookErr, peerErr error
 
@@ -84,8 +86,8 @@ func newUsedRevision(t *testing.T, commit string, arguments map[string]string) s
 }
 
 func (c *usedCluster) hasArgument(argument string) bool {
-	return slices.ContainsFunc([]string{"kube-apiserver.yaml", "vip.yaml"}, func(file string) bool {
-		return slices.Contains(c.read(file).Pod.Spec.Containers[0].Args, argument)
+	return slices.ContainsFunc([]string{"kube-apiserver.yaml", "vip.yaml", "etcd.yaml"}, func(file string) bool {
+		return strings.Contains(c.files(), file) && slices.Contains(c.read(file).Pod.Spec.Containers[0].Args, argument)
 	})
 }
 
@@ -123,6 +125,8 @@ func (c *usedCluster) CheckAdmission(context.Context, render.Manifests) error {
 }
 
 func (c *usedCluster) CheckPeerAdmission(context.Context, render.Manifests) error { return c.peerErr }
+
+func (c *usedCluster) IsListening(context.Context, controlplane.Endpoint) bool { return !c.isEtcdDown }
 
 func (c *usedCluster) isBlocked(r state.Revision) bool {
 	return c.Store.State().Rejection(r.Digest) != nil

@@ -83,6 +83,9 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	objections := guard.Check(change)
 	if isCommit := p.next.Source == state.SourceGit && !p.kind.IsRestore(); isCommit {
 		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
+		if isRemedy := p.replaces != nil || p.isHeldAtTarget(pf.store); !isRemedy {
+			objections = append(objections, pf.clusterChecks.FindEtcdCutoffs(ctx, p.clusterPlan(), change)...)
+		}
 	}
 	objections = slices.Concat(objections, pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
@@ -32,11 +33,13 @@ type Checker struct {
 
 	// digestDroppingEndpoint is the last revision that was found to drop the address of an endpoint that answers.
 	digestDroppingEndpoint string
+	// digestCuttingOffEtcd is the same for a client URL of etcd.
+	digestCuttingOffEtcd string
 }
 
 // New returns a Checker.
 func New(prober Prober, store *state.Store, waiter Waiter, log logrus.FieldLogger) *Checker {
-	return &Checker{prober: prober, store: store, waiter: waiter, log: log}
+	return &Checker{prober: prober, store: store, waiter: waiter, log: log, digestCuttingOffEtcd: findRefusedDigest(store)}
 }
 
 // Plan describes a change that has not begun.
@@ -65,7 +68,7 @@ func (c *Checker) NewWatch(change state.Transaction) *Watch {
 
 // NewCheck returns the checks for one health check of the given Pods. They succeed at once while isSkipped returns true.
 func (w *Watch) NewCheck(running render.Manifests, isSkipped func() bool) health.ClusterCheck {
-	endpoint := &endpointChecker{prober: w.prober, endpoint: w.endpoint}
+	endpoint := &endpointChecker{prober: w.prober, endpoint: w.endpoint, isEtcdHost: controlplane.IsEtcdHost(running.ListPods())}
 	return func(ctx context.Context, isHealthy bool, _ func(render.Manifest) int32) (bool, error) {
 		if isSkipped() {
 			return true, nil

@@ -52,7 +52,8 @@ func TryEndpoint(ctx context.Context, prober Prober, endpoint kubeapi.Endpoint) 
 type endpointChecker struct {
 	prober Prober
 	// endpoint is nil if the change does not need it.
-	endpoint *kubeapi.Endpoint
+	endpoint   *kubeapi.Endpoint
+	isEtcdHost bool
 
 	// triedAt is when the last try began. It is zero until the Pods have been healthy, because a load balancer or the only API
 	// server may take minutes to restart.
@@ -85,16 +86,24 @@ func (c *endpointChecker) check(ctx context.Context, isHealthy bool) (bool, erro
 	if time.Since(c.failingSince) < endpointLossTimeout {
 		return false, nil
 	}
+	advice := "revert it"
+	if c.isEtcdHost {
+		advice += "; while the API is down, an etcd host needs `perch sync --alone` to apply the revert"
+	}
 	// The rollback shows whether the revision is to blame; see BlameIfEndpointReturns.
 	return false, &health.UnhealthyError{Check: state.CheckEndpoint, IsExternal: true, Reason: fmt.Sprintf(
-		"the control-plane endpoint %s answered before the change, but not for %s after it; other nodes may already run this commit, so revert it. Last error: %v",
-		c.endpoint.URL, endpointLossTimeout, err)}
+		"the control-plane endpoint %s answered before the change, but not for %s after it; other nodes may already run this commit, so %s. Last error: %v",
+		c.endpoint.URL, endpointLossTimeout, advice, err)}
 }
 
 // BlameIfEndpointReturns blames a revision with which the endpoint was lost, if its rollback has brought the endpoint back.
 // The rollback has succeeded either way.
 func (c *Checker) BlameIfEndpointReturns(ctx context.Context, t *ledger.Change) error {
 	if t.Rollback.Check != state.CheckEndpoint || t.Rollback.Blamed || t.Endpoint == nil {
+		return nil
+	}
+	// An etcd host cannot tell its own fault from a restart of the API servers, so only a second rollback blames the revision.
+	if changesDedicatedEtcd(t.FromManifests, t.ToManifests) {
 		return nil
 	}
 	c.waiter.ReportProgress("waiting for the control-plane endpoint")

@@ -68,9 +68,18 @@ func (c *Checker) mayProvideEndpoint(p Plan, endpoint health.Endpoint) bool {
 	})
 }
 
-// canAffectEndpoint reports whether a change touches a Pod other than the control plane, which may be a load balancer, or
-// moves the API server.
+// canAffectEndpoint reports whether a change touches a Pod other than the control plane, which may be a load balancer,
+// moves the API server, or changes etcd on a host without one.
 func (p Plan) canAffectEndpoint() bool {
+	var incoming render.Manifests
+	for _, change := range p.Changes {
+		if change.New != nil {
+			incoming = append(incoming, *change.New)
+		}
+	}
+	if changesDedicatedEtcd(p.Installed, incoming) {
+		return true
+	}
 	return slices.ContainsFunc(p.Changes, func(change manifestdir.Change) bool {
 		return isOtherPod(change.Old) || isOtherPod(change.New) || describeAPIServerAddress(change.Old) != describeAPIServerAddress(change.New)
 	})
@@ -115,8 +124,11 @@ func (c *Checker) FindDroppedEndpoint(ctx context.Context, p Plan, change guard.
 	return objections
 }
 
-// ForgetRefusal makes FindDroppedEndpoint ask the endpoint again.
-func (c *Checker) ForgetRefusal() { c.digestDroppingEndpoint = "" }
+// ForgetRefusal makes FindDroppedEndpoint and FindEtcdCutoffs send their requests again.
+func (c *Checker) ForgetRefusal() {
+	c.digestDroppingEndpoint = ""
+	c.digestCuttingOffEtcd = ""
+}
 
 func (c *Checker) withVolumes(set render.Manifests) render.Manifests {
 	set = slices.Clone(set)

@@ -3,6 +3,7 @@ package clusterchecks
 import (
 	"context"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
@@ -14,6 +15,7 @@ type Prober interface {
 	CheckEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error
 	CheckAdmission(ctx context.Context, installed render.Manifests) error
 	CheckPeerAdmission(ctx context.Context, installed render.Manifests) error
+	IsListening(ctx context.Context, endpoint controlplane.Endpoint) bool
 }
 
 // NoProber implements Prober for a node that checks neither the control-plane endpoint nor admission.
@@ -36,3 +38,6 @@ func (NoProber) CheckAdmission(context.Context, render.Manifests) error {
 func (NoProber) CheckPeerAdmission(context.Context, render.Manifests) error {
 	return health.ErrAdmissionUnknown
 }
+
+// IsListening implements Prober.
+func (NoProber) IsListening(context.Context, controlplane.Endpoint) bool { return false }

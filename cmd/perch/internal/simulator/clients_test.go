@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
@@ -96,6 +97,9 @@ func (p prober) CheckEndpoint(ctx context.Context, _ kubeapi.Endpoint) error {
 	wait.Sleep(ctx, p.node.takes(min(p.failureDuration, 3*time.Second)))
 	return errors.New("no route to host")
 }
+
+// IsListening always succeeds, so that a commit that is mistaken for a move of etcd fails to converge.
+func (prober) IsListening(context.Context, controlplane.Endpoint) bool { return true }
 
 func (p prober) CheckAdmission(ctx context.Context, _ render.Manifests) error {
 	return p.askAPIServer(ctx, p.node)

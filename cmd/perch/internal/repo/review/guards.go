@@ -17,6 +17,7 @@ import (
 // checkGuards passes each transition to the guards, as Rollout.checkGuards does on a node.
 func checkGuards(c *comparison) {
 	byChange := map[string][]guard.Objection{} // Objections are cached because many nodes have the same change.
+	cutoffs := map[string][]guard.EtcdCutoff{}
 	for _, t := range c.transitions {
 		change := guard.Change{Before: t.before, After: t.after, KubeletVersion: t.kubeletVersion}
 		if slices.ContainsFunc(t.after, hasNodeAffinity) {
@@ -25,8 +26,9 @@ func checkGuards(c *comparison) {
 		key := t.key + " " + change.KubeletVersion + " " + change.Node.Name
 		if _, isCached := byChange[key]; !isCached {
 			byChange[key] = guard.Check(change)
+			cutoffs[key] = guard.FindEtcdCutoffs(change)
 		}
-		for _, o := range byChange[key] {
+		for _, o := range slices.Concat(byChange[key], c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
 			switch {
 			case o.Guard == nodeselect.LastControlPlanePod && !t.IsNode():
 				// The Pod may have moved to another overlay of the same nodes.
@@ -43,6 +45,20 @@ func checkGuards(c *comparison) {
 			}
 		}
 	}
+}
+
+// checkEtcdCutoffs returns the objections to a moved port, and warns about the other cutoffs. A host may have lost its old
+// address already, and the nodes of an overlay may get an API server from another one.
+func (c *comparison) checkEtcdCutoffs(target Target, cutoffs []guard.EtcdCutoff) (objections []guard.Objection) {
+	for _, cutoff := range cutoffs {
+		switch {
+		case cutoff.IsAddressChange() || !target.IsNode():
+			c.warnings.addFor(target, Finding{Message: "a host without an API server would refuse this change while the old URL answers: " + cutoff.String()})
+		case !slices.Contains(objections, cutoff.Objection):
+			objections = append(objections, cutoff.Objection)
+		}
+	}
+	return objections
 }
 
 // checkClusterSkew warns about an API server that would be too far from the kubelet of another node. That is no refusal:
