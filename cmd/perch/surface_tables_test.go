@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/setup"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/inventory"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup"
@@ -144,6 +145,7 @@ var taken = map[string]any{
 	"perch/etcd-rank":           unexported("sync/fleet.etcdRank"),
 	"perch/health":              unexported("sync/fleet.podHealth"),
 	"perch/history":             []fleet.Change{},
+	"perch/hosts":               controlplane.Hosts{},
 	"perch/kubernetes":          guard.Kubernetes{},
 	"perch/overview":            fleet.Overview{},
 	"perch/paused":              rule.OperatorAction{},

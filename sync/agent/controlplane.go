@@ -17,6 +17,9 @@ func (a *Agent) describeControlPlane(installed render.Manifests) *status.Control
 	summary := &status.ControlPlane{Certificate: a.certificates.nextExpiry}
 	isControlPlane := false
 	missing := manifestset.FindMissing(a.drift.missing, installed)
+	pods := slices.Concat(installed, missing).ListPods()
+	summary.IsEtcdHost = controlplane.IsEtcdHost(pods)
+	summary.Hosts = controlplane.DescribeHosts(pods)
 	for _, manifest := range slices.Concat(installed, missing) {
 		pod := status.StaticPod{Name: manifest.Name, Health: a.pods.describeHealth(manifest)}
 		if missing.Of(manifest.File) != nil {

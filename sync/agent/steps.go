@@ -193,6 +193,7 @@ func (p *Poller) planRoute(ctx context.Context, history *ancestors) (result step
 	at := history.at
 	in := route.Input{Repository: history, Running: at.running, RunningContent: at.digest, Entered: at.entered, IsAlone: at.mustProceed}
 	in.IsControlPlane = hasAPIServer(history.newest.Manifests) || hasAPIServer(at.found)
+	in.IsEtcdHost = controlplane.IsEtcdHost(slices.Concat(history.newest.Manifests, at.found).ListPods())
 	if at.running == "" {
 		in.RunningContent = ""
 		if len(at.found) > 0 {

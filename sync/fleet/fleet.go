@@ -23,6 +23,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 
 	"github.com/perch-gitops/perch/internal/faults"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -37,6 +38,8 @@ type Config struct {
 	Context string
 	// ExpectedPath, if not empty, is the directory that an operator expects the nodes to follow; see Identity.Paths.
 	ExpectedPath string
+	// ListedNodes holds the nodes in the fleet file of an operator's clone, if there is one.
+	ListedNodes []nodeselect.Node
 	// Kubelet is set if Kubeconfig belongs to the kubelet, and the agent impersonates its own user with that credential.
 	Kubelet *KubeletIdentity
 	// Node is the name of this node's Node object.

@@ -27,8 +27,11 @@ type Fleet struct {
 	// Departed lists the nodes outside any group that have blocked a commit that other nodes want to apply, as recorded
 	// on their Nodes or in slots.
 	Departed []rule.Node
-	// Uncoordinated lists the control-plane nodes on which no agent has joined a group.
+	// Uncoordinated lists the control-plane nodes and etcd hosts on which no agent has joined a group.
 	Uncoordinated []string
+	// Unseen lists the other hosts that Config.ListedNodes or an API server's --etcd-servers names, but that are in no group.
+	// They may not run perch at all.
+	Unseen []string
 	// Kubelets holds the version of every Node's kubelet. Only InspectWithKubelets sets it.
 	Kubelets map[string]string
 }
@@ -83,10 +86,11 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 			}
 		}
 	}
-	uncoordinated, err := client.listNodes(ctx, labelControlPlane+",!"+LabelGroup)
+	uncoordinated, err := client.listUncoordinatedNodes(ctx, f.Members)
 	for _, node := range uncoordinated {
 		f.Uncoordinated = append(f.Uncoordinated, node.Name)
 	}
+	f.Unseen = findUnseenHosts(slices.Concat(f.Members, uncoordinated), c.ListedNodes)
 	return f, err
 }
 

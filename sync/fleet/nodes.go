@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -124,6 +125,8 @@ type Member struct {
 	FailingPods    []FailingPod
 	// Overview is empty for releases up to 0.6.0.
 	Overview Overview
+	// Hosts is empty unless the node has either etcd or an API server, and for releases up to 0.7.0.
+	Hosts controlplane.Hosts
 }
 
 // listNodes returns the Nodes that match a label selector.
@@ -193,8 +196,6 @@ func parseMember(n *corev1.Node) Member {
 	m.Backups = parseBackups(annotations[AnnotationBackups])
 	m.UpgradeWarnings = parseUpgradeWarnings(annotations[AnnotationUpgradeWarnings])
 	m.KubeletVersion = n.Status.NodeInfo.KubeletVersion
-	_, hasRole := n.Labels[labelControlPlane]
-	m.IsControlPlane = hasRole || m.Kubernetes != nil
 	m.KnowsBarriers = m.DesiredCommit != "" && n.Labels[LabelStep] == m.DesiredCommit
 	if m.KnowsBarriers {
 		m.Newest = annotations[AnnotationNewest]
@@ -218,6 +219,7 @@ func parseMember(n *corev1.Node) Member {
 	}
 	m.parsePodHealth(annotations)
 	m.parseOverview(annotations[AnnotationOverview])
+	m.parseRole(n)
 	m.parseWarnings(annotations[AnnotationWarnings])
 	m.Refused = parseRefusals(annotations[AnnotationRefused])
 	for _, condition := range n.Status.Conditions {

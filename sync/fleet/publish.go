@@ -41,6 +41,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationAgentVersion] = c.config.Version
 	annotations[AnnotationPath] = cmp.Or(c.config.Path, rootPath)
 	addStep(node, labels, annotations)
+	addRole(node.ControlPlane, labels, annotations)
 	if desired := commitOrEmpty(node.Desired); desired != "" {
 		annotations[AnnotationDesired] = desired
 	}

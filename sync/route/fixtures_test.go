@@ -110,6 +110,11 @@ func thirdRelease(n *rule.Node)  { n.PlansRoutes = false }
 func atBarrier(n *rule.Node)     { n.WaitingFor = lifecycle.CheckBarrier }
 func secondRelease(n *rule.Node) { n.PlansRoutes, n.KnowsBarriers = false, false }
 
+func etcdHost(n *rule.Node) {
+	n.IsControlPlane = false
+	n.IsEtcdHost = true
+}
+
 func desires(commit string) func(*rule.Node) {
 	return func(n *rule.Node) { n.DesiredCommit = commit }
 }

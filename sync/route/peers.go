@@ -68,14 +68,18 @@ func (p *planner) listPeers() []rule.Node {
 }
 
 // selectVoters returns the peers that decide whether a step is finished. A control-plane node follows only the control
-// plane: workers that join need not be affected by a step, and may well be the majority. A node without a position
-// follows only the nodes that have one.
+// plane: workers that join need not be affected by a step, and may well be the majority. The same goes for etcd hosts,
+// which follow the control plane and each other. A node without a position follows only the nodes that have one.
 func (p *planner) selectVoters() []rule.Node {
 	voters := slices.DeleteFunc(p.listPeers(), func(peer rule.Node) bool {
 		return !peer.CountsAtBarriers() || (p.position == "" && !p.has(peer.Commit))
 	})
-	controlPlane := slices.DeleteFunc(slices.Clone(voters), func(peer rule.Node) bool { return !peer.IsControlPlane })
-	if p.IsControlPlane && (len(controlPlane) > 0 || p.position != "") {
+	controlPlane := slices.DeleteFunc(slices.Clone(voters), func(peer rule.Node) bool {
+		hasVote := peer.IsControlPlane || (p.IsEtcdHost && peer.IsEtcdHost)
+		return !hasVote
+	})
+	isWorker := !p.IsControlPlane && !p.IsEtcdHost
+	if !isWorker && (len(controlPlane) > 0 || p.position != "") {
 		return controlPlane
 	}
 	return voters

@@ -35,6 +35,8 @@ type Input struct {
 	// Entered lists other commits whose barriers the node has already passed.
 	Entered        []string
 	IsControlPlane bool
+	// IsEtcdHost is true if the node has etcd, but no API server.
+	IsEtcdHost bool
 	// Peers lists the other nodes, as far as they are known; see NewQuery.
 	Peers []rule.Node
 	// IsAlone is true if other nodes must not keep the node from a fix.

@@ -319,3 +319,18 @@ func TestNewQuery_ListsContestedCommits(t *testing.T) {
 		t.Errorf("query = %+v, want the commits %v", query, want)
 	}
 }
+
+func TestPlan_CountsTheVotesOfEtcdHosts(t *testing.T) {
+	const rotation = "a:1 b:2 c:3! d:4!"
+	onEtcdHost := func(in *route.Input) {
+		in.IsControlPlane = false
+		in.IsEtcdHost = true
+	}
+	hostsAhead := []rule.Node{newNode("a"), newNode("d", etcdHost), newNode("d", etcdHost)}
+	workersAhead := []rule.Node{newNode("a", etcdHost), newNode("d", worker), newNode("d", worker)}
+	runCases(t, map[string]routeCase{
+		"they do not decide for an API server": {history: rotation, peers: hostsAhead, want: "b c d"},
+		"they decide for each other":           {history: rotation, peers: hostsAhead, change: onEtcdHost, want: "d"},
+		"workers do not decide for them":       {history: rotation, peers: workersAhead, change: onEtcdHost, want: "b c d"},
+	})
+}

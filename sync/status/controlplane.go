@@ -1,6 +1,10 @@
 package status
 
-import "time"
+import (
+	"time"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+)
 
 // ControlPlane summarizes a control-plane node for anyone who can read Nodes. It has times instead of ages, and rounded figures, so
 // that it seldom changes on an idle node.
@@ -10,6 +14,10 @@ type ControlPlane struct {
 	Etcd *EtcdMember `json:"etcd,omitempty"`
 	// Certificate is the next one to expire, or nil if the agent has found none.
 	Certificate *CertificateExpiry `json:"certificate,omitempty"`
+
+	// IsEtcdHost and Hosts are published separately, because other agents base decisions on them.
+	IsEtcdHost bool                `json:"-"`
+	Hosts      *controlplane.Hosts `json:"-"`
 }
 
 // StaticPod is a Pod in the manifest directory.

@@ -31,8 +31,8 @@ func (b Barrier) IsSkippedBy(node Node) bool {
 }
 
 // CountsAtBarriers reports whether other nodes take the node's commit into account. An unready node counts only if it belongs
-// to the control plane, because a large fleet always has some.
-func (n Node) CountsAtBarriers() bool { return n.Ready || n.IsControlPlane }
+// to the control plane or runs etcd, because a large fleet always has some.
+func (n Node) CountsAtBarriers() bool { return n.Ready || n.IsControlPlane || n.IsEtcdHost }
 
 // DescribeWait returns the reason why a commit waits for a node that holds the barrier.
 func (b Barrier) DescribeWait(commit string, node Node) string {

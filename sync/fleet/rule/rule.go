@@ -60,6 +60,8 @@ type Node struct {
 	Ready bool
 	// IsControlPlane is true if the Node has the control-plane role, or its agent has published an API server.
 	IsControlPlane bool
+	// IsEtcdHost is true if the node has etcd, but no API server. IsControlPlane is then false.
+	IsEtcdHost bool
 	// KnowsBarriers is false for the agents of the first two releases.
 	KnowsBarriers bool
 	// PlansRoutes is false for the agents of the first three releases. The third sees only the barriers that are trailers in

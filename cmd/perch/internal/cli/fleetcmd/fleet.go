@@ -50,6 +50,8 @@ type Result struct {
 	Previous *rule.OperatorAction `json:"before,omitempty"`
 	// Notes lists further information, such as conditions that still block the fleet.
 	Notes []string `json:"still,omitempty"`
+	// Unseen lists the hosts that a pause does not reach.
+	Unseen []string `json:"unseen,omitempty"`
 }
 
 // NewFleetCommand returns the fleet command and its subcommands.
@@ -162,6 +164,7 @@ func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, err
 	if c.ExpectedPath, err = f.resolvePath(); err != nil {
 		return c, cli.WithExitCode(cli.ExitUsage, err)
 	}
+	c.ListedNodes = readListedNodes(c.ExpectedPath)
 	c.Kubeconfig = cmp.Or(f.Kubeconfig, os.Getenv("KUBECONFIG"))
 	if c.Kubeconfig != "" {
 		return c, nil
@@ -172,6 +175,7 @@ func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, err
 		if agent.Kubelet != nil && isReadable(agent.Kubeconfig) {
 			agent.Namespace = c.Namespace
 			agent.ExpectedPath = c.ExpectedPath
+			agent.ListedNodes = c.ListedNodes
 			return agent, nil
 		}
 		candidates = append(candidates, agent.Kubeconfig)

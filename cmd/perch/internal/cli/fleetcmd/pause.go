@@ -28,7 +28,8 @@ func newPauseCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 progress complete or roll back, and repairs continue.
 
 A pause does not affect changes that need no rollout slot: --alone,
-"perch rollback", and nodes with "coordination: none".
+"perch rollback", and nodes with "coordination: none". The result names the known
+hosts that are in no rollout group, such as standalone etcd hosts.
 
 The user, time and reason are recorded in the perch/paused annotation of the
 "fleet" Lease.`,
@@ -42,7 +43,11 @@ The user, time and reason are recorded in the perch/paused annotation of the
 				return err
 			}
 			return modifyFleet(cmd, o, cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
-				return Pause(ctx, c, group, reason)
+				result, err := Pause(ctx, c, group, reason)
+				if err == nil {
+					result.addUnpausedHosts(ctx, c)
+				}
+				return result, err
 			})
 		},
 	})

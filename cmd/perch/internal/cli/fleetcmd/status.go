@@ -135,6 +135,9 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	s.printVerdict(printField, colors)
 	printField("Cluster", s.Cluster.String(), terminal.NoColor)
 	printField("Fleet", s.Summary, terminal.NoColor)
+	if len(s.Unseen) > 0 {
+		printField("Not seen", describeUnseenHosts(s.Unseen, "perch status"), terminal.NoColor)
+	}
 	for _, commit := range s.listOlderCommits() {
 		printField("Older", s.DescribeCommit(commit), terminal.NoColor)
 	}

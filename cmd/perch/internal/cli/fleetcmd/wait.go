@@ -43,8 +43,8 @@ That can take minutes to show, so use --soak before you promote a commit: the co
 then succeeds only once every node has run the commit for that long, without a Pod
 beginning to fail.
 
-A control plane node that is in no rollout group is not waited for. The result
-names it.
+A host that is in no rollout group is not waited for. The result names it if it is
+a control plane node, an etcd host, or listed in the fleet file of the working tree.
 
 The command keeps waiting while the API server is unavailable. It only reads Nodes
 and Leases.

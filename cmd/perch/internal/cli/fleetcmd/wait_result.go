@@ -35,6 +35,8 @@ type WaitResult struct {
 	Waiting []WaitingNode `json:"waiting"`
 	// Unwatched lists, with --soak, the nodes whose agents do not check their Pods between changes.
 	Unwatched []string `json:"unwatched,omitempty"`
+	// Unseen lists the hosts that were not waited for, apart from those in Uncounted; see fleet.Fleet.
+	Unseen []string `json:"unseen,omitempty"`
 }
 
 // WaitingNode is a node that does not run the awaited commit yet.
@@ -71,7 +73,7 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 			changing = append(changing, WaitingNode{Node: m.Name, Running: m.Commit, Reason: "a Pod that was failing has not been ready for long enough yet"})
 		}
 	}
-	return &WaitResult{Verdict: verdict, Cluster: f.Identity, Waiting: append([]WaitingNode{}, slices.Concat(changing, others)...)}
+	return &WaitResult{Verdict: verdict, Cluster: f.Identity, Unseen: f.Unseen, Waiting: append([]WaitingNode{}, slices.Concat(changing, others)...)}
 }
 
 // explainRemainingNode returns the reason why a node does not count as running a commit.
@@ -176,6 +178,9 @@ func (r *WaitResult) formatLines() []string {
 	}
 	for _, node := range r.Uncounted {
 		lines = append(lines, "control plane node "+node+" was not counted, because it is in no rollout group; run `perch status` on it to see its commit")
+	}
+	if len(r.Unseen) > 0 {
+		lines = append(lines, "not waited for: "+describeUnseenHosts(r.Unseen, "perch status"))
 	}
 	return lines
 }

@@ -38,7 +38,7 @@ func (n *Node) addOverview(m fleet.Member) {
 	n.IsAgentStopped = m.IsAgentStopped
 	n.FetchFailingSince = m.Overview.FetchFailingSince
 	if m.Overview.ControlPlane == nil {
-		if m.IsControlPlane {
+		if m.IsControlPlane || m.IsEtcdHost {
 			n.ControlPlane = &status.ControlPlane{}
 		}
 		return

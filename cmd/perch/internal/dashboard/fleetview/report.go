@@ -20,6 +20,7 @@ func NewReport(f fleet.Fleet) Report {
 		Paused:  f.Control.Paused,
 		Retry:   f.Control.Retry,
 		Groups:  []Group{},
+		Unseen:  f.Unseen,
 	}
 	for _, spec := range v.groups {
 		g := v.buildGroup(spec)

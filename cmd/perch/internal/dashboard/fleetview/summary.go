@@ -144,8 +144,10 @@ func (v *view) listNodeProblems(n Node) []string {
 }
 
 // formatNodes names the first few nodes, as in "nodes a, b, c and 2 more".
-func formatNodes(names []string) string {
-	text := pluralize(len(names), "node") + " " + strings.Join(names[:min(len(names), maxListedNodes)], ", ")
+func formatNodes(names []string) string { return formatNames("node", names) }
+
+func formatNames(noun string, names []string) string {
+	text := pluralize(len(names), noun) + " " + strings.Join(names[:min(len(names), maxListedNodes)], ", ")
 	if omitted := len(names) - maxListedNodes; omitted > 0 {
 		text += fmt.Sprintf(" and %d more", omitted)
 	}

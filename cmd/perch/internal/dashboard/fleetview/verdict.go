@@ -193,6 +193,9 @@ func (v *view) describeWellFleet() Verdict {
 		slices.SortFunc(unwatched, rule.CompareNames)
 		reason += "; no agent watches the Pods of " + formatNodes(unwatched)
 	}
+	if len(v.Unseen) > 0 {
+		reason += "; this does not cover " + formatNames("host", v.Unseen)
+	}
 	return Verdict{State: VerdictWell, Reason: reason}
 }
 
