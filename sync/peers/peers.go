@@ -7,6 +7,8 @@
 // been unready for UnreadyTimeout is ignored, so that a dead node does not block the others indefinitely.
 //
 // Every stop also takes the restart lock in etcd. Among agents that all do so, the lock can replace the time slices.
+//
+// A node without an etcd member needs an identity in the cluster. Its peers are the other control-plane Nodes, and it takes no lock.
 package peers
 
 import (
@@ -47,6 +49,13 @@ type Config struct {
 	APIServer string
 	// HasSlots is true if this node uses rollout slots.
 	HasSlots bool
+	// ListNodes, if not nil, returns the IP addresses of the Nodes with an API server, by name. Only a node without an etcd
+	// member calls it.
+	ListNodes func(context.Context) (map[string][]string, error)
+	// ListEtcdHosts, if not nil, returns the addresses of the Nodes that have etcd, but no API server.
+	ListEtcdHosts func(context.Context) ([]string, error)
+	// NodeName is the name of this node's Node.
+	NodeName string
 
 	// File persists the observations across restarts.
 	File string
@@ -67,6 +76,10 @@ type Tracker struct {
 
 	observedAt   time.Time
 	discoveryErr error // discoveryErr is set if the last observation failed to discover the peers.
+
+	nodesListedAt     time.Time
+	nodesErr          error // nodesErr is set if the last request for the Nodes failed.
+	etcdHostsListedAt time.Time
 
 	lastProbe probeSettings
 	probedAt  time.Time // probedAt is zero until lastProbe is set.
@@ -115,7 +128,7 @@ func (t *Tracker) Check(ctx context.Context, installed, next []*corev1.Pod) Verd
 	// The time slice is evaluated before the requests. Otherwise, timeouts could make this node miss its slice every
 	// time.
 	start := time.Now()
-	localURL := t.observe(ctx, installed, next)
+	localURL := t.observe(ctx, installed, next, checkNodesInterval)
 	if t.discoveryErr != nil {
 		return Verdict{OverlapRisk: "cannot discover the API servers of other nodes: " + t.discoveryErr.Error()}
 	}
@@ -124,7 +137,7 @@ func (t *Tracker) Check(ctx context.Context, installed, next []*corev1.Pod) Verd
 	}
 
 	var verdict Verdict
-	if wait := t.record.Membership.TimeSliceDelay(start); wait > 0 {
+	if wait := t.record.apiServerNodes().TimeSliceDelay(start); wait > 0 {
 		verdict.Wait = max(wait-time.Since(start), time.Millisecond)
 	}
 	for _, p := range t.record.Peers {
@@ -156,7 +169,7 @@ func (t *Tracker) Observe(ctx context.Context, installed []*corev1.Pod) {
 		t.observeEtcdOnly(ctx, installed)
 		return
 	}
-	t.observe(ctx, installed, nil)
+	t.observe(ctx, installed, nil, idleNodesInterval)
 	t.save()
 	if t.config.HasSlots {
 		t.ObserveSoleAPIServer(ctx, installed)
@@ -170,13 +183,13 @@ func (t *Tracker) observeEtcdOnly(ctx context.Context, installed []*corev1.Pod) 
 }
 
 // observe updates the list of peers and probes each. It returns the URL of the local API server.
-func (t *Tracker) observe(ctx context.Context, installed, next []*corev1.Pod) string {
+func (t *Tracker) observe(ctx context.Context, installed, next []*corev1.Pod, nodesInterval time.Duration) string {
 	t.config.Heartbeat()
 	t.observedAt = time.Now()
 	member := findPod(installed, controlplane.Etcd)
 	localURL, err := t.locateAPIServer(installed)
 	if err == nil {
-		err = t.updateMembership(ctx, member)
+		err = t.discoverPeers(ctx, member, nodesInterval)
 	}
 	t.discoveryErr = err
 	if err != nil {
@@ -187,7 +200,7 @@ func (t *Tracker) observe(ctx context.Context, installed, next []*corev1.Pod) st
 	nextURL, _ := health.LocateAPIServerAmong(next)
 	t.lastProbe = probeSettings{localMember: member, ports: uniquePorts(localURL, nextURL)}
 	t.probedAt = time.Now()
-	results := t.probePeers(ctx, t.lastProbe)
+	results := t.dropEtcdHosts(ctx, t.probePeers(ctx, t.lastProbe), nodesInterval)
 	if ctx.Err() == nil {
 		t.record.update(results, time.Now())
 	}

@@ -65,7 +65,7 @@ func newProbeClient(transport http.RoundTripper) *http.Client {
 // probePeers probes the API servers of all peers in parallel. Members that advertise only loopback addresses run on
 // this machine and are not peers.
 func (t *Tracker) probePeers(ctx context.Context, settings probeSettings) []peerResult {
-	others := slices.DeleteFunc(t.record.Membership.RemoteMembers(), func(member etcd.Member) bool { return len(remoteHosts(member)) == 0 })
+	others := slices.DeleteFunc(t.record.apiServerNodes().RemoteMembers(), func(member etcd.Member) bool { return len(remoteHosts(member)) == 0 })
 	results := make([]peerResult, len(others))
 	var probes sync.WaitGroup
 	for i, member := range others {
@@ -74,7 +74,8 @@ func (t *Tracker) probePeers(ctx context.Context, settings probeSettings) []peer
 			result := t.probeAll(ctx, urls)
 			// Without /readyz, the state of the peer's etcd member is the only sign of an API server that listens but
 			// cannot serve.
-			if result.readiness == unauthorized && !t.config.Etcd.HasLeader(ctx, settings.localMember, member) {
+			needsMember := result.readiness == unauthorized && settings.localMember != nil
+			if needsMember && !t.config.Etcd.HasLeader(ctx, settings.localMember, member) {
 				result.problem = "its etcd member is down"
 			}
 			results[i] = peerResult{member, result}

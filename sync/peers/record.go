@@ -19,6 +19,10 @@ const maxObservationGap = 2 * time.Minute
 type record struct {
 	Membership etcd.Membership `json:"membership"`
 	Peers      []peer          `json:"peers,omitempty"`
+	// Nodes holds the control-plane Nodes. It is nil unless the peers were found through them.
+	Nodes *etcd.Membership `json:"nodes,omitempty"`
+	// EtcdHosts holds the last result of Config.ListEtcdHosts.
+	EtcdHosts []string `json:"etcdHosts,omitempty"`
 	// HasWaiter is true while a change is waiting for a peer. The entire time between two observations then counts, so
 	// that a node that runs `perch once` only occasionally also makes progress.
 	HasWaiter bool `json:"hasWaiter,omitempty"`

@@ -6,8 +6,11 @@ package peers
 func ListAPIServers(file, port string) []string {
 	r := loadRecord(file)
 	var urls []string
-	for _, member := range r.Membership.RemoteMembers() {
+	for _, member := range r.apiServerNodes().RemoteMembers() {
 		lastReadyURL := r.findPeer(member.ID).LastReadyURL
+		if lastReadyURL == "" && r.isEtcdHost(member) {
+			continue
+		}
 		ports := uniquePorts(lastReadyURL)
 		if len(ports) == 0 {
 			ports = []string{port}

@@ -41,7 +41,7 @@ func (t *Tracker) ReadVersions(ctx context.Context, installed []*corev1.Pod) []S
 	return slices.DeleteFunc(versions, func(v ServerVersion) bool { return v.Emulated == "" })
 }
 
-// Count returns the number of other control-plane nodes that etcd lists, whether or not their API servers respond.
+// Count returns the number of other control-plane nodes, whether or not their API servers respond.
 func (t *Tracker) Count(ctx context.Context, installed []*corev1.Pod) int {
 	t.Observe(ctx, installed)
 	return len(t.record.Peers)

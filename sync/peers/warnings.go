@@ -26,11 +26,15 @@ func (t *Tracker) Warnings(ctx context.Context, installed []*corev1.Pod) []state
 	if problem := t.describeMissingCoordination(installed); problem != "" {
 		warnings = state.NewWarnings(state.WarningCoordination, lifecycle.Advice{Problem: problem, Fix: coordinationAdvice})
 	}
+	fix := "repair that node, or remove its etcd member"
+	if t.record.Nodes != nil {
+		fix = "repair that node, or delete its Node"
+	}
 	for _, p := range t.record.Peers {
 		if p.isGone() {
 			warnings = append(warnings, state.NewWarnings(state.WarningPeers, lifecycle.Advice{
 				Problem: describeGone(p.Name) + ", so this node restarts its own API server without waiting for it",
-				Fix:     "repair that node, or remove its etcd member",
+				Fix:     fix,
 			})...)
 		}
 	}

@@ -290,12 +290,12 @@ func (n *Node) newManifestDir() *manifestdir.Dir {
 
 // newPeerTracker returns nil if the agent configuration disables the checks of peers.
 func (n *Node) newPeerTracker() *peers.Tracker {
-	tracker := n.config.NewPeerTracker(peers.Config{
+	tracker := n.config.NewPeerTracker(n.withNodeAccess(peers.Config{
 		Etcd:      n.newEtcdClient(nil),
 		ReadOnly:  n.options.ReadOnly,
 		Transport: n.options.Dependencies.PeerTransport,
 		Heartbeat: n.heartbeat,
-	})
+	}))
 	if tracker != nil && !n.options.ReadOnly {
 		n.closers = append(n.closers, func() error {
 			tracker.Unregister()

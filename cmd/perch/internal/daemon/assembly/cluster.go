@@ -1,6 +1,8 @@
 package assembly
 
 import (
+	"context"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/commitstatus"
 	"github.com/perch-gitops/perch/sync/agent"
@@ -41,6 +43,18 @@ func (n *Node) openCluster(tracker *peers.Tracker) agent.Fleet {
 	fleetConfig.EtcdRank = tracker.EtcdRank
 	n.cluster = fleet.New(fleetConfig, n.config.State.Dir)
 	return n.cluster
+}
+
+// withNodeAccess lets a peer tracker read the Nodes, if the agent has the permission.
+func (n *Node) withNodeAccess(settings peers.Config) peers.Config {
+	if !n.isCoordinated() {
+		return settings
+	}
+	access := n.newFleetConfig()
+	settings.NodeName = access.Node
+	settings.ListNodes = func(ctx context.Context) (map[string][]string, error) { return fleet.ListAPIServerNodes(ctx, access) }
+	settings.ListEtcdHosts = func(ctx context.Context) ([]string, error) { return fleet.ListEtcdHosts(ctx, access) }
+	return settings
 }
 
 func (n *Node) isCoordinated() bool {
