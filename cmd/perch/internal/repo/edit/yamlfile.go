@@ -7,13 +7,14 @@ import (
 	"io"
 	"io/fs"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 )
 
-// YAMLFile is a YAML file that users also edit. Encoding preserves its comments, blank lines and line endings.
+// YAMLFile is a YAML file that users also edit. Encoding preserves its comments, blank lines, document markers and line endings.
 type YAMLFile struct {
 	Name             string
 	Root             *kyaml.Node // Root is the top-level mapping, which callers edit in place.
@@ -22,7 +23,15 @@ type YAMLFile struct {
 	Comments         []string
 	unedited         string // unedited is the encoding of the document before any edit.
 	HasMoreDocuments bool
+	// start holds the lines up to the marker "---", and end those from the marker "...". The encoder drops both markers.
+	start, end string
 }
+
+var (
+	documentStartPattern = regexp.MustCompile(`\A(([ \t]*(#.*)?|%.*)\n)*---([ \t]+(#.*)?)?\n`)
+	documentEndPattern   = regexp.MustCompile(`(?m)^\.\.\.(\s+#.*)*\s*\z`)
+	commentPattern       = regexp.MustCompile(`#.*\S`)
+)
 
 // ReadYAMLFile parses a file whose first document is a mapping.
 func ReadYAMLFile(tree fs.FS, name string) (*YAMLFile, error) {
@@ -31,7 +40,12 @@ func ReadYAMLFile(tree fs.FS, name string) (*YAMLFile, error) {
 		return nil, err
 	}
 	f := &YAMLFile{Name: name, Original: data, document: &kyaml.Node{}}
-	decoder := kyaml.NewDecoder(strings.NewReader(NormalizeText(data)))
+	text := NormalizeText(data)
+	f.start = documentStartPattern.FindString(text)
+	f.end = documentEndPattern.FindString(text)
+	// Blank lines take the place of the start, so that nodes keep their line numbers.
+	body := strings.Repeat("\n", strings.Count(f.start, "\n")) + text[len(f.start):len(text)-len(f.end)]
+	decoder := kyaml.NewDecoder(strings.NewReader(body))
 	if err := decoder.Decode(f.document); err != nil {
 		return nil, fmt.Errorf("parse %s: %w", name, err)
 	}
@@ -40,7 +54,7 @@ func ReadYAMLFile(tree fs.FS, name string) (*YAMLFile, error) {
 	}
 	f.Root = f.document.Content[0]
 	f.HasMoreDocuments = !errors.Is(decoder.Decode(&kyaml.Node{}), io.EOF)
-	f.Comments = CollectComments(f.document)
+	f.Comments = append(commentPattern.FindAllString(f.start+f.end, -1), CollectComments(f.document)...)
 	f.unedited, err = f.marshal(f.Root)
 	return f, err
 }
@@ -58,7 +72,7 @@ func (f *YAMLFile) marshal(root *kyaml.Node) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encode %s: %w", f.Name, err)
 	}
-	return string(data), nil
+	return f.start + string(data) + f.end, nil
 }
 
 // Encode returns the file's text with root as its content. If nothing was edited, it returns the original bytes.

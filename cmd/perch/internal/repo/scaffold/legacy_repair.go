@@ -2,11 +2,11 @@ package scaffold
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -23,15 +23,12 @@ func Repair(dir string) (int, error) {
 	if !IsLegacy(tree) {
 		return 0, nil
 	}
-	data, err := fs.ReadFile(tree, componentFile)
+	r := newRepository(tree, nodeselect.Node{})
+	file, err := edit.ReadYAMLFile(r.tree, componentFile)
 	if err != nil {
 		return 0, err
 	}
-	document, err := kyaml.Parse(string(data))
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", componentFile, err)
-	}
-	paths, err := document.Pipe(&kyaml.PathMatcher{Path: []string{"replacements", "*", "targets", "*", "fieldPaths", "*"}})
+	paths, err := kyaml.NewRNode(file.Root).Pipe(&kyaml.PathMatcher{Path: []string{"replacements", "*", "targets", "*", "fieldPaths", "*"}})
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", componentFile, err)
 	}
@@ -46,11 +43,8 @@ func Repair(dir string) (int, error) {
 	if changed == 0 {
 		return 0, nil
 	}
-	text, err := document.String()
-	if err != nil {
+	if err := r.putYAMLFile(file); err != nil {
 		return 0, err
 	}
-	r := newRepository(tree, nodeselect.Node{})
-	r.putFile(componentFile, []byte(text))
 	return changed, r.Write(dir)
 }

@@ -45,3 +45,12 @@ func TestARepositoryOfTheFirstReleaseIsRepaired(t *testing.T) {
 		t.Errorf("once more: changed %d places, error %v", places, err)
 	}
 }
+
+func TestRepair_KeepsTheDocumentStart(t *testing.T) {
+	f := newLegacyFleet(t, "1.37", "cp-1")
+	f.write(componentFile, "---\n"+firstComponent)
+	if changed, err := Repair(f.directory); changed != 1 || err != nil {
+		t.Fatalf("changed %d paths, error %v", changed, err)
+	}
+	f.wantText(componentFile, "---\n# ours\n")
+}
