@@ -186,7 +186,7 @@ func (r InitResult) printMountedFiles(w *terminal.Writer) {
 // manifestPath returns the path of a Pod's manifest in the repository.
 func (r InitResult) manifestPath(pod string) string {
 	dir := "base"
-	if slices.Contains(r.OverlayOnlyPods, pod) {
+	if slices.Contains(r.OverlayOnlyPods, pod) || r.Overlay == scaffold.EtcdBaseDir {
 		dir = r.Overlay
 	}
 	namespace, name, _ := strings.Cut(pod, "/")

@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"path"
 	"slices"
@@ -16,23 +17,36 @@ import (
 
 // generate creates a repository whose base holds the Pods of its first node. The node is not listed yet.
 func (r *Repository) generate(node Node) error {
-	vars := newIdentityVariables(node.Name, node.Manifests)
+	r.putFile(readmeFile, []byte(readme))
+	r.putFile(nodeselect.File, []byte(emptyFleetFile))
+	r.newPaths = []string{readmeFile, nodeselect.File}
+	if IsEtcdHost(node.Manifests) {
+		return r.generateBase(EtcdBaseDir, node.Name, node.Manifests)
+	}
+	return r.generateBase(baseDir, node.Name, node.Manifests)
+}
+
+// generateBase creates a directory with the Pods of a node, which other nodes can share.
+func (r *Repository) generateBase(dir, node string, manifests render.Manifests) error {
+	vars := newIdentityVariables(node, manifests)
 	var names []string
-	for _, m := range node.Manifests {
+	for _, m := range manifests {
 		if err := checkCopyable(m); err != nil {
 			return err
 		}
 		data, err := generateBasePod(m, vars)
 		if err != nil {
-			return fmt.Errorf("generate %s: %w", path.Join(baseDir, m.File), err)
+			return fmt.Errorf("generate %s: %w", path.Join(dir, m.File), err)
 		}
-		r.putFile(path.Join(baseDir, m.File), data)
+		r.putFile(path.Join(dir, m.File), data)
 		names = append(names, m.File)
 	}
-	r.putFile(baseFile, []byte(kustomizeHeader+formatList("resources", names)))
-	r.putFile(readmeFile, []byte(readme))
-	r.putFile(nodeselect.File, []byte(emptyFleetFile))
-	r.newPaths = []string{readmeFile, baseDir, nodeselect.File}
+	r.putFile(path.Join(dir, kustomizationFile), []byte(kustomizeHeader+formatList("resources", names)))
+	r.newPaths = append(r.newPaths, dir)
+	text, _ := fs.ReadFile(r.tree, readmeFile) // A README that a person has edited or deleted stays as it is.
+	if dir == EtcdBaseDir && string(text) == readme {
+		r.putFile(readmeFile, []byte(readme+etcdReadme))
+	}
 	return nil
 }
 

@@ -28,7 +28,7 @@ var componentGenerators = map[string]func(nodes [][]*corev1.Pod) string{
 	releaseLeaseDir: generateReleaseLeaseComponent,
 }
 
-// addComponents adds the optional components to a new repository. It omits a component that would have no effect in the base,
+// addComponents adds the optional components for a new base. It omits a component that would have no effect in the base,
 // or with which a node would fail to render.
 func (r *Repository) addComponents(ctx context.Context) error {
 	rendered, err := r.renderFleet(ctx)
@@ -36,7 +36,9 @@ func (r *Repository) addComponents(ctx context.Context) error {
 		return err
 	}
 	for dir, generate := range componentGenerators {
-		r.putComponent(ctx, dir, generate(rendered.listPods()), rendered)
+		if !r.hasFile(dir) {
+			r.putComponent(ctx, dir, generate(rendered.listPods()), rendered)
+		}
 	}
 	return ctx.Err()
 }

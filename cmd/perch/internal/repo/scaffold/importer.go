@@ -108,6 +108,9 @@ func (i *importer) openNode() (*overlay, error) {
 		}
 	}
 	i.Node = i.node
+	if err := i.addRoleBase(fleet); err != nil {
+		return nil, err
+	}
 	o, err := i.openOwnOverlay(fleet)
 	if err != nil {
 		return nil, err

@@ -161,8 +161,12 @@ func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error 
 	if err != nil {
 		return err
 	}
-	r.tree.Files[path.Join(filesDir, kustomizationFile)] = append([]byte(filesHeader), text...)
-	withComponent := r.tree.withFile(baseFile, append(slices.Clone(r.tree.Files[baseFile]), filesComponentEntry+"\n"...))
+	base := baseFile
+	if !r.hasFile(base) {
+		base = path.Join(EtcdBaseDir, kustomizationFile)
+	}
+	r.tree.Files[path.Join(filesDir, kustomizationFile)] = append(fmt.Appendf(nil, filesHeader, base), text...)
+	withComponent := r.tree.withFile(base, append(slices.Clone(r.tree.Files[base]), filesComponentEntry+"\n"...))
 	if _, err := renderOverlays(ctx, withComponent, []string{r.Overlay}, r.Node); err != nil {
 		return fmt.Errorf("convert mounted files to ConfigMaps: %w", err)
 	}
@@ -173,7 +177,7 @@ func (r *Repository) AddFiles(ctx context.Context, mounted []MountedFile) error 
 const filesComponentEntry = "components: [../" + filesDir + "]"
 
 const filesHeader = `# ConfigMaps for the files that Pods mount from their node. This component is not enabled yet, because enabling it
-# restarts those Pods. To roll out the files with their Pods, add it to the components of ../../base/` + kustomizationFile + `:
+# restarts those Pods. To roll out the files with their Pods, add it to the components of ../../%s:
 #   ` + filesComponentEntry + `
 `
 

@@ -39,12 +39,15 @@ func findParent(tree fs.FS, fleet nodeselect.Fleet, selected []string, running r
 		}
 	}
 	provided := readSources(tree, selected...)
-	candidates = slices.DeleteFunc(append(candidates, baseDir), func(candidate string) bool {
+	candidates = slices.DeleteFunc(append(candidates, EtcdBaseDir, baseDir, serverBaseDir), func(candidate string) bool {
 		return slices.ContainsFunc(readSources(tree, candidate).pods, func(a sourcePod) bool {
 			return slices.ContainsFunc(provided.pods, func(b sourcePod) bool { return a.namespace == b.namespace && a.name == b.name })
 		})
 	})
-	return findBestOverlay(tree, candidates, running)
+	// Pods that both roles run, such as exporters, must not draw a node to the base of the other role.
+	rolePods := listRolePods(running)
+	forRole := slices.DeleteFunc(slices.Clone(candidates), func(candidate string) bool { return readSources(tree, candidate).countPodsIn(rolePods) == 0 })
+	return cmp.Or(findBestOverlay(tree, forRole, running), findBestOverlay(tree, candidates, running))
 }
 
 // findBestOverlay returns the first of the overlays that defines the most running Pods, or "" if none defines any.

@@ -3,7 +3,7 @@
 // The base holds one manifest per Pod, with references to node variables in place of the node's name and addresses. Each
 // node has an entry in the fleet file. A string or flag that differs between nodes becomes a variable too, so that any
 // later edit of the base reaches every node. A node gets an overlay only for differences that no variable can express,
-// such as a volume or a whole Pod.
+// such as a volume or a whole Pod. etcd hosts, which run no API server, have a base of their own.
 //
 // Values are not replaced with $(HOST_IP) from the downward API, because that changes the Pod and restarts it.
 //
@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -25,7 +26,11 @@ import (
 
 // These constants define the layout of a generated repository.
 const (
-	baseDir           = "base"
+	baseDir = "base"
+	// EtcdBaseDir is the base of etcd hosts.
+	EtcdBaseDir = "base-etcd"
+	// serverBaseDir is the base of control-plane nodes without etcd, if other nodes already have baseDir.
+	serverBaseDir     = "base-control-plane"
 	overlaysDir       = "overlays"
 	readmeFile        = "README.md"
 	renovateFile      = "renovate.json"
@@ -36,6 +41,9 @@ const (
 
 //go:embed readme.md
 var readme string
+
+//go:embed readme_etcd.md
+var etcdReadme string
 
 //go:embed renovate.json
 var renovateConfig string
@@ -161,6 +169,8 @@ func (r *Repository) addExtras(ctx context.Context, existing layeredFS) error {
 		return r.addComponents(ctx)
 	case IsLegacy(existing):
 		return nil
+	case slices.Contains(r.newPaths, baseDir): // The repository had only etcd hosts.
+		return r.addComponents(ctx)
 	}
 	return r.updateComponents(ctx, existing)
 }
