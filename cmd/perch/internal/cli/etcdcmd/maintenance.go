@@ -8,6 +8,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/maintenance"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -70,13 +71,15 @@ func withCluster(o *cli.Options, cmd *cobra.Command, run func(*cobra.Command, co
 		if err != nil {
 			return err
 		}
-		_, member, err := manager.FindMember()
+		installed, member, err := manager.FindMember()
 		if err != nil {
 			return toExitError(err)
 		}
 		node, _ := status.Read(c.State.Dir, c.HoldFile) // It only fills in the next steps.
 		node.SetName(c.Node.Name)
-		return toExitError(run(cmd, c, maintenance.Cluster{Node: node, Etcd: manager.Etcd, Member: member, Operator: flags.newOperator(flags.newConsole(cmd))}, args))
+		_, _, hasServer := controlplane.FindAmong(installed.ListPods(), controlplane.APIServer)
+		cluster := maintenance.Cluster{Node: node, Etcd: manager.Etcd, Member: member, IsEtcdHost: !hasServer, Operator: flags.newOperator(flags.newConsole(cmd))}
+		return toExitError(run(cmd, c, cluster, args))
 	}
 	return cmd
 }

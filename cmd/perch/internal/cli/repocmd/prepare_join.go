@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -203,6 +204,10 @@ func (o *prepareJoinOptions) renderControlPlane(ctx context.Context, tree fs.FS,
 	pods := slices.DeleteFunc(manifests, func(m render.Manifest) bool {
 		return m.File != kubeadmFile(m.Name) || !slices.Contains(kubeadmPods, m.Name)
 	})
+	if scaffold.IsEtcdHost(pods) {
+		return nil, fmt.Errorf("the repository has no Pod kube-system/kube-apiserver for node %s, so it is an etcd host, "+
+			"which needs no kubeadm patches; follow the steps that `perch node add` prints", o.node.Name)
+	}
 	if pods.Of(kubeadmFile(controlplane.APIServer)) == nil {
 		return nil, fmt.Errorf("the repository has no Pod kube-system/kube-apiserver for node %s; add the node to %s, or check --node and --label", o.node.Name, nodeselect.File)
 	}

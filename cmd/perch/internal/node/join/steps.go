@@ -1,5 +1,6 @@
 // Package join prepares a machine for kubeadm join --control-plane: it checks the agent configuration that was copied from another
-// node, fetches the commit that the other nodes run, and keeps the agent from starting too early.
+// node, fetches the commit that the other nodes run, and keeps the agent from starting too early. It also describes the steps
+// that join a control-plane node or an etcd host.
 package join
 
 import (
@@ -19,6 +20,8 @@ type Steps struct {
 	Commit         string
 	// Members lists the present etcd members as NAME=URL. It is empty if Git has that list.
 	Members []string
+	// HasExternalEtcd is true if the node runs no etcd.
+	HasExternalEtcd bool
 }
 
 // String returns each command after the name of the node that runs it. The commands need root.
@@ -28,14 +31,23 @@ func (s Steps) String() string {
 	if len(s.Members) > 0 {
 		prepare += " --members " + quote(strings.Join(s.Members, ","))
 	}
-	return fmt.Sprintf(`  %[1]s# kubeadm init phase upload-certs --upload-certs
+	upload := "kubeadm init phase upload-certs --upload-certs"
+	legend := "The first of these prints KEY, and the second prints the start of the join command."
+	if s.HasExternalEtcd {
+		// Without the configuration, kubeadm assumes a local etcd, and omits the client certificate for the external one
+		// (cmd/kubeadm/app/phases/copycerts, certsToTransfer).
+		upload = "kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system get configmap kubeadm-config -o jsonpath='{.data.ClusterConfiguration}' > cluster-configuration.yaml\n" +
+			"  " + quote(s.Survivor) + "# " + upload + " --config cluster-configuration.yaml"
+		legend = "The second of these prints KEY, and the third prints the start of the join command."
+	}
+	return fmt.Sprintf(`  %[1]s# %[5]s
   %[1]s# kubeadm token create --print-join-command --certificate-key KEY
   %[1]s# scp -rp /etc/perch %[2]s:/etc/
   %[2]s# %[3]s
   %[2]s# kubeadm join … --patches %[4]s
   %[2]s# perch setup --start
 
-The first of these prints KEY, and the second prints the start of the join command.`, quote(s.Survivor), node, prepare, DefaultPatchDir)
+%[6]s`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend)
 }
 
 // quote makes one shell word of a text. etcd does not restrict the names of its members.

@@ -15,6 +15,8 @@ type Cluster struct {
 	Operator operator.Operator
 	// Node is the stored status of this node.
 	Node status.Node
+	// IsEtcdHost is true if this node runs no API server.
+	IsEtcdHost bool
 	// DefragmentsAll includes the members with little unused space, which may still hold deleted values.
 	DefragmentsAll bool
 }

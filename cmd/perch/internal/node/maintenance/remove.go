@@ -32,10 +32,14 @@ func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 		return err
 	}
 	name = cmp.Or(target.Name, "NODE") // A member that has never started has no name.
+	deletion := fmt.Sprintf(`Run "perch etcd remove-member %s --delete-node"`, name)
+	if c.IsEtcdHost {
+		deletion = fmt.Sprintf(`If it has a Node, run "kubectl delete node %s"`, name)
+	}
 	c.Operator.Reportf(`Removed %s. What is left to do:
   1. If its machine still runs, run "systemctl disable --now perch" and "kubeadm reset" there.
-  2. Run "perch etcd remove-member %s --delete-node". Until then, its Node stops rollouts.`, cmp.Or(target.Name, target.ID), name)
-	if err := c.printJoinSteps(ctx, name); err != nil { // The removal has succeeded, and the second step prints them too.
+  2. %s. Until then, its Node stops rollouts.`, cmp.Or(target.Name, target.ID), deletion)
+	if err := c.printJoinSteps(ctx, name, target.PeerURLs); err != nil { // The removal has succeeded, and the second step prints them too.
 		c.Operator.PrintField("Warning", err.Error())
 	}
 	return nil

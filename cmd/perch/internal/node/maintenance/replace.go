@@ -3,13 +3,16 @@ package maintenance
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
 )
@@ -20,6 +23,9 @@ const apiTimeout = 3 * time.Minute
 
 // RemoveDeadNode removes an etcd member that does not respond, and deletes its Node. It may be repeated.
 func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Config) error {
+	if _, err := os.Stat(admin.Kubeconfig); c.IsEtcdHost && errors.Is(err, os.ErrNotExist) {
+		return operator.Refuse("this etcd host has no %s, so it cannot delete a Node; run the command without --delete-node", admin.Kubeconfig)
+	}
 	plan, err := c.planDeletion(ctx, name, admin)
 	if err != nil {
 		return err
@@ -32,7 +38,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 	}
 	if plan.member.ID == "" && !plan.hasNode {
 		c.Operator.Reportf("The cluster has neither an etcd member nor a Node named %s.", plan.name)
-		return c.printJoinSteps(ctx, plan.name)
+		return c.printJoinSteps(ctx, plan.name, plan.member.PeerURLs)
 	}
 	if isConfirmed, err := c.Operator.Approve("Remove the node? It can return only with empty data."); !isConfirmed {
 		return err
@@ -52,7 +58,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 	if !plan.hasNode {
 		c.Operator.Reportf("No Node has that name. If its Node has another one, run this command for that name too.")
 	}
-	return c.printJoinSteps(ctx, plan.name)
+	return c.printJoinSteps(ctx, plan.name, plan.member.PeerURLs)
 }
 
 // deletion is what is left to remove of a node.
@@ -112,8 +118,18 @@ func checkIsDead(status etcd.ClusterStatus, member etcd.MemberStatus, node *flee
 	return nil
 }
 
+const otherEditsAdvice = "With another name or address, run `perch node add NAME --ip ADDRESS --replaces %[1]s` in a clone instead.\n" +
+	"If the node will not return, run `perch node remove %[1]s` there."
+
 // printJoinSteps prints the commands that bring a node back with the commit that this one runs.
-func (c Cluster) printJoinSteps(ctx context.Context, name string) error {
+func (c Cluster) printJoinSteps(ctx context.Context, name string, peerURLs []string) error {
+	if c.IsEtcdHost {
+		local, _ := controlplane.Find(c.Member.Pod, controlplane.Etcd)
+		steps := join.EtcdHostReplacement{Survivor: c.Node.Name, Endpoint: local.Get("advertise-client-urls"), Node: name, PeerURLs: peerURLs}
+		c.Operator.Reportf("\nTo replace it under the same name and address:\n\n%s", steps)
+		c.Operator.Reportf(otherEditsAdvice, name)
+		return nil
+	}
 	status, err := c.Etcd.Status(ctx, c.Member.Pod)
 	if err != nil {
 		return fmt.Errorf("list the remaining members: %w; to see the next steps, run this command again with --delete-node", err)
@@ -131,8 +147,7 @@ func (c Cluster) printJoinSteps(ctx context.Context, name string) error {
 	}
 	slices.Sort(steps.Members)
 	c.Operator.Reportf("\nTo replace it under the same name and address, install kubeadm and perch on a clean machine, and run:\n\n%s", steps)
-	c.Operator.Reportf("With another name or address, run `perch node add NAME --ip ADDRESS --replaces %[1]s` in a clone instead.\n"+
-		"If the node will not return, run `perch node remove %[1]s` there.", name)
+	c.Operator.Reportf(otherEditsAdvice, name)
 	hasDrift := c.Node.LastSync != nil && len(c.Node.LastSync.Drift) > 0
 	if hasDrift || c.Node.Held != nil || c.Node.InProgress != nil {
 		c.Operator.PrintField("Warning", "this node is held, changing or edited, so that commit may not be what the cluster runs; check `perch status` first")
