@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/nodeselect"
 )
 
 const externalEtcdServers = "--etcd-servers=https://192.0.2.21:2379,https://192.0.2.22:2379,https://192.0.2.23:2379"
@@ -104,5 +105,74 @@ func TestInit_WritesOneBaseForEachRole(t *testing.T) {
 	t.Run("a worker already has the base", func(t *testing.T) {
 		r := newExternalRepo(t, "worker-1", "cp-1 etcd-1 cp-2 etcd-2")
 		assertInOrder(t, r.read("perch.yaml"), "base-control-plane\n  nodeNames: [cp-1, cp-2]", "base-etcd\n  nodeNames: [etcd-1, etcd-2]")
+	})
+}
+
+func TestNode_KnowsBothRoles(t *testing.T) {
+	r := newExternalRepo(t, "cp-1 cp-2 etcd-1 etcd-2 etcd-3")
+	const survivors = "--etcd-servers=https://192.0.2.21:2379,https://192.0.2.22:2379"
+	run := func(t *testing.T, arguments string) string {
+		t.Helper()
+		t.Cleanup(func() { r.Git("checkout", ".") })
+		return mustExecute(t, NewNode, append(strings.Fields(arguments), r.Dir)...)
+	}
+	assertRenders := func(t *testing.T, node string, parts ...string) {
+		t.Helper()
+		assertInOrder(t, mustExecute(t, NewRender, r.Dir, "--node", node), parts...)
+	}
+	t.Run("API servers get a new address only after the promotion", func(t *testing.T) {
+		assertInOrder(t, run(t, "add etcd-4 --ip 192.0.2.24 --replaces etcd-3"), "etcd-1# perch etcd remove-member etcd-3\n", " push",
+			"Remove https://192.0.2.23:2379 from", "ENDPOINTS=https://192.0.2.21:2379", "--learner --peer-urls=https://192.0.2.24:2380",
+			"etcd-4# perch setup --start", "member promote", "--ip 192.0.2.24 --joined")
+		assertRenders(t, "etcd-4", ".22:2380,etcd-4=https://192.0.2.24:2380\n", "state=existing", "--name=etcd-4")
+		assertRenders(t, "cp-2", survivors+"\n")
+		assertInOrder(t, run(t, "add etcd-4 --ip 192.0.2.24 --joined"), " push", "Add https://192.0.2.24:2379 to", "kubeadm-config")
+		assertRenders(t, "cp-2", survivors+",https://192.0.2.24:2379\n")
+	})
+	t.Run("a replacement at the same address changes no API server", func(t *testing.T) {
+		if out := run(t, "add etcd-1 --ip 192.0.2.21 --replaces etcd-1"); strings.Contains(out, "--joined") || strings.Contains(out, "kubeadm-config") {
+			t.Errorf("the steps change the endpoints:\n%s", out)
+		}
+		assertRenders(t, "etcd-1", "state=existing")
+		assertRenders(t, "cp-1", externalEtcdServers+"\n")
+	})
+	t.Run("a further host joins all members", func(t *testing.T) {
+		run(t, "add etcd-4 --ip 192.0.2.24 --etcd-host")
+		assertRenders(t, "etcd-4", "=etcd-1=", ",etcd-2=", ",etcd-3=", ",etcd-4=")
+		assertRenders(t, "cp-1", externalEtcdServers+"\n")
+	})
+	t.Run("any host but the last can be removed", func(t *testing.T) {
+		run(t, "remove etcd-3")
+		assertRenders(t, "cp-1", survivors+"\n")
+		run(t, "remove etcd-2")
+		_, err := runNodeCommand(t, r.Dir, "remove etcd-1")
+		gittest.AssertErrorContains(t, err, "an etcd host that stays")
+	})
+	t.Run("a list that cannot be edited is named", func(t *testing.T) {
+		r.Edit("base/kube-apiserver.yaml", "--etcd-servers=", "--etcd-servers\n    - ")
+		assertInOrder(t, run(t, "add etcd-4 --ip 192.0.2.24 --replaces etcd-3"), "of cp-1 still lists https://192.0.2.23:2379")
+		assertInOrder(t, run(t, "add etcd-4 --ip 192.0.2.24 --joined"), "of cp-1 lacks https://192.0.2.24:2379")
+	})
+	t.Run("a control-plane node joins with kubeadm's configuration", func(t *testing.T) {
+		assertInOrder(t, run(t, "add cp-3 --ip 192.0.2.13 --replaces cp-2"), "kubectl delete node cp-2", "get configmap kubeadm-config", "--upload-certs --config")
+		options := prepareJoinOptions{node: nodeselect.Node{Name: "cp-3"}}
+		if pods, err := options.renderControlPlane(t.Context(), os.DirFS(r.Dir), &JoinPreparation{}); err != nil || len(pods) != 3 {
+			t.Errorf("cp-3 would join with %v, error %v", pods, err)
+		}
+		options.node.Name = "etcd-1"
+		_, err := options.renderControlPlane(t.Context(), os.DirFS(r.Dir), &JoinPreparation{})
+		gittest.AssertErrorContains(t, err, "is an etcd host")
+	})
+	t.Run("a wrong role or address is refused", func(t *testing.T) {
+		for arguments, want := range map[string]string{
+			"add etcd-3 --ip 192.0.2.24 --joined":                    "lists no etcd host",
+			"add cp-2 --ip 192.0.2.12 --joined":                      "lists no etcd host",
+			"add etcd-4 --ip 192.0.2.24 --etcd-host --replaces cp-2": "would not get the Pods of the etcd hosts",
+		} {
+			_, err := runNodeCommand(t, r.Dir, arguments)
+			gittest.AssertErrorContains(t, err, want)
+		}
+		_, err := runNodeCommand(t, newNodeRepository(t, "1.37").Dir, "add etcd-1 --ip 192.0.2.21 --etcd-host")
+		gittest.AssertErrorContains(t, err, "control-plane nodes run etcd")
 	})
 }

@@ -1,6 +1,7 @@
 package repocmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -43,8 +45,8 @@ on another node or in another cluster, the command changes nothing, explains why
 func NewNode(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "node",
-		Short:   "Add a control-plane node to a repository, or remove one",
-		Long:    "Edit a fleet repository for a control-plane node that joins or leaves. A replacement with the same name and address needs no edit.",
+		Short:   "Add a control-plane node or etcd host to a repository, or remove one",
+		Long:    "Edit a fleet repository for a control-plane node or an etcd host that joins or leaves.\nA control-plane node that is replaced under the same name and address needs no edit.",
 		Example: "  perch node add cp-4 --ip 192.0.2.14 --replaces cp-3\n  perch node remove cp-3",
 	}
 	var change scaffold.NodeChange
@@ -52,8 +54,10 @@ func NewNode(o *cli.Options) *cobra.Command {
 		Use:   "add NAME [DIR]",
 		Short: "Edit a fleet repository for a node that will join the control plane",
 		Long: `Add a node with the labels, variables and overlays that all control-plane nodes share, or with those of the node that it
-replaces. Several additions may share a commit, and the nodes must then join in that order.` + nodeHelp,
-		Example: "  perch node add cp-2 --ip 192.0.2.12\n  perch node add cp-4 --ip 192.0.2.14 --replaces cp-3 --var interface=eth1",
+replaces. Several additions may share a commit, and the nodes must then join in that order.
+
+An etcd host takes two commits. The first lets its member join. Once that is promoted, --joined adds it to --etcd-servers.` + nodeHelp,
+		Example: "  perch node add cp-2 --ip 192.0.2.12\n  perch node add cp-4 --ip 192.0.2.14 --replaces cp-3 --var interface=eth1\n  perch node add etcd-4 --ip 192.0.2.24 --etcd-host",
 	}, func(name string) (scaffold.NodeChange, error) {
 		address, err := netip.ParseAddr(change.Address)
 		if err != nil || !address.IsGlobalUnicast() {
@@ -66,6 +70,10 @@ replaces. Several additions may share a commit, and the nodes must then join in 
 	add.Flags().StringVar(&change.Address, "ip", "", "`address` of the new node (required)")
 	add.Flags().StringVar(&change.Removed, "replaces", "", "`node` to remove in the same commit")
 	add.Flags().Var((*sampleVars)(&change.Added.Vars), "var", "node variable as `key=value`; may be repeated")
+	add.Flags().BoolVar(&change.IsEtcdHost, "etcd-host", false, "add a host that runs etcd without an API server (default: a control-plane node, or the role of the replaced node)")
+	add.Flags().BoolVar(&change.HasJoined, "joined", false, "list an etcd host in --etcd-servers, after its member has been promoted")
+	add.MarkFlagsMutuallyExclusive("joined", "replaces")
+	add.MarkFlagsMutuallyExclusive("joined", "var")
 	cmd.AddCommand(add, withNodeEdit(o, &cobra.Command{
 		Use:     "remove NAME [DIR]",
 		Short:   "Edit a fleet repository for a node that has left for good",
@@ -140,9 +148,15 @@ func (r NodeResult) printText(out io.Writer) error {
 	}
 	added, removed := r.change.Added.Name, r.change.Removed
 	subject := "Add node " + added
+	if r.change.HasJoined {
+		subject = "Add " + added + " to --etcd-servers"
+	}
 	if removed != "" {
 		command := "kubectl delete node " + removed
-		if r.edit.RemovesMember {
+		if r.edit.IsEtcdHost {
+			member := quoteShellWord(sanitizeLine(cmp.Or(r.edit.RemovedMember.Get("name"), removed)))
+			command = r.edit.Survivor + "# perch etcd remove-member " + member + "\n  " + command + " --ignore-not-found"
+		} else if r.edit.RemovedMember.Name != "" {
 			command = r.edit.Survivor + "# perch etcd remove-member " + removed + " --delete-node"
 		}
 		w.Printf("\nA node that is down stops the rollout, so remove it from the cluster first, unless you already have:\n\n  %s\n", command)
@@ -155,9 +169,33 @@ func (r NodeResult) printText(out io.Writer) error {
 		w.Printf("\nCommit and push, and wait for the nodes:\n\n  %s\n  %s\n  %s\n",
 			formatCommitCommand(r.dir, subject, false, []string{"."}), formatGitCommand(r.dir, []string{"push"}), formatWaitCommand(r.dir))
 	}
-	if added != "" {
+	if r.edit.IsEtcdHost {
+		r.printEtcdHostSteps(w)
+	} else if added != "" {
 		w.Printf("\nInstall kubeadm and perch on %s, and join it with the COMMIT that the other nodes then run:\n\n%s\n",
-			added, join.Steps{Survivor: r.edit.Survivor, Node: added, Commit: "COMMIT"})
+			added, join.Steps{Survivor: r.edit.Survivor, Node: added, Commit: "COMMIT", HasExternalEtcd: r.edit.AddedMember.Name == ""})
 	}
 	return w.Err
+}
+
+// printEtcdHostSteps prints the steps that follow the commit. kubeadm's endpoints change together with those of the API servers.
+func (r NodeResult) printEtcdHostSteps(w *terminal.Writer) {
+	const editKubeadmConfig = "etcd.external.endpoints, which kubeadm uses for joins and upgrades:\n\n  kubectl -n kube-system edit configmap kubeadm-config\n"
+	if len(r.edit.OldEndpoints) > 0 {
+		w.Printf("\nRemove %s from "+editKubeadmConfig, sanitizeLine(strings.Join(r.edit.OldEndpoints, ", ")))
+	}
+	switch added := r.change.Added.Name; {
+	case r.change.HasJoined:
+		w.Printf("\nAdd %s to "+editKubeadmConfig, sanitizeLine(strings.Join(r.edit.NewEndpoints, ", ")))
+	case added != "":
+		w.Printf("\n%s\n", join.EtcdHostSteps{
+			Survivor: r.edit.Survivor,
+			Endpoint: r.edit.SurvivingMember.Get("advertise-client-urls"),
+			Node:     added,
+			PeerURLs: r.edit.AddedMember.List("initial-advertise-peer-urls"),
+		})
+		if len(r.edit.NewEndpoints) > 0 {
+			w.Printf("\nOnce the member is promoted, let the API servers use it:\n\n  perch node add %s %s --ip %s --joined\n", added, quoteShellWord(r.dir), r.change.Address)
+		}
+	}
 }

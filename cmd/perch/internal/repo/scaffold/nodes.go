@@ -21,21 +21,30 @@ const (
 	memberStateKey = "etcdInitialClusterState"
 )
 
-// NodeChange adds a control-plane node that has yet to join, removes a node, or does both.
+// NodeChange adds a control-plane node or an etcd host that has yet to join, removes a node, or does both.
 type NodeChange struct {
 	// Added has no name if no node is added. Its variables replace those that it would inherit.
 	Added   nodeselect.Node
 	Address string
 	Removed string
+	// IsEtcdHost selects the role of an added node. A replacement has the role of the removed node.
+	IsEtcdHost bool
+	// HasJoined requests the second edit for an added etcd host, which lists it in --etcd-servers. That must wait until
+	// the member is promoted, because a learner rejects the requests of API servers.
+	HasJoined bool
 }
 
 // NodeEdit is the result of a NodeChange.
 type NodeEdit struct {
 	// Files holds the new content of the edited files.
 	Files map[string][]byte
-	// Survivor is a control-plane node that stays. RemovesMember is true if the removed node has an etcd member.
-	Survivor      string
-	RemovesMember bool
+	// Survivor is a node of the same role that stays.
+	Survivor   string
+	IsEtcdHost bool
+	// These are the etcd members of the three nodes. The component has no name if the node has no member.
+	SurvivingMember, AddedMember, RemovedMember controlplane.Component
+	// NewEndpoints and OldEndpoints hold the client URLs that the etcd cluster gains and loses.
+	NewEndpoints, OldEndpoints []string
 	// Notes describes the effect on other nodes, and what remains to be edited by hand.
 	Notes []string
 }
@@ -45,15 +54,20 @@ type nodeEditor struct {
 	Repository
 	NodeChange
 	before renderedFleet
-	// survivors lists the control-plane nodes that stay, and models those from which the new node inherits.
+	// survivors lists the nodes of the same role that stay, and models those from which the new node inherits.
 	survivors, models []nodeselect.Node
 	notes             []string
+	result            NodeEdit
 }
 
 // EditNodes returns the edits for a change, and writes nothing. Each error is a reason to refuse the change.
 func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, error) {
 	e := &nodeEditor{Repository: newRepository(tree, nodeselect.Node{}), NodeChange: change}
-	for _, step := range []func(context.Context) error{e.selectNodes, e.editNodeEntries, e.editMemberLists} {
+	steps := []func(context.Context) error{e.selectNodes}
+	if !change.HasJoined {
+		steps = append(steps, e.editNodeEntries, e.editMemberLists)
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return NodeEdit{}, err
 		}
@@ -71,8 +85,13 @@ func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, er
 		original, _ := fs.ReadFile(tree, name) // A missing file differs.
 		return bytes.Equal(original, data)
 	})
-	_, removesMember := findMember(e.before[change.Removed])
-	return NodeEdit{Files: e.tree.Files, Survivor: e.survivors[0].Name, RemovesMember: removesMember, Notes: e.notes}, nil
+	e.result.Files = e.tree.Files
+	e.result.Notes = e.notes
+	e.result.IsEtcdHost = e.IsEtcdHost
+	e.result.Survivor = e.survivors[0].Name
+	e.result.SurvivingMember, _ = findMember(e.before[e.result.Survivor])
+	e.result.RemovedMember, _ = findMember(e.before[change.Removed])
+	return e.result, nil
 }
 
 func (e *nodeEditor) selectNodes(ctx context.Context) error {
@@ -86,31 +105,69 @@ func (e *nodeEditor) selectNodes(ctx context.Context) error {
 	if e.before, err = e.renderFleet(ctx); err != nil {
 		return err
 	}
+	if err := e.selectRole(fleet); err != nil {
+		return err
+	}
 	for _, node := range fleet.Nodes {
 		set, isRendered := e.before[node.Name]
-		_, _, hasServer := controlplane.FindAmong(RunningPods(set), controlplane.APIServer)
 		switch {
 		case !isRendered:
 			return fmt.Errorf("node %s does not render with the variables in %s; `perch validate` shows why", node.Name, nodeselect.File)
 		case node.Name == e.Removed:
 			e.models = []nodeselect.Node{node}
+		case node.Name == e.Added.Name && e.HasJoined:
 		case node.Name == e.Added.Name:
 			return fmt.Errorf("%s already lists node %s; to give it another address, add --replaces %[2]s", nodeselect.File, node.Name)
 		case e.Address != "" && (node.Vars[addressKey] == e.Address || slices.Contains(newNodeIdentity(node.Name, set).addresses, e.Address)):
 			return fmt.Errorf("node %s already has the address %s", node.Name, e.Address)
-		case hasServer:
+		case e.hasRole(set):
 			e.survivors = append(e.survivors, node)
 		}
 	}
 	switch {
 	case e.Removed != "" && e.models == nil:
 		return fmt.Errorf("%s does not list node %s", nodeselect.File, e.Removed)
+	case len(e.survivors) == 0 && e.IsEtcdHost:
+		return fmt.Errorf("%s must list an etcd host that stays; to replace the last one, restore a backup as docs/external-etcd.md describes", nodeselect.File)
 	case len(e.survivors) == 0:
 		return fmt.Errorf("%s must list a control-plane node that stays; to replace the last one, restore a backup as docs/disaster.md describes", nodeselect.File)
 	case e.Removed == "":
 		e.models = e.survivors
 	}
 	return nil
+}
+
+// selectRole determines whether the change concerns an etcd host.
+func (e *nodeEditor) selectRole(fleet nodeselect.Fleet) error {
+	isStacked := slices.ContainsFunc(fleet.Nodes, func(node nodeselect.Node) bool {
+		return hasComponent(e.before[node.Name], controlplane.Etcd) && !IsEtcdHost(e.before[node.Name])
+	})
+	added := e.before[e.Added.Name]
+	isListedHost := IsEtcdHost(added) && newNodeIdentity("", added).address == e.Address
+	removesHost := IsEtcdHost(e.before[e.Removed])
+	e.IsEtcdHost = e.IsEtcdHost || e.HasJoined || (removesHost && !isStacked)
+	switch {
+	case e.HasJoined && !isListedHost:
+		return fmt.Errorf("%s lists no etcd host %s with the address %s; add it without --joined first", nodeselect.File, e.Added.Name, e.Address)
+	case e.IsEtcdHost && isStacked:
+		return fmt.Errorf("control-plane nodes run etcd, so perch cannot tell which members an etcd host joins; edit %s by hand", nodeselect.File)
+	}
+	return nil
+}
+
+func (e *nodeEditor) hasRole(set render.Manifests) bool {
+	if e.IsEtcdHost {
+		return IsEtcdHost(set)
+	}
+	return hasComponent(set, controlplane.APIServer)
+}
+
+// describeRole returns the plural noun for the nodes that the change concerns.
+func (e *nodeEditor) describeRole() string {
+	if e.IsEtcdHost {
+		return "etcd hosts"
+	}
+	return "control-plane nodes"
 }
 
 // inherit completes the new node with the labels and variables that all its models share.
@@ -154,8 +211,8 @@ func (e *nodeEditor) renderAdded(ctx context.Context) (render.Manifests, error) 
 	if err != nil {
 		return nil, err
 	}
-	if _, _, hasServer := controlplane.FindAmong(RunningPods(set), controlplane.APIServer); !hasServer {
-		return nil, fmt.Errorf("node %s would get no API server, because the control-plane nodes share no overlay with one; edit %s by hand", e.Added.Name, nodeselect.File)
+	if !e.hasRole(set) {
+		return nil, fmt.Errorf("node %s would not get the Pods of the %s, because it inherits no overlay with them; edit %s by hand", e.Added.Name, e.describeRole(), nodeselect.File)
 	}
 	if address := newNodeIdentity(e.Added.Name, set).address; address != "" && address != e.Address {
 		return nil, fmt.Errorf("node %s would get the address %s; the manifests must take it from ${node.%s}", e.Added.Name, address, addressKey)
@@ -179,8 +236,11 @@ func (e *nodeEditor) checkOtherNodes(ctx context.Context) error {
 		case !slices.EqualFunc(before, after[node.Name], isAlike):
 			return fmt.Errorf("the edit would also change the Pods of node %s; edit %s by hand", node.Name, nodeselect.File)
 		case before.Digest() != after[node.Name].Digest():
-			addOnce(&e.notes, "--etcd-servers changes, so the commit restarts the other API servers, one at a time and within their maintenance windows")
+			addOnce(&e.notes, "--etcd-servers changes, so the commit restarts the running API servers, one at a time and within their maintenance windows")
 		}
+	}
+	if e.IsEtcdHost {
+		e.noteUneditedServers(after)
 	}
 	if len(fleet.Overrides) > 0 {
 		e.notes = append(e.notes, "the commit expires the overrides that name the repository's content")

@@ -37,6 +37,7 @@ func (e *nodeEditor) editMemberLists(ctx context.Context) error {
 	if err != nil || !hasMember {
 		return err
 	}
+	e.result.AddedMember = member
 	for _, peerURL := range member.List("initial-advertise-peer-urls") {
 		if u, err := url.Parse(peerURL); err != nil || strings.Contains(u.Hostname(), ":") != strings.HasPrefix(u.Host, "[") {
 			return fmt.Errorf("etcd would get the invalid URL %s; use an address of the same IP family as the other nodes", peerURL)
@@ -72,12 +73,16 @@ func (e *nodeEditor) editEtcdServers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	listURLs := func(nodes renderedFleet) []string { return controlplane.InferTopology(nodes.listPods()).EtcdURLs }
-	added := listURLs(renderedFleet{"": after[e.Added.Name]})
-	removed := listURLs(renderedFleet{"": e.before[e.Removed]})
+	added := e.listClientURLs(after[e.Added.Name])
+	removed := e.listClientURLs(e.before[e.Removed])
+	e.result.NewEndpoints = withoutItems(added, removed)
+	e.result.OldEndpoints = withoutItems(removed, added)
+	if e.IsEtcdHost && !e.HasJoined {
+		added = nil
+	}
 	var members []string
 	for _, set := range e.before {
-		members = append(members, listURLs(renderedFleet{"": set})...)
+		members = append(members, e.listClientURLs(set)...)
 	}
 	files, err := e.readOverlayFiles()
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -86,17 +91,52 @@ func (e *nodeEditor) editEtcdServers(ctx context.Context) error {
 			if !slices.ContainsFunc(servers, func(server string) bool { return slices.Contains(members, server) }) {
 				return flag
 			}
-			servers = slices.DeleteFunc(servers, func(server string) bool { return slices.Contains(removed, server) && !slices.Contains(added, server) })
+			servers = withoutItems(servers, e.result.OldEndpoints)
 			for _, server := range added {
 				addOnce(&servers, server)
 			}
 			return []byte(etcdServersPrefix + strings.Join(servers, ","))
 		}))
 		if name != nodeselect.File && e.namesModel(string(withoutEtcdServers(files[name]))) {
-			e.notes = append(e.notes, name+" has the address of a control-plane node; edit it by hand")
+			e.notes = append(e.notes, name+" has the address of one of the "+e.describeRole()+"; edit it by hand")
 		}
 	}
 	return err
+}
+
+// listClientURLs returns the URLs at which the API servers of other nodes can reach a node's etcd.
+func (e *nodeEditor) listClientURLs(set render.Manifests) []string {
+	if !e.IsEtcdHost {
+		return controlplane.InferTopology(renderedFleet{"": set}.listPods()).EtcdURLs
+	}
+	if main := set.Of(controlplane.Etcd + ".yaml"); main != nil { // The host may run a second etcd, such as one for events.
+		set = render.Manifests{*main}
+	}
+	member, _ := findMember(set)
+	identity := newNodeIdentity("", set)
+	return slices.DeleteFunc(member.List("advertise-client-urls"), func(clientURL string) bool { return !identity.isMentionedIn(clientURL) })
+}
+
+func withoutItems(list, items []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return slices.Contains(items, item) })
+}
+
+// noteUneditedServers names the API servers whose --etcd-servers the edit has missed, for example because it is a variable.
+func (e *nodeEditor) noteUneditedServers(after renderedFleet) {
+	for _, node := range slices.Sorted(maps.Keys(after)) {
+		_, server, found := controlplane.FindAmong(RunningPods(after[node]), controlplane.APIServer)
+		for _, endpoint := range e.result.OldEndpoints {
+			if slices.Contains(server.EtcdServers(), endpoint) {
+				e.notes = append(e.notes, fmt.Sprintf("--etcd-servers of %s still lists %s; remove it by hand", node, endpoint))
+			}
+		}
+		if !found || !e.HasJoined {
+			continue
+		}
+		for _, endpoint := range withoutItems(e.result.NewEndpoints, server.EtcdServers()) {
+			e.notes = append(e.notes, fmt.Sprintf("--etcd-servers of %s lacks %s; add it by hand, unless it names a load balancer", node, endpoint))
+		}
+	}
 }
 
 // readOverlayFiles returns the fleet file, and the files in the directories of all overlays and of the graceful component.

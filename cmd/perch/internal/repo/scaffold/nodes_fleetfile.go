@@ -70,7 +70,7 @@ func (e *nodeEditor) editNodeNames(f fleetEditor, list string, entry *kyaml.Node
 	case unmatched == 0:
 		names.Content = append(names.Content, edit.NewStringNode(e.Added.Name))
 	case unmatched < len(e.models):
-		e.notes = append(e.notes, fmt.Sprintf("%s line %d: this entry of %s names only some control-plane nodes; add %s if it belongs there", f.Name, names.Line, list, e.Added.Name))
+		e.notes = append(e.notes, fmt.Sprintf("%s line %d: this entry of %s names only some %s; add %s if it belongs there", f.Name, names.Line, list, e.describeRole(), e.Added.Name))
 	}
 	return len(names.Content) == 0, nil
 }
