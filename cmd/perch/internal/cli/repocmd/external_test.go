@@ -176,3 +176,41 @@ func TestNode_KnowsBothRoles(t *testing.T) {
 		gittest.AssertErrorContains(t, err, "control-plane nodes run etcd")
 	})
 }
+
+func TestUpgrade_ExternalEtcd(t *testing.T) {
+	const args = "--to v1.37.2 --etcd 3.7.3"
+	t.Run("etcd hosts go first, and each step names its checks", func(t *testing.T) {
+		r := newExternalRepo(t, "etcd-1 etcd-2 cp-1")
+		for _, want := range []struct {
+			dir, note    string
+			updatesImage bool
+		}{
+			{"base-etcd/", "Before the next push", false},
+			{"base-etcd/", "set etcd.image to registry.k8s.io/etcd:3.7.3-0 in", true},
+			{"base/", "the previous commit as confirmed", false},
+			{"base/", "All kubelets must run", false},
+		} {
+			result := r.step(args)
+			notes := strings.Join(result.Steps[0].Notes, "\n")
+			if !strings.Contains(notes, want.note) || strings.Contains(notes, "etcd.image") != want.updatesImage {
+				t.Errorf("%s: want %+v, got the notes\n%s", result.Steps[0].Subject, want, notes)
+			}
+			for _, file := range result.Files {
+				assertInOrder(t, file.Path, want.dir)
+			}
+		}
+		if steps := r.step(args).Steps; len(steps) > 0 {
+			t.Errorf("steps remain: %v", steps)
+		}
+	})
+	t.Run("etcd is not in the repository", func(t *testing.T) {
+		out, _ := newExternalRepo(t, "cp-1").run("--to v1.37.2")
+		assertInOrder(t, out, "etcd is not in this repository", "etcd.image")
+	})
+	t.Run("a stacked cluster gets no such notes", func(t *testing.T) {
+		r := newUpgradeRepo(t, controlPlaneFiles(map[string]string{"a/api.yaml": controlPlanePod("kube-apiserver", "v1.36.3", externalEtcdServers)}))
+		if out, code := r.run(args); code != cli.ExitOK || strings.Contains(out, "etcd host") || strings.Contains(out, "etcd.image") {
+			t.Errorf("exit code %d:\n%s", code, out)
+		}
+	})
+}

@@ -25,19 +25,21 @@ type UpgradeResult struct {
 	DryRun   bool     `json:"dryRun"`
 	Warnings []string `json:"warnings"`
 
-	options upgrade.Options
-	kubeadm upgrade.KubeadmPart
+	options          upgrade.Options
+	kubeadm          upgrade.KubeadmPart
+	hasUnmanagedEtcd bool
 }
 
 func newUpgradeResult(plan upgrade.Plan, options upgrade.Options, isDryRun bool) UpgradeResult {
 	// Empty lists must be encoded as [] in JSON.
 	r := UpgradeResult{
-		Steps:    append([]upgrade.Step{}, plan.Steps...),
-		Files:    []editedFile{},
-		Warnings: append([]string{}, plan.Warnings...),
-		DryRun:   isDryRun,
-		options:  options,
-		kubeadm:  plan.Kubeadm,
+		Steps:            append([]upgrade.Step{}, plan.Steps...),
+		Files:            []editedFile{},
+		Warnings:         append([]string{}, plan.Warnings...),
+		DryRun:           isDryRun,
+		options:          options,
+		kubeadm:          plan.Kubeadm,
+		hasUnmanagedEtcd: plan.HasUnmanagedEtcd,
 	}
 	for _, edit := range plan.Edits {
 		r.Files = append(r.Files, editedFile{Path: edit.File, Diff: explain.DiffFile(edit.File, normalizeLineEndings(edit.Before), normalizeLineEndings(edit.After))})
@@ -96,7 +98,10 @@ func (r UpgradeResult) printSteps(w *terminal.Writer) {
 		}
 	}
 	changesKubernetes := slices.ContainsFunc(r.Steps, func(s upgrade.Step) bool { return s.Kubeadm != "" })
-	if changesKubernetes && r.options.Etcd.IsZero() {
+	if r.hasUnmanagedEtcd {
+		w.Printf("\netcd is not in this repository. Whenever it gets a new minor version, set etcd.image to an image of that version\n" +
+			"in /etc/perch/perch.yaml on each control-plane node, and run `systemctl reload perch`.\n")
+	} else if changesKubernetes && r.options.Etcd.IsZero() {
 		w.Printf("\netcd is not changed. To upgrade it first, pass --etcd with the version from: kubeadm config images list --kubernetes-version %s\n", r.kubeadm.Version)
 	}
 }

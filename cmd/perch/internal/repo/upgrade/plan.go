@@ -52,11 +52,17 @@ func planSteps(fleet Fleet, o Options) (Plan, error) {
 			return Plan{}, err
 		}
 	}
+	isEtcdCommitted := !o.Etcd.IsZero() && len(p.plan.Steps) == 0
 	if !o.Kubernetes.IsZero() {
 		if err := p.planKubernetes(); err != nil {
 			return Plan{}, err
 		}
 	}
+	if isEtcdCommitted {
+		p.remindOfEtcdHosts()
+	}
+	members := slices.Concat(findInstances(fleet, controlplane.Etcd), findInstances(fleet.onlyOmitted(), controlplane.Etcd))
+	p.plan.HasUnmanagedEtcd = hasExternalEtcd(fleet) && len(members) == 0
 	return p.plan, nil
 }
 

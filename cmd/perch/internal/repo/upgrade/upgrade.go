@@ -78,6 +78,8 @@ type Plan struct {
 	Warnings []string
 	// Kubeadm is the part that follows the last step. It is the zero value if Kubernetes is not upgraded.
 	Kubeadm KubeadmPart
+	// HasUnmanagedEtcd is true if the API servers use an etcd that is not in the repository.
+	HasUnmanagedEtcd bool
 }
 
 // Prepare plans the upgrade of the repository in tree. It carries out all steps in memory, so that the problem of a
@@ -93,6 +95,7 @@ func Prepare(ctx context.Context, tree fs.FS, renderFleet Renderer, o Options) (
 		return Plan{}, err
 	}
 	for i := range plan.Steps {
+		plan.Steps[i].Notes = append(plan.Steps[i].Notes, describeExternalEtcd(work.fleet, plan.Steps[i])...)
 		warnings, err := work.applyStep(ctx, plan.Steps[i])
 		if refusal, isRefusal := errors.AsType[*RefusalError](err); isRefusal {
 			plan.Steps[i].Problem = refusal.Reason
