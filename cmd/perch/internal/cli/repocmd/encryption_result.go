@@ -156,7 +156,7 @@ func (r EncryptionResult) printCommands(w *terminal.Writer) {
 	default:
 		w.Printf("\nStored objects change only when they are written. Wait for the nodes, and rewrite them all:\n\n  %s\n", r.Rewrite)
 		w.Printf("\nThe old values stay in etcd's files, and in each new snapshot. Wait ten minutes for the API server to compact them, and\n" +
-			"run these on a control-plane node:\n\n  perch etcd defrag --all\n  perch etcd backup\n")
+			"run these on a control-plane node, or the first on an etcd host if etcd is external:\n\n  perch etcd defrag --all\n  perch etcd backup\n")
 		if len(r.Keys) > 1 {
 			w.Printf("\nThat is the last step. Older objects and backups stay readable through %s, until you pass such a name to --retire.\n",
 				sanitizeLine(strings.Join(r.Keys[1:], ", ")))

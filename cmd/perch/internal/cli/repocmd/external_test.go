@@ -214,3 +214,11 @@ func TestUpgrade_ExternalEtcd(t *testing.T) {
 		}
 	})
 }
+
+func TestRender_KubeadmConfigForExternalEtcd(t *testing.T) {
+	r := newExternalRepo(t, "cp-1 etcd-1")
+	r.Edit("base-etcd/etcd.yaml", "--snapshot-count=10000", "--snapshot-count=5000")
+	assertInOrder(t, mustExecute(t, NewRender, r.Dir, "--node", "cp-1", "-o", "kubeadm"),
+		"etcd:\n  external:\n    caFile: /etc/kubernetes/pki/etcd/ca.crt", "- https://192.0.2.23:2379")
+	assertInOrder(t, mustExecute(t, NewRender, r.Dir, "--node", "etcd-1", "-o", "kubeadm"), "not to the ConfigMap", "local:", "snapshot-count")
+}

@@ -107,6 +107,9 @@ func writeKubeadmConfig(out io.Writer, node string, manifests render.Manifests) 
 		return err
 	}
 	w := &terminal.Writer{Out: out}
+	if scaffold.IsEtcdHost(manifests) && len(fields) > 0 {
+		w.Printf("# Node %s is an etcd host. Add these fields to its own kubeadm configuration file, not to the ConfigMap kubeadm-config.\n", node)
+	}
 	omitted := scaffold.ListKubeadmOmissions(node, manifests)
 	if len(omitted) > 0 {
 		w.Printf("# Warning: a ClusterConfiguration cannot express these settings, so kubeadm upgrade and kubeadm join start the control plane without them:\n")

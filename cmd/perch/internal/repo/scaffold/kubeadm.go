@@ -166,6 +166,9 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 			isExcluded := func(value string) bool {
 				return identity.isNodeSpecific(m, "", value) || hasPathUnder(mountPaths, value)
 			}
+			if external := findExternalEtcd(set, c, isExcluded); external != nil {
+				fields["etcd"] = map[string]any{"external": external}
+			}
 			found := kubeadmComponent{ExtraArgs: findExtraArgs(c.Container, defaults, certificatesDir, isExcluded)}
 			found.ExtraArgs = append(found.ExtraArgs, findEtcdServersArg(set, c)...)
 			// kubeadm copies the proxy variables from its own environment.
@@ -194,6 +197,20 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 		return nil, nil
 	}
 	return yaml.Marshal(fields)
+}
+
+// findExternalEtcd returns the fields of etcd.external for an API server on a node without etcd, or nil.
+func findExternalEtcd(set render.Manifests, c controlplane.Component, isExcluded func(value string) bool) map[string]any {
+	if hasComponent(set, controlplane.Etcd) || !slices.ContainsFunc(c.EtcdServers(), controlplane.IsRemoteEtcdURL) {
+		return nil
+	}
+	external := map[string]any{"endpoints": c.EtcdServers()}
+	for field, flag := range map[string]string{"caFile": "etcd-cafile", "certFile": "etcd-certfile", "keyFile": "etcd-keyfile"} {
+		if file := c.Get(flag); file != "" && !isExcluded(file) {
+			external[field] = file
+		}
+	}
+	return external
 }
 
 // findEtcdServersArg returns the --etcd-servers flag of an API server that uses other members besides the local one. With a
