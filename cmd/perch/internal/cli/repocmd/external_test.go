@@ -1,6 +1,7 @@
 package repocmd
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,11 +57,13 @@ func newExternalRepo(t *testing.T, imports ...string) upgradeRepo {
 		for node := range strings.FieldsSeq(nodes) {
 			args = append(args, "--from", node+"="+writeExternalNode(t, node))
 		}
-		mustExecute(t, func(o *cli.Options) *cobra.Command { return NewInit(o, nil) }, args...)
+		mustExecute(t, newLocalInit, args...)
 	}
 	r.CommitAll("Adopt")
 	return r
 }
+
+func newLocalInit(o *cli.Options) *cobra.Command { return NewInit(o, nil) }
 
 func mustExecute(t *testing.T, newCommand func(*cli.Options) *cobra.Command, args ...string) string {
 	t.Helper()
@@ -142,7 +145,7 @@ func TestNode_KnowsBothRoles(t *testing.T) {
 		assertRenders(t, "cp-1", externalEtcdServers+"\n")
 	})
 	t.Run("any host but the last can be removed", func(t *testing.T) {
-		run(t, "remove etcd-3")
+		assertInOrder(t, run(t, "remove etcd-3"), "ca.key", "remove-member etcd-3")
 		assertRenders(t, "cp-1", survivors+"\n")
 		run(t, "remove etcd-2")
 		_, err := runNodeCommand(t, r.Dir, "remove etcd-1")
@@ -221,4 +224,23 @@ func TestRender_KubeadmConfigForExternalEtcd(t *testing.T) {
 	assertInOrder(t, mustExecute(t, NewRender, r.Dir, "--node", "cp-1", "-o", "kubeadm"),
 		"etcd:\n  external:\n    caFile: /etc/kubernetes/pki/etcd/ca.crt", "- https://192.0.2.23:2379")
 	assertInOrder(t, mustExecute(t, NewRender, r.Dir, "--node", "etcd-1", "-o", "kubeadm"), "not to the ConfigMap", "local:", "snapshot-count")
+}
+
+func TestInit_KeepsTheOverlaysOfListedEtcdHosts(t *testing.T) {
+	r := newExternalRepo(t, "cp-1")
+	// Releases up to 0.7.0 wrote this layout.
+	for _, node := range []string{"etcd-1", "etcd-2"} {
+		if err := os.CopyFS(filepath.Join(r.Dir, "overlays", node), os.DirFS(writeExternalNode(t, node))); err != nil {
+			t.Fatal(err)
+		}
+		r.Write("overlays/"+node+"/kustomization.yaml", "resources: [etcd.yaml, logs.yaml, metrics.yaml]\n")
+		r.Edit("perch.yaml", "\nnodes:", fmt.Sprintf("\n- path: overlays/%[1]s\n  nodeNames: [%[1]s]\nnodes:\n- name: %[1]s", node))
+	}
+	r.CommitAll("Add the etcd hosts")
+	mustExecute(t, newLocalInit, "--into", r.Dir, "--from", "etcd-2="+writeExternalNode(t, "etcd-2"))
+	_, err := runNodeCommand(t, r.Dir, "add etcd-4 --ip 192.0.2.24 --replaces etcd-2")
+	gittest.AssertErrorContains(t, err, "give the etcd hosts one base")
+	if changes := r.Git("status", "--short"); changes != "" {
+		t.Errorf("files have changed:\n%s", changes)
+	}
 }

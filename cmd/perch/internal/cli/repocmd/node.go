@@ -122,6 +122,9 @@ func (r *NodeResult) run(ctx context.Context) error {
 		return &upgrade.RefusalError{Reason: conflict + "; give this cluster its own copy of that file"}
 	}
 	r.Notes = append([]string{}, r.edit.Notes...)
+	if r.edit.IsEtcdHost && r.change.Removed != "" {
+		r.Notes = append(r.Notes, join.EtcdCAKeyCaution)
+	}
 	r.Files = []editedFile{}
 	for _, name := range names {
 		before, _ := fs.ReadFile(tree.Files, name) // The edit has read it.

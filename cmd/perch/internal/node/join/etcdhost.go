@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// EtcdCAKeyCaution applies to every etcd host that leaves. kubeadm's guide keeps the key on the first host only.
+const EtcdCAKeyCaution = "if the old host has the only /etc/kubernetes/pki/etcd/ca.key, copy it to another etcd host first; kubeadm reset deletes it"
+
 // EtcdHostSteps describes the commands that make a clean machine an etcd host, once the repository has its entry.
 type EtcdHostSteps struct {
 	// Survivor is an etcd host that stays, and Endpoint is a client URL of its member.
@@ -21,7 +24,8 @@ type EtcdHostSteps struct {
 func (s EtcdHostSteps) String() string {
 	config := fmt.Sprintf(`{"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "InitConfiguration", "nodeRegistration": {"name": %q}, "localAPIEndpoint": {"advertiseAddress": %q}}`,
 		s.Node, s.findAddress())
-	return fmt.Sprintf(`Install kubeadm and perch on %[2]s, which must have no etcd data, and set up its kubelet like that of %[1]s; see docs/external-etcd.md.
+	return fmt.Sprintf(`Install kubeadm and perch on %[2]s, which must have no etcd data, and set up its kubelet like that of %[1]s.
+If the other hosts are Nodes, join and enroll it too, as docs/external-etcd.md describes.
 Issue its certificates. CA_HOST has the key of etcd's CA. If that host is the lost one, take the key from its backup, and omit the rm.
 
   %[2]s# mkdir -p %[3]s

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -52,6 +53,9 @@ func (c Cluster) printRemoval(target etcd.MemberStatus, remaining []string) {
 	}
 	c.Operator.PrintField("Removes", fmt.Sprintf("%s (%s), which %s", target.Name, target.ID, condition))
 	c.Operator.PrintField("Remaining", strings.Join(remaining, ", "))
+	if c.IsEtcdHost {
+		c.Operator.PrintField("Warning", join.EtcdCAKeyCaution)
+	}
 	if len(remaining) == 2 {
 		c.Operator.PrintField("Warning", "with two members, the loss of either one costs the quorum; add a third one soon")
 	}

@@ -69,7 +69,7 @@ func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, er
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
-			return NodeEdit{}, err
+			return NodeEdit{}, e.explainRefusal(err)
 		}
 	}
 	if err := e.updateComponents(ctx, tree); err != nil {
@@ -135,6 +135,15 @@ func (e *nodeEditor) selectNodes(ctx context.Context) error {
 		e.models = e.survivors
 	}
 	return nil
+}
+
+// explainRefusal adds advice if an etcd host has its own copy of the manifest, as releases up to 0.7.0 wrote it.
+func (e *nodeEditor) explainRefusal(err error) error {
+	hasCopy := slices.ContainsFunc(e.models, func(model nodeselect.Node) bool { return e.hasFile(ownOverlay(model.Name) + "/etcd.yaml") })
+	if e.IsEtcdHost && e.Added.Name != "" && hasCopy {
+		return fmt.Errorf("%w; edit the host's own overlay by hand, or give the etcd hosts one base, as docs/fleet-file.md describes", err)
+	}
+	return err
 }
 
 // selectRole determines whether the change concerns an etcd host.
