@@ -11,14 +11,18 @@ import (
 	"time"
 
 	"github.com/robfig/cron/v3"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
 // slowFetchTime is how long a slowSource takes for each fetch.
@@ -63,6 +67,24 @@ func (s *site) removeProxy() { s.removeFile(filepath.Join(s.dir, "proxy.yaml")) 
 func sleepAndSettle(duration time.Duration) {
 	time.Sleep(duration)
 	synctest.Wait()
+}
+
+// memberWithoutData is an etcd member of which there is nothing to save.
+type memberWithoutData struct{ etcddata.Disconnected }
+
+func (memberWithoutData) Snapshot(context.Context, render.Manifest) error { return nil }
+
+// newBusyEtcd returns a cluster that cannot spare a member before a time.
+func newBusyEtcd(until time.Time) *stopgate.Etcd {
+	return &stopgate.Etcd{
+		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return 0 },
+		CheckRestart: func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
+			if time.Now().Before(until) {
+				return []guard.Objection{{Reason: "another member is restarting"}}, nil
+			}
+			return nil, nil
+		},
+	}
 }
 
 func TestAgent_WorksWhileGitHangs(t *testing.T) {
@@ -121,6 +143,20 @@ func TestAgent_WorksWhileGitHangs(t *testing.T) {
 			s.Requests.RecheckHolds()
 			sleepAndSettle(2 * time.Second)
 			s.wantProxy("a:1")
+		},
+		"an operator's rollback is tried again once etcd allows it": func(_ *testing.T, s *repairSite, _ *slowSource) {
+			s.pushPod("etcd", "etcd:3.6.1", "etcd-1")
+			s.sync(lifecycle.Confirmed)
+			previous := s.Store.State().Confirmed.Digest
+			s.pushPod("etcd", "etcd:3.6.1", "etcd-2")
+			s.sync(lifecycle.Confirmed)
+			s.hold(at(previous))
+			s.forRollout.Etcd = memberWithoutData{}
+			s.forRollout.Cluster.Etcd = newBusyEtcd(time.Now().Add(time.Minute))
+			s.runDaemon()
+			s.wantFile("etcd", "etcd-2")
+			sleepAndSettle(2 * time.Minute)
+			s.wantFile("etcd", "etcd-1")
 		},
 		"the last check before a change hangs": func(_ *testing.T, s *repairSite, source *slowSource) {
 			source.isSlow.Store(false)
