@@ -85,7 +85,7 @@ source:
 #   defragment: false                      # Set to true to restart the member when much of its database is unused. `perch check` names the flag that etcd needs.
 #   allowBootstrap: true                   # Set to false, as `perch setup` does, to refuse an etcd that has no data and could create a new cluster.
 # backup:                                  # Backups of etcd, the CAs and the manifests, in /var/lib/perch/backups. See `perch etcd --help`.
-#   schedule: "0 */6 * * *"                # There is no default. The first `perch setup` on a node with etcd sets this value.
+#   schedule: "0 */6 * * *"                # There is no default. The first `perch setup` on a node with etcd or an API server sets this value.
 #   retention: {count: 8, age: 30d}        # A backup is removed when it exceeds either limit. The default is a count of 8; 0 is no limit.
 #   recipients: [age1...]                  # Your age or SSH public keys, to which all copies are encrypted.
 #   exclude: [/var/lib/app]                # Mounted paths that backups leave out without a warning.

@@ -27,17 +27,6 @@ func IsExternal(installed render.Manifests) bool {
 	return errors.Is(err, ErrExternal)
 }
 
-// IsDedicatedHost reports whether etcd is the only part of the control plane that a node runs.
-func IsDedicatedHost(installed render.Manifests) bool {
-	var names []string
-	for _, m := range installed {
-		for _, component := range controlplane.Detect(m.Pod) {
-			names = append(names, component.Name)
-		}
-	}
-	return slices.Equal(slices.Compact(names), []string{controlplane.Etcd})
-}
-
 // NodeStatus is like Status for the etcd that a node runs, or else for that of its API server, in which no member is local. It
 // returns ErrNoMember if the node has neither.
 func (e *Client) NodeStatus(ctx context.Context, installed render.Manifests, files MountedFiles) (ClusterStatus, error) {

@@ -269,8 +269,19 @@ func TestRehearser_ReportsChecksThatCannotRun(t *testing.T) {
 		change := c.newChange(c.parseClient("kube-scheduler", controlplane.ControllerManager))
 		wantResult(t, runChecks(t, r, change), temppod.Passed, "skipped controllers, root-ca, because kube-controller-manager needs a healthy API server")
 	})
-	t.Run("with an external etcd, the probes are skipped", func(t *testing.T) {
+	t.Run("with an external etcd, the probes need its image", func(t *testing.T) {
 		r, c := newScriptedCluster(t)
+		change := c.newChange(c.parseClient("kube-scheduler", controlplane.Scheduler))
+		change.Installed = change.Installed[1:]
+		wantResult(t, runChecks(t, r, change), temppod.Inconclusive, "no verdict on scheduling, because etcd does not run on this node, and etcd.image is not set")
+		r.EtcdImage = "registry.example/store:1"
+		if results := runChecks(t, r, change); strings.Contains(fmt.Sprint(results), "scheduling, because") {
+			t.Errorf("with an image, the check still has no verdict: %+v", results)
+		}
+	})
+	t.Run("a node that ignores its external etcd skips the probes", func(t *testing.T) {
+		r, c := newScriptedCluster(t)
+		r.Cluster.IgnoresEtcd = true
 		change := c.newChange(parse(t, apiServerYAML))
 		change.Installed = change.Installed[1:]
 		wantResult(t, runChecks(t, r, change), temppod.Passed,

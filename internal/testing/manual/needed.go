@@ -25,6 +25,12 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Push a change":                              {"sh": 1},
 		"Rotate the service account key":             {"sh": 2, "diff": 2},
 	},
+	"docs/external-etcd.md": {
+		"All machines are lost":   {"sh": 3},
+		"Control-plane nodes":     {"sh": 1},
+		"Join the hosts as Nodes": {"sh": 1},
+		"etcd is a service":       {"sh": 1},
+	},
 	"docs/install.md": {
 		"Archive":                   {"sh": 1},
 		"Check a node":              {"sh": 1},

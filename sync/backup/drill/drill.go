@@ -78,7 +78,7 @@ func (r *Runner) Run(ctx context.Context, d Request) temppod.Result {
 	if result.Message, err = r.run(ctx, d); err != nil {
 		result.Verdict = cmp.Or(temppod.VerdictOf(err), temppod.Inconclusive)
 		result.Message = err.Error()
-		result.LacksOnlyServer = errors.Is(err, errNoServer) && etcd.IsDedicatedHost(d.Installed)
+		result.LacksOnlyServer = errors.Is(err, errNoServer) && controlplane.IsEtcdHost(d.Installed.ListPods())
 	}
 	if verdict, ok := errors.AsType[*temppod.VerdictError](err); ok {
 		result.Output = verdict.Output

@@ -187,7 +187,11 @@ func TestRunner_PassesOnlyADrillThatHasTestedEveryKey(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if result := r.Run(ctx, drill); result.Verdict != test.verdict || !strings.Contains(result.Message, test.message) {
+			result := r.Run(ctx, drill)
+			if want := test.hasNoServer && test.verdict == temppod.Inconclusive; result.LacksOnlyServer != want {
+				t.Errorf("LacksOnlyServer = %t, want %t", result.LacksOnlyServer, want)
+			}
+			if result.Verdict != test.verdict || !strings.Contains(result.Message, test.message) {
 				t.Errorf("result = %+v, want %s with %q", result, test.verdict, test.message)
 			}
 		})

@@ -67,7 +67,8 @@ func TestAccidents_WithExternalEtcd(t *testing.T) {
 		return []byte(disguise.Replace(string(manifest)))
 	})
 	r.sub("Trust", s.refuses(trustAccidents[1]))
-	r.sub("Certificate", s.accepts(goodChange{"a client certificate that only another node can judge", trustAccidents[0].edit, "etcd does not run on this node"}))
+	r.reconfigure("state: {", "etcd: {image: '"+node.Etcd37+"'}\nstate: {")
+	r.sub("Certificate", s.accepts(goodChange{"a client certificate that only another node can judge", trustAccidents[0].edit, "became ready with an empty etcd"}))
 }
 
 func newAdoptedStage(t *testing.T, options node.Options, edit func(manifest []byte) []byte) (*rig, *stage) {

@@ -247,10 +247,3 @@ func TestBackup_WithoutAQuorum(t *testing.T) {
 	r.run("etcd status", 0, "Quorum:", "it has never started")
 	r.run("etcd backup", 1, "cannot reach a quorum")
 }
-
-func TestBackup_WithAnExternalEtcd(t *testing.T) {
-	r := newRig(t)
-	r.write("manifests/etcd.yaml", strings.ReplaceAll(fmt.Sprintf(manifest, `[kube-apiserver, "--etcd-servers=https://192.0.2.1:2379"]`), "name: etcd", "name: kube-apiserver"))
-	r.run("etcd backup", 4, "external etcd, of which perch takes no backups")
-	r.run("status", 0, "perch takes no backups of an external etcd")
-}

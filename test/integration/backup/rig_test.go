@@ -35,6 +35,8 @@ type rig struct {
 	endpoint               string
 	conn                   *grpc.ClientConn
 	recipient              string
+	// replaceEtcd restarts etcd without its data.
+	replaceEtcd func()
 }
 
 const manifest = `apiVersion: v1
@@ -61,7 +63,13 @@ func newRig(t testing.TB, etcdFlags ...string) *rig {
 	flags := append([]string{"--name=cp-1", "--data-dir=" + r.path("data"), "--listen-client-urls=http://" + r.endpoint, "--advertise-client-urls=http://" + r.endpoint,
 		"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL, "--initial-cluster=cp-1=" + peerURL}, etcdFlags...)
 	etcd := exec.CommandContext(t.Context(), filepath.Join(r.components, "etcd-3.7", "etcd"), flags...)
-	agenttest.Start(t, etcd)
+	process := agenttest.Start(t, etcd)
+	r.replaceEtcd = func() {
+		process.Stop(syscall.SIGKILL)
+		r.check(os.RemoveAll(r.path("data")))
+		agenttest.Start(t, exec.CommandContext(t.Context(), etcd.Path, flags...)) //nolint:gosec // The test chooses the flags.
+		r.until("etcd serves again", func() bool { return r.put("/registry/ready", nil) == nil })
+	}
 
 	command, err := json.Marshal(append([]string{"etcd"}, flags...))
 	r.check(err)

@@ -103,7 +103,7 @@ func checkIsDead(status etcd.ClusterStatus, member etcd.MemberStatus, node *flee
 		return nil
 	case node.Ready:
 		return operator.Refuse("Node %s is still ready; shut it down or run `kubeadm reset` there, and try again after a minute", node.Name)
-	case member.ID == "" && !node.IsControlPlane:
+	case member.ID == "" && !node.IsControlPlane && !node.IsEtcdHost:
 		return operator.Refuse("%s is neither an etcd member nor a control-plane node", node.Name)
 	}
 	isAtNode := func(address string) bool {

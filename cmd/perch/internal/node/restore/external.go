@@ -21,7 +21,7 @@ const holdAdvice = "run `perch hold --reason restore` on each control-plane node
 
 func (r *Runner) isEtcdHost() bool {
 	all, _, _ := r.listManifests() // The restore reports the error.
-	return etcd.IsDedicatedHost(all)
+	return controlplane.IsEtcdHost(all.ListPods())
 }
 
 // installOnlyFiles prepares a new machine for the snapshot of another backup, or starts a control plane whose etcd is external.

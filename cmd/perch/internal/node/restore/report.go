@@ -43,7 +43,7 @@ func (r *Runner) showPlan(p *plan) {
 	show("Keeps", r.describeOwnManifests(p))
 	show("Stops", strings.Join(pods, ", "))
 	show("Old data", "is kept in "+filepath.Join(p.journal.DataDir, p.journal.Outgoing)+"; the cluster loses all writes that the source lacks")
-	if etcd.IsDedicatedHost(p.manifests) && r.request.Join == "" {
+	if controlplane.IsEtcdHost(p.manifests.ListPods()) && r.request.Join == "" {
 		show("First", holdAdvice)
 	}
 }

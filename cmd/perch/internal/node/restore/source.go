@@ -85,12 +85,13 @@ func (r *Runner) checkContent(p *plan, path string) error {
 		}
 	})
 	// An etcd host knows only etcd's CA, which is not among the objects in a snapshot.
-	switch contents, isHost := p.source.Contents, etcd.IsDedicatedHost(p.manifests); {
+	_, _, hasControllers := controlplane.FindAmong(p.manifests.ListPods(), controlplane.ControllerManager)
+	switch contents, isHost := p.source.Contents, controlplane.IsEtcdHost(p.manifests.ListPods()); {
 	case contents != nil && isHost:
 		ids = append(backup.ListEtcdCAs(*contents), contents.Description.Cluster)
 	case contents != nil: // A plain snapshot has no description that names its CA.
 		ids = []string{contents.Description.Cluster}
-	case isHost:
+	case isHost && !hasControllers:
 		ids = nil
 	}
 	if err := r.checkCA(p, ids); err != nil {

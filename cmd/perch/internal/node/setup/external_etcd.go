@@ -42,7 +42,7 @@ func detectEtcdImage(ctx context.Context, c config.AgentConfiguration) []setting
 // noteExternalEtcd tells the operator what such a machine lacks.
 func (r *runner) noteExternalEtcd(c config.AgentConfiguration, isNew bool) {
 	installed := listInstalled(c)
-	isHost := etcd.IsDedicatedHost(installed)
+	isHost := controlplane.IsEtcdHost(installed.ListPods())
 	if !isHost && !etcd.IsExternal(installed) {
 		return
 	}

@@ -24,7 +24,7 @@ func describeExternalEtcd(fleet Fleet, step Step) (notes []string) {
 			"this commit", g.to.release.number()))
 		if g.to.release.Minor > g.from.release.Minor {
 			notes = appendUnique(notes, fmt.Sprintf("Then set etcd.image to %s in /etc/perch/perch.yaml on each control-plane node, and run `systemctl reload perch`. "+
-				"Until then, drills and the checks of rehearsals that need etcd are inconclusive.", g.image))
+				"Until then, drills are inconclusive.", g.image))
 		}
 	}
 	return notes
