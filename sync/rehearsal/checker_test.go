@@ -300,6 +300,9 @@ func TestRehearser_ClientsCannotReachTheRealCluster(t *testing.T) {
 				t.Errorf("%s still knows %s: %s", name, forbidden, everything)
 			}
 		}
+		if strings.Contains(everything, "--master") {
+			t.Errorf("%s would expect a certificate for 127.0.0.1, which kubeadm does not issue: %s", name, container.Command)
+		}
 		config, _ := kubeconfig.Parse([]byte(c.mounted[name]["kubeconfig"]))
 		cluster, user, err := config.Current()
 		if err != nil || cluster.Server != c.server.URL || cluster.TLSServerName != "real.example" || user.TokenFile != "/files/token" {

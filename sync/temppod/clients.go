@@ -55,7 +55,8 @@ func (r *Runner) addClient(pod *Pod, env Environment, client controlplane.Compon
 		return err
 	}
 	files := map[string][]byte{}
-	flags := []string{"--master=" + serverURL, "--kubeconfig=" + path.Join(FilesDir, kubeconfigFile), "--secure-port=0"}
+	// With --master, a client would ignore the kubeconfig's tls-server-name (k8s.io/client-go/tools/clientcmd, getCluster).
+	flags := []string{"--kubeconfig=" + path.Join(FilesDir, kubeconfigFile), "--secure-port=0"}
 	realKubeconfig := client.Get("kubeconfig")
 	if client.Get("config") != "" { // The scheduler then ignores --kubeconfig (cmd/kube-scheduler/app/options, ApplyTo).
 		if files[schedulerConfigFile], realKubeconfig, err = r.rewriteSchedulerConfig(pod, client); err != nil {
