@@ -79,7 +79,8 @@ func (p *planner) selectVoters() []rule.Node {
 		return !hasVote
 	})
 	isWorker := !p.IsControlPlane && !p.IsEtcdHost
-	if !isWorker && (len(controlPlane) > 0 || p.position != "") {
+	// An etcd host without such peers follows all others, because the agents of early releases publish no role.
+	if (!isWorker && len(controlPlane) > 0) || (p.IsControlPlane && p.position != "") {
 		return controlPlane
 	}
 	return voters
