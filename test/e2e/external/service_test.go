@@ -33,12 +33,14 @@ func (r *rig) rehearseWithImages(h *node.Host) {
 	for _, server := range r.ControlPlanes {
 		r.on(server, "perch hold --reason rehearsals")
 	}
-	rehearse := func(image string, want ...string) {
-		r.on(h, "sed 's|"+node.Etcd36+"|"+image+"|' /etc/perch/perch.yaml > other.yaml; perch plan --rehearse --config other.yaml | tr A-Z a-z || true", want...)
+	rehearse := func(image string, want ...string) string {
+		return r.on(h, "sed 's|"+node.Etcd36+"|"+image+"|' /etc/perch/perch.yaml > other.yaml; perch plan --rehearse --config other.yaml | tr A-Z a-z || true", want...)
 	}
 	const missing = "127.0.0.1:1/etcd:3.6.16-0"
 	r.pushFlag("kube-apiserver", "--profiling=false")
-	rehearse(node.Etcd36, "passed", "became ready with an empty etcd")
+	if output := rehearse(node.Etcd36, "passed", "became ready with an empty etcd"); hasText(output, "inconclusive") {
+		r.t.Fatal("a check has no verdict")
+	}
 	rehearse("", "inconclusive", "etcd.image is not set")
 	rehearse(missing, "inconclusive")
 	r.pushFlag("kube-apiserver", "--profilng=false")

@@ -45,7 +45,7 @@ func (r *rig) editConfig(old, next string) {
 }
 
 func TestBackup_WithAnExternalEtcd(t *testing.T) {
-	t.Run("it has the keys, and its drill needs an image", func(t *testing.T) {
+	t.Run("it has the keys and its drill needs an image", func(t *testing.T) {
 		r := newExternalRig(t)
 		if entries := r.runTool("tar", "-tf", r.path("state/backups/"+r.backUp())); !strings.Contains(entries, "pki/sa.key") || !strings.Contains(entries, "snapshot.db") {
 			t.Errorf("the backup has only\n%s", entries)
@@ -63,7 +63,7 @@ func TestBackup_WithAnExternalEtcd(t *testing.T) {
 		r.check(err)
 		r.run("etcd backup", 1, "cannot reach a quorum")
 	})
-	t.Run("the agent keeps the schedule, and warns about an alarm", func(t *testing.T) {
+	t.Run("the agent backs up and warns", func(t *testing.T) {
 		r := newExternalRig(t)
 		alarm := &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_NOSPACE}
 		_, err := etcdserverpb.NewMaintenanceClient(r.conn).Alarm(t.Context(), alarm)

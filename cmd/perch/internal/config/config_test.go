@@ -188,7 +188,7 @@ func TestTheSampleIsTrue(t *testing.T) {
 	named.Notifications, named.Kubernetes.Kubeconfig, named.Secrets = nil, "", Secrets{}
 	named.Kubernetes.Identity = ""
 	named.Backup = short.Backup // The section has no defaults.
-	named.Etcd.Etcdutl = ""
+	named.Etcd.Etcdutl, named.Etcd.Image = "", ""
 	named.Kubernetes.Servers = nil
 	named.Kubelet.KubeconfigPath = ""
 	named.Kubernetes.Coordination = "" // its default depends on the kubeconfig
