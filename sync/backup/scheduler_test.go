@@ -94,3 +94,12 @@ func TestScheduler_ReportsAnOverdueBackup(t *testing.T) {
 		}
 	})
 }
+
+func TestConfig_DoesNotWarnAboutKeysThatAnEtcdHostCannotTest(t *testing.T) {
+	for lacksOnlyServer, want := range map[bool]int{true: 0, false: 1} {
+		record := &state.Backups{Drill: &state.Drill{Verdict: "Inconclusive", LacksOnlyServer: lacksOnlyServer}}
+		if advice := (Config{}).Advise(record); len(advice) != want {
+			t.Errorf("with LacksOnlyServer %t, the advice is %v", lacksOnlyServer, advice)
+		}
+	}
+}

@@ -21,8 +21,8 @@ address: 127.0.0.1
 containerRuntimeEndpoint: unix:///var/run/containerd/containerd.sock
 staticPodPath: /etc/kubernetes/manifests
 `
-	// EncryptionConfigPath is the file that ExternalOptions.EncryptsSecrets adds.
-	EncryptionConfigPath = "/etc/kubernetes/pki/encryption.yaml"
+	// encryptionConfigPath is the file that ExternalOptions.EncryptsSecrets adds.
+	encryptionConfigPath = "/etc/kubernetes/pki/encryption.yaml"
 	encryptionConfig     = `apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
 resources:
@@ -74,8 +74,8 @@ func StartStandaloneKubelet(ctx context.Context, h *node.Host) error {
 	return err
 }
 
-// IssueEtcdCertificates gives an etcd host its certificates. Only the first host keeps the key of the CA.
-func (e *External) IssueEtcdCertificates(ctx context.Context, h *node.Host) error {
+// issueEtcdCertificates gives an etcd host its certificates. Only the first host keeps the key of the CA.
+func (e *External) issueEtcdCertificates(ctx context.Context, h *node.Host) error {
 	const dir = "/etc/kubernetes/pki/etcd"
 	commands := WriteCommand("kubeadm.yaml", e.describeMember(h)) +
 		"for name in etcd-{ca,server,peer,healthcheck-client} apiserver-etcd-client; do kubeadm init phase certs $name --config kubeadm.yaml; done\n"
@@ -88,7 +88,7 @@ func (e *External) IssueEtcdCertificates(ctx context.Context, h *node.Host) erro
 
 func (e *External) startEtcd(ctx context.Context) error {
 	for _, h := range e.EtcdHosts {
-		if err := e.IssueEtcdCertificates(ctx, h); err != nil {
+		if err := e.issueEtcdCertificates(ctx, h); err != nil {
 			return err
 		}
 	}
@@ -118,8 +118,8 @@ etcd:
 `, e.Switch.IP, e.EtcdHosts[0].IP, e.EtcdHosts[1].IP, e.EtcdHosts[2].IP)
 	var writeKeys string
 	if e.topology.EncryptsSecrets {
-		config += "apiServer: {extraArgs: [{name: encryption-provider-config, value: " + EncryptionConfigPath + "}]}\n"
-		writeKeys = WriteCommand(EncryptionConfigPath, encryptionConfig)
+		config += "apiServer: {extraArgs: [{name: encryption-provider-config, value: " + encryptionConfigPath + "}]}\n"
+		writeKeys = WriteCommand(encryptionConfigPath, encryptionConfig)
 	}
 	e.Kubeconfig = filepath.Join(e.logs, "admin.conf")
 	_, err := first.Shell(ctx, writeKeys+WriteCommand("init.yaml", config+"---\n"+kubeletHeader+node.SharedKubeletSettings())+

@@ -84,16 +84,6 @@ func (r *Runner) checkContent(p *plan, path string) error {
 			ids = backup.IdentifyCAs(value[max(0, bytes.Index(value, []byte("-----BEGIN"))):])
 		}
 	})
-	// An etcd host knows only etcd's CA, which is not among the objects in a snapshot.
-	_, _, hasControllers := controlplane.FindAmong(p.manifests.ListPods(), controlplane.ControllerManager)
-	switch contents, isHost := p.source.Contents, controlplane.IsEtcdHost(p.manifests.ListPods()); {
-	case contents != nil && isHost:
-		ids = append(backup.ListEtcdCAs(*contents), contents.Description.Cluster)
-	case contents != nil: // A plain snapshot has no description that names its CA.
-		ids = []string{contents.Description.Cluster}
-	case isHost && !hasControllers:
-		ids = nil
-	}
 	if err := r.checkCA(p, ids); err != nil {
 		return err
 	}
@@ -119,8 +109,18 @@ func checkVersion(p *plan) error {
 	return nil
 }
 
-// checkCA refuses the data of a cluster whose CAs this node does not have.
+// checkCA refuses the data of a cluster whose CAs this node does not have. ids identifies the CAs that the snapshot has published.
 func (r *Runner) checkCA(p *plan, ids []string) error {
+	// An etcd host knows only etcd's CA, which is not among the objects in a snapshot.
+	_, _, hasControllers := controlplane.FindAmong(p.manifests.ListPods(), controlplane.ControllerManager)
+	switch contents, isHost := p.source.Contents, controlplane.IsEtcdHost(p.manifests.ListPods()); {
+	case contents != nil && isHost:
+		ids = append(backup.ListEtcdCAs(*contents), contents.Description.Cluster)
+	case contents != nil: // A plain snapshot has no description that names its CA.
+		ids = []string{contents.Description.Cluster}
+	case isHost && !hasControllers:
+		ids = nil
+	}
 	own := r.machine.Backups.ListClusterIDs(p.manifests)
 	if len(own) == 0 || len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(own, id) }) {
 		return nil
