@@ -61,7 +61,8 @@ func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthC
 	missing, _ := ins.node.FindMissingImages(ctx, successors) // An unreachable runtime must not stop a rollback.
 	lackedImages := len(missing) > 0
 	// An unhealthy Pod is restored immediately, and the kubelet pulls its images.
-	if lackedImages && checker.stopsWorkingPod(ctx, change) {
+	skipsPull := lackedImages && !checker.stopsWorkingPod(ctx, change)
+	if lackedImages && !skipsPull {
 		start := time.Now()
 		err := ins.images.PullWithin(ctx, max(rollbackPullTimeout-postponed.pullTime, time.Second), successors)
 		postponed.pullTime += time.Since(start)
@@ -73,6 +74,9 @@ func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthC
 	hasWaited, err := ins.waitToStopMember(ctx, checker.in, change)
 	if err != nil || (!hasWaited && !lackedImages) {
 		return err
+	}
+	if hasWaited && skipsPull && checker.stopsWorkingPod(ctx, change) {
+		return &postponedError{cause: &missingImageError{pod: change.Pod(), cause: errors.New("the Pod has recovered during the wait for etcd")}}
 	}
 	if current, _ := ins.node.FindMissingImages(ctx, successors); hasWaited && len(current) > len(missing) {
 		return &postponedError{cause: &missingImageError{pod: change.Pod(), cause: errors.New("the kubelet has removed it during the wait for etcd")}}

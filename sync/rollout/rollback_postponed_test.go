@@ -2,12 +2,14 @@ package rollout_test
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -55,5 +57,29 @@ func TestRollback_WaitsOnlyForAVoteThatIsNeeded(t *testing.T) {
 				t.Errorf("the blocked revisions are %+v", blocked)
 			}
 		})
+	}
+}
+
+func TestRollback_KeepsAMemberThatRecoversWithoutItsOldImage(t *testing.T) {
+	m, _ := withEtcd(t)
+	runtime := addImageNode(m)
+	runtime.contactRegistry = registryDown
+	unhealthy := map[string]string{}
+	m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) { return maps.Clone(unhealthy), nil }
+	m.judge = func(ctx context.Context, want health.DesiredState) error {
+		err := unhealthyWith("etcd:3.6.2")(ctx, want)
+		if err != nil {
+			unhealthy["etcd.yaml"] = "it is cut off"
+			runtime.collect("etcd:3.6.1")
+		}
+		return err
+	}
+	m.Cluster.Etcd.CountVotes = func(context.Context, *corev1.Pod, *corev1.Pod, etcd.Membership) (etcd.Votes, error) {
+		clear(unhealthy) // The network returns while the votes are counted.
+		return etcd.Votes{Voters: 3}, nil
+	}
+	outcome, err := m.Apply(t.Context(), revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"))
+	if outcome != lifecycle.Degraded || image(m.read("etcd.yaml")) != "etcd:3.6.2" {
+		t.Errorf("want the working member to stay; got %s with %s: %v", outcome, m.files(), err)
 	}
 }
