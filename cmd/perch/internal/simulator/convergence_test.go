@@ -53,6 +53,12 @@ func (w *world) calm() {
 		time.Sleep(time.Until(n.kubelet.BrokenUntil()))
 	}
 	for _, n := range w.nodes {
+		if n.undoKeptEdits() {
+			time.Sleep(3 * time.Minute)
+			w.arrive(commit)
+		}
+	}
+	for _, n := range w.nodes {
 		n.check(commit)
 	}
 	w.freed()

@@ -53,6 +53,7 @@ func (n *simNode) edit(pod, version string) {
 		os.Remove(filepath.Join(n.folder(), pod+".yaml")) //nolint:errcheck // it may not be there
 		n.lessened.Store(time.Now().Unix())
 	} else {
+		n.noteEdit(pod)
 		n.write(pod+".yaml", manifestOf(pod, version))
 	}
 	n.touch()
@@ -188,4 +189,28 @@ func (n *simNode) strangers() {
 			n.world.fault("found: node %s has taken %s, which is somebody's own Pod: %v", n.name, file, err)
 		}
 	}
+}
+
+// noteEdit records whether the agent may take the edit of a Pod, or of its files, for a repair.
+func (n *simNode) noteEdit(pod string) {
+	if n.kubelet.CheckHealth(pod+".yaml") != nil || time.Since(n.kubelet.BrokenUntil()) < time.Minute {
+		n.mayKeepEdit.Store(true)
+	}
+}
+
+// undoKeptEdits follows the advice in the warning about such a repair, and reports whether there was one. Any other edit that
+// stays is still a fault.
+func (n *simNode) undoKeptEdits() bool {
+	last, _ := state.ReadLastSync(n.state()) // The final check reports the error.
+	n.mutex.Lock()
+	p := n.process
+	n.mutex.Unlock()
+	isAboutEdit := func(w state.Warning) bool { return w.Kind == state.WarningEdit }
+	if !n.mayKeepEdit.Load() || p == nil || last == nil || !slices.ContainsFunc(last.Warnings, isAboutEdit) {
+		return false
+	}
+	n.world.say(n.name, "> sync --repair-drift")
+	p.agent.Requests.ForceDriftRepair()
+	n.ask()
+	return true
 }

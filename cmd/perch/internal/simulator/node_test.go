@@ -37,6 +37,7 @@ type simNode struct {
 
 	isRepairingUpgrade atomic.Bool // isRepairingUpgrade is true between the two steps of such a write.
 	isRestoringEdit    atomic.Bool // isRestoringEdit is like isRepairingUpgrade for an edit that is put back.
+	mayKeepEdit        atomic.Bool // mayKeepEdit is true once a Pod was edited while it did not work.
 	toolWrites         sync.Map    // toolWrites holds when another tool last replaced each manifest.
 
 	wasWorking bool // wasWorking is true if the Pod of the last write was healthy before it.

@@ -56,6 +56,9 @@ func (n *simNode) mounts() []string {
 
 // spoilFiles is what somebody does to them by hand: they are gone, or say something else.
 func (n *simNode) spoilFiles(gone bool) {
+	if !gone {
+		n.noteEdit(withFiles)
+	}
 	n.traceVolumes("")
 	defer n.traceVolumes("manual ")
 	for _, digest := range n.mounts() {
