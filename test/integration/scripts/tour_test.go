@@ -22,6 +22,7 @@ var toured = map[string]map[string]string{
 		"Try it without any change": "TestSetup_TrialChangesNothing",
 	},
 	"docs/everyday-changes.md": {"Push a change": "TestEverydayChanges_AreConfirmed", "Rotate the service account key": "TestEverydayChanges_OnThreeNodes"},
+	"docs/external-etcd.md":    {"Control-plane nodes": "TestExternalEtcd_AsAService", "Restore a backup": "TestExternalEtcd_WithStandaloneHosts"},
 	"docs/secrets.md":          {"Encryption at rest": "TestEncryption_OnThreeNodes"},
 	"README.md":                {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
 	"docs/getting-started.md": {
@@ -74,7 +75,7 @@ func commands(text string) (blocks []string) { return manual.FindBlocks(text, "s
 // Untested commands in the documentation go stale.
 func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	ci, tests := manual.Read(t, ".ci/run"), ""
-	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/kubeadm", "e2e/singlenode"} {
+	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/external", "e2e/kubeadm", "e2e/singlenode"} {
 		files, _ := filepath.Glob("../../" + folder + "/*_test.go") //nolint:errcheck // the pattern is good
 		for _, file := range files {
 			tests += manual.Read(t, filepath.Join("test/integration/scripts", file))
