@@ -33,6 +33,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/status"
@@ -218,7 +219,7 @@ func (s *site) ready() string {
 // member returns the node as the cluster has it. The agent writes its outcome there a moment later.
 func (s *site) member(outcome string) (fleet.Member, fleetview.Node) {
 	s.t.Helper()
-	look := fleet.Config{Transport: fakes.Network{Handler: s.cluster}, Namespace: "perch-system"}
+	look := fleet.Config{Access: apiclient.Access{Transport: fakes.Network{Handler: s.cluster}, Namespace: "perch-system"}}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		seen, err := fleet.Inspect(s.t.Context(), look)
 		if err != nil {

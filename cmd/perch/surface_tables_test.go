@@ -23,6 +23,7 @@ import (
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/enroll"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/state"
@@ -44,7 +45,7 @@ var printed = map[string]any{
 	"perch etcd backups":         unexported("cmd/perch/internal/cli/etcdcmd.backupList"),
 	"perch etcd status":          etcd.ClusterStatus{},
 	"perch etcd verify":          backup.DrillResult{},
-	"perch fleet enroll":         fleet.Enrollment{},
+	"perch fleet enroll":         enroll.Result{},
 	"perch fleet status":         fleetcmd.Status{},
 	"perch fleet wait":           fleetcmd.WaitResult{},
 	"perch history":              state.History{},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -178,7 +179,7 @@ func (c *Cluster) query(ctx context.Context, read func(context.Context, *apiClie
 	switch {
 	case err == nil:
 		// The connection stays open for the request for a slot, or the status report, that follows.
-		c.connection.recordSuccess(idleTimeout)
+		c.connection.recordSuccess(apiclient.IdleTimeout)
 	case ctx.Err() != nil:
 		c.connection.close()
 	default:

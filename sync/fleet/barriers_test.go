@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -20,7 +21,7 @@ func TestMember_Route(t *testing.T) {
 	first, second, head := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
 	newest := &state.NewestCommit{Commit: head, Barrier: second, Steps: []string{first, second}}
 	current := status.New(state.State{}, state.Holds{}, &state.LastSync{Time: noon, Desired: new(originOf(first, "d1")), Newest: newest})
-	published := New(Config{Log: log}, t.TempDir()).buildMetadata(current, nil)
+	published := New(Config{Access: apiclient.Access{Log: log}}, t.TempDir()).buildMetadata(current, nil)
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: published["labels"], Annotations: published["annotations"]}}
 
 	t.Run("the verdict on the newest commit lists the published steps", func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -69,7 +70,7 @@ func TestKubeconfigsThatAreNotUsed(t *testing.T) {
 		"a certificate, not there": {fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://127.0.0.1:1", "client-certificate: /none.pem, client-key: /none.key"), "none.pem"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := newAPIClient(Config{Kubeconfig: write(t, c.text)}, quick.request)
+			_, err := newAPIClient(Config{Access: apiclient.Access{Kubeconfig: write(t, c.text)}}, quick.request)
 			if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
@@ -79,7 +80,7 @@ func TestKubeconfigsThatAreNotUsed(t *testing.T) {
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := newAPIClient(Config{Kubeconfig: path}, quick.request); err == nil || !strings.Contains(err.Error(), "chmod 600") {
+	if _, err := newAPIClient(Config{Access: apiclient.Access{Kubeconfig: path}}, quick.request); err == nil || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("a file that everybody can read: %v", err)
 	}
 }
@@ -102,12 +103,12 @@ func TestAProxyThatRefusesIsNamed(t *testing.T) {
 	for name, value := range map[string]string{"HTTPS_PROXY": proxy.URL, "https_proxy": "", "NO_PROXY": "", "no_proxy": ""} {
 		t.Setenv(name, value)
 	}
-	c, err := newAPIClient(Config{Kubeconfig: write(t, fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://kubernetes.example.com:6443", "token: t"))}, quick.request)
+	c, err := newAPIClient(Config{Access: apiclient.Access{Kubeconfig: write(t, fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://kubernetes.example.com:6443", "token: t"))}}, quick.request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.close()
-	if err := c.get(t.Context(), "/readyz", nil); err == nil || !strings.Contains(err.Error(), "returned status 403") || !strings.Contains(err.Error(), "NO_PROXY") {
+	defer c.Close()
+	if err := c.Get(t.Context(), "/readyz", nil); err == nil || !strings.Contains(err.Error(), "returned status 403") || !strings.Contains(err.Error(), "NO_PROXY") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -119,13 +120,13 @@ func TestOfARefusedCredentialOfSystemdItIsSaidWhenANewOneCounts(t *testing.T) {
 	t.Setenv("CREDENTIALS_DIRECTORY", filepath.Dir(path))
 	for name, want := range map[string]bool{filepath.Base(path): true, path: false} {
 		server.answers(respond(http.StatusUnauthorized, "Unauthorized"))
-		c, err := newAPIClient(Config{Kubeconfig: name}, quick.request)
+		c, err := newAPIClient(Config{Access: apiclient.Access{Kubeconfig: name}}, quick.request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.get(t.Context(), "/api", nil); err == nil || strings.Contains(err.Error(), "systemctl restart perch") != want {
+		if err := c.Get(t.Context(), "/api", nil); err == nil || strings.Contains(err.Error(), "systemctl restart perch") != want {
 			t.Errorf("of %s: %v", name, err)
 		}
-		c.close()
+		c.Close()
 	}
 }

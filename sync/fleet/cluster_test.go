@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -239,7 +240,7 @@ func (c *cluster) agent(node, dir string) agent {
 	c.t.Helper()
 	logger := logrus.New()
 	logger.SetOutput(io.Discard)
-	t := New(Config{Kubeconfig: c.server.kubeconfig(c.t, "token: t"), Node: node, Namespace: "perch-system", Version: "v0", Log: logger}, dir)
+	t := New(Config{Access: apiclient.Access{Kubeconfig: c.server.kubeconfig(c.t, "token: t"), Node: node, Namespace: "perch-system", Version: "v0", Log: logger}}, dir)
 	t.inFlightTimeout = 0
 	return agent{t}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // connection keeps the client open between closely spaced requests, since a handshake costs more than most requests. It
@@ -18,8 +19,6 @@ type connection struct {
 }
 
 const (
-	// idleTimeout is how long an idle connection is kept open.
-	idleTimeout = 30 * time.Second
 	// maxConnectionAge limits how long a connection is used, so that a rotated credential takes effect.
 	maxConnectionAge = 5 * time.Minute
 	// initialBackoff and maxBackoff bound the delay after a failure.
@@ -40,7 +39,7 @@ func (c *connection) getClient(config Config, timeout time.Duration) (*apiClient
 
 func (c *connection) close() {
 	if c.client != nil {
-		c.client.close()
+		c.client.Close()
 	}
 	c.client = nil
 }
@@ -50,7 +49,7 @@ func (c *connection) recordSuccess(next time.Duration) {
 	c.failures = 0
 	c.lastErr = nil
 	c.backoffUntil = time.Time{}
-	if next == 0 || next > idleTimeout {
+	if next == 0 || next > apiclient.IdleTimeout {
 		c.close()
 	}
 }
@@ -59,7 +58,7 @@ func (c *connection) recordSuccess(next time.Duration) {
 func (c *connection) recordFailure(err error, now time.Time) time.Duration {
 	c.close()
 	delay := min(initialBackoff<<min(c.failures, 10), maxBackoff)
-	delay = max(delay/2+wait.Jitter(c.random, delay/2), retryAfter(err))
+	delay = max(delay/2+wait.Jitter(c.random, delay/2), apiclient.RetryAfter(err))
 	c.failures++
 	c.lastErr = err
 	c.backoffUntil = now.Add(delay)
@@ -70,7 +69,7 @@ func (c *connection) recordFailure(err error, now time.Time) time.Duration {
 func (c *connection) remainingBackoff(now time.Time) time.Duration {
 	remaining := c.backoffUntil.Sub(now)
 	// A longer backoff means that the clock was set back.
-	if remaining > 2*maxBackoff+maxRetryAfter {
+	if remaining > 2*maxBackoff+apiclient.MaxRetryAfter {
 		return 0
 	}
 	return max(0, remaining)

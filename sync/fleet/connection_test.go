@@ -12,7 +12,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // A cluster that does not answer is asked less and less often, and at once in the usual way when it has answered.
@@ -27,7 +28,12 @@ func TestWhoIsNotAnsweredAsksLessAndLess(t *testing.T) {
 	if l.remainingBackoff(now) < maxBackoff/2 || l.remainingBackoff(now.Add(maxBackoff)) != 0 || l.remainingBackoff(now.Add(-24*time.Hour)) != 0 {
 		t.Error("it holds back for too long, or not at all")
 	}
-	if wait := l.recordFailure(&statusError{code: http.StatusTooManyRequests, retryAfter: time.Minute}, now); wait != time.Minute {
+	busy := newServer(t)
+	busy.answers(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "60")
+		w.WriteHeader(http.StatusTooManyRequests)
+	})
+	if wait := l.recordFailure(patchOwnNode(t, openClient(t, newKubeletConfig(t, busy, "token: t"))), now); wait != time.Minute {
 		t.Errorf("told to come back in a minute it does in %s", wait)
 	}
 	if l.recordSuccess(0); l.remainingBackoff(now) != 0 || l.failures != 0 {
@@ -60,7 +66,7 @@ func TestOneConnectionServesAWait(t *testing.T) {
 		_, _ = w.Write([]byte("{}"))
 	})
 	var l connection
-	config := Config{Kubeconfig: server.kubeconfig(t, "token: t"), Node: "cp-1", Namespace: "perch-system"}
+	config := Config{Access: apiclient.Access{Kubeconfig: server.kubeconfig(t, "token: t"), Node: "cp-1", Namespace: "perch-system"}}
 	for range 5 {
 		c, err := l.getClient(config, 10*time.Second)
 		if err != nil {
@@ -79,37 +85,4 @@ func TestOneConnectionServesAWait(t *testing.T) {
 	}
 	l.recordSuccess(0)
 	eventually(t, "no connection is left", func() bool { return open.Load() == 0 })
-}
-
-// A list is read in the form in which it comes: an API server sends the binary one.
-func TestListsAreReadInBothForms(t *testing.T) {
-	list := corev1.NodeList{ListMeta: metav1.ListMeta{Continue: "more"}, Items: []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "a"}}}}
-	raw, err := list.Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
-	envelope := runtime.Unknown{Raw: raw}
-	enveloped, err := envelope.Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
-	asJSON, err := json.Marshal(list)
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole := append([]byte("k8s\x00"), enveloped...)
-	for name, data := range map[string][]byte{"binary": whole, "JSON": asJSON} {
-		var read corev1.NodeList
-		if err := decodeResponse(data, &read); err != nil || read.Continue != "more" || len(read.Items) != 1 || read.Items[0].Name != "a" {
-			t.Errorf("%s: %v %v", name, read, err)
-		}
-	}
-	for _, data := range [][]byte{whole[:len(whole)-3], whole[:6], []byte("k8s"), {}} {
-		if err := decodeResponse(data, &corev1.NodeList{}); err == nil {
-			t.Errorf("%q was read", data)
-		}
-	}
-	if err := decodeResponse(whole, &struct{}{}); err == nil {
-		t.Error("what has no binary form was read from it")
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // These are the limits on an Event's fields (pkg/apis/core/validation/events.go).
@@ -27,24 +28,29 @@ const eventsPath = "/apis/events.k8s.io/v1/namespaces/default/events"
 // createEvent creates an Event for the Node. Its name is derived from its ID, so retrying after a lost response does
 // not create a duplicate. An Event that the API server rejects as invalid is dropped.
 func (c *apiClient) createEvent(ctx context.Context, e Event) error {
-	event := c.buildEvent(e)
-	err := c.doRequest(ctx, http.MethodPost, eventsPath, event, nil)
-	if hasStatusCode(err, http.StatusForbidden) {
-		if coreErr := c.doRequest(ctx, http.MethodPost, "/api/v1/namespaces/default/events", toCoreEvent(event), nil); !hasStatusCode(coreErr, http.StatusForbidden) {
+	event := buildEvent(c.Node, e)
+	err := c.DoRequest(ctx, http.MethodPost, eventsPath, event, nil)
+	if apiclient.HasStatusCode(err, http.StatusForbidden) {
+		if coreErr := c.DoRequest(ctx, http.MethodPost, "/api/v1/namespaces/default/events", toCoreEvent(event), nil); !apiclient.HasStatusCode(coreErr, http.StatusForbidden) {
 			err = coreErr
 		}
 	}
 	switch {
-	case hasStatusCode(err, http.StatusConflict):
+	case apiclient.HasStatusCode(err, http.StatusConflict):
 		return nil
-	case hasStatusCode(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity):
+	case apiclient.HasStatusCode(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity):
 		c.Log.WithError(err).WithField("event", e.Reason).Warn("dropping an Event that the API server rejected")
 		return nil
 	}
 	return err
 }
 
-func (c Config) buildEvent(e Event) eventsv1.Event {
+// NewEventRequest returns the request that creates an Event for a node.
+func NewEventRequest(node string, e Event) apiclient.Request {
+	return apiclient.Request{Method: http.MethodPost, Path: eventsPath, Body: buildEvent(node, e)}
+}
+
+func buildEvent(node string, e Event) eventsv1.Event {
 	sum := sha256.Sum256([]byte(e.ID))
 	kind := corev1.EventTypeNormal
 	if e.Warning {
@@ -52,14 +58,14 @@ func (c Config) buildEvent(e Event) eventsv1.Event {
 	}
 	return eventsv1.Event{
 		TypeMeta:            metav1.TypeMeta{APIVersion: "events.k8s.io/v1", Kind: "Event"},
-		ObjectMeta:          metav1.ObjectMeta{Name: strings.TrimRight(c.Node[:min(len(c.Node), maxEventNodeNameBytes)], ".-") + ".perch." + hex.EncodeToString(sum[:8]), Namespace: metav1.NamespaceDefault},
+		ObjectMeta:          metav1.ObjectMeta{Name: strings.TrimRight(node[:min(len(node), maxEventNodeNameBytes)], ".-") + ".perch." + hex.EncodeToString(sum[:8]), Namespace: metav1.NamespaceDefault},
 		EventTime:           metav1.NewMicroTime(e.Time),
 		ReportingController: "perch",
-		ReportingInstance:   c.Node[:min(len(c.Node), maxEventInstanceBytes)],
+		ReportingInstance:   node[:min(len(node), maxEventInstanceBytes)],
 		Action:              "Sync",
 		Reason:              e.Reason,
 		// The UID is the node name, as in the kubelet's own Events. `kubectl describe node` matches both forms.
-		Regarding: corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: c.Node, UID: types.UID(c.Node)},
+		Regarding: corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: node, UID: types.UID(node)},
 		Note:      sanitize.Message(e.Message, maxEventNoteBytes),
 		Type:      kind,
 	}

@@ -9,63 +9,42 @@
 // requests are sent while nothing changes.
 //
 // The agent acts as the user perch:node:NAME; see examples/cluster. It either has a credential for that user, or
-// impersonates it with the kubelet's credential, which Enroll permits. Without impersonation, the kubelet's credential
+// impersonates it with the kubelet's credential, which package enroll permits. Without impersonation, the kubelet's credential
 // is sufficient only for annotations and Events, because NodeRestriction denies it access to any Lease but its own.
 package fleet
 
 import (
 	"math/rand/v2"
-	"net/http"
 	"sync"
 	"time"
 
-	"github.com/sirupsen/logrus"
 	coordinationv1 "k8s.io/api/coordination/v1"
 
 	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// Config specifies how to reach the cluster.
+// Config specifies how to reach the cluster, and the caller's place in its fleet.
 type Config struct {
-	// Kubeconfig is an absolute path or a file name in $CREDENTIALS_DIRECTORY. It is reread for each report.
-	Kubeconfig string
-	// IsOperator is true if Kubeconfig belongs to an operator. It is then a path list like $KUBECONFIG, and is loaded
-	// the way kubectl loads it.
-	IsOperator bool
-	// Context replaces the current context of an operator's kubeconfig if it is not empty.
-	Context string
+	apiclient.Access
 	// ExpectedPath, if not empty, is the directory that an operator expects the nodes to follow; see Identity.Paths.
 	ExpectedPath string
 	// ListedNodes holds the nodes in the fleet file of an operator's clone, if there is one.
 	ListedNodes []nodeselect.Node
-	// Kubelet is set if Kubeconfig belongs to the kubelet, and the agent impersonates its own user with that credential.
-	Kubelet *KubeletIdentity
-	// Node is the name of this node's Node object.
-	Node string
-	// Namespace is the namespace of the fleet's Leases.
-	Namespace string
 	// Path is the directory of the fleet file in the repository. It is empty for the root.
 	Path string
 	// ReporterID is the value of LabelReporter. It is empty if this node posts no commit statuses.
 	ReporterID string
-	// Version is the version of perch.
-	Version string
-	Log     logrus.FieldLogger
 	// Faults learns of a cluster that keeps rejecting the status. It may be nil.
 	Faults *faults.Set
 	// EtcdRank, if not nil, returns the value for rule.Node.EtcdRank. It must be safe for concurrent use.
 	EtcdRank func() int
 
-	// Transport, if set, is used to reach the API server instead of the kubeconfig.
-	Transport http.RoundTripper
 	// Random is the source of jitter and must not be shared. If it is nil, the global source is used.
 	Random *rand.Rand
 	Limits Limits
-
-	// requiresAdmin is true if the requests need more permissions than the group perch:operators has.
-	requiresAdmin bool
 }
 
 // Cluster is an agent's client for its cluster. Report, Acquire and SyncStatus are safe for concurrent use and are
@@ -145,4 +124,4 @@ type timeouts struct {
 	shutdown time.Duration
 }
 
-var defaultTimeouts = timeouts{initialBackoff: time.Second, maxBackoff: 2 * time.Minute, request: 10 * time.Second, shutdown: time.Second}
+var defaultTimeouts = timeouts{initialBackoff: time.Second, maxBackoff: 2 * time.Minute, request: apiclient.DefaultTimeout, shutdown: time.Second}

@@ -47,7 +47,7 @@ func Identify(ctx context.Context, c Config) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
-	defer client.close()
+	defer client.Close()
 	members, _, listErr := client.listNodesPage(ctx, newPageQuery(LabelGroup, peerSampleSize))
 	identity, err := c.identify(members)
 	return identity, cmp.Or(listErr, err)
@@ -55,11 +55,7 @@ func Identify(ctx context.Context, c Config) (Identity, error) {
 
 // identify accepts a cluster in which any node follows the expected directory, because nodes move to another one in turn.
 func (c Config) identify(members []Member) (identity Identity, err error) {
-	if c.IsOperator && c.Transport == nil {
-		if config, name, err := readOperatorKubeconfig(c.Kubeconfig, c.Context); err == nil {
-			identity = Identity{Context: name, Server: sanitize.URL(config.Host, "")}
-		}
-	}
+	identity.Context, identity.Server = c.DescribeContext()
 	for _, m := range members {
 		if m.HasPath {
 			identity.Paths = append(identity.Paths, cmp.Or(m.Path, rootPath))

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -21,7 +22,10 @@ func TestConfig_IdentifiesCluster(t *testing.T) {
 	log.SetOutput(io.Discard)
 	follow := func(path string) Member {
 		current := status.New(state.State{}, state.Holds{}, &state.LastSync{Time: noon, Desired: new(originOf(strings.Repeat("a", 40), "d1"))})
-		published := New(Config{Log: log, Path: path}, t.TempDir()).buildMetadata(current, nil)
+		published := New(Config{
+			Access: apiclient.Access{Log: log},
+			Path:   path,
+		}, t.TempDir()).buildMetadata(current, nil)
 		return parseMember(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: published["labels"], Annotations: published["annotations"]}})
 	}
 	released := Member{}
@@ -48,7 +52,7 @@ func TestConfig_IdentifiesCluster(t *testing.T) {
 	}
 
 	t.Run("a context selects the server", func(t *testing.T) {
-		c := Config{IsOperator: true, Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Context: "b"}
+		c := Config{Access: apiclient.Access{IsOperator: true, Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Context: "b"}}
 		const kubeconfig = `{current-context: a, contexts: [{name: a, context: {cluster: a}}, {name: b, context: {cluster: b}}],
   clusters: [{name: a, cluster: {server: "https://a.example.com"}}, {name: b, cluster: {server: "https://b.example.com"}}]}`
 		if err := os.WriteFile(c.Kubeconfig, []byte(kubeconfig), 0o600); err != nil {
@@ -57,11 +61,11 @@ func TestConfig_IdentifiesCluster(t *testing.T) {
 		if identity, _ := c.identify(nil); identity.String() != "path unknown, context b, https://b.example.com" {
 			t.Errorf("identity = %q", identity)
 		}
-		if config, err := c.loadRESTConfig(); err != nil || config.Host != "https://b.example.com" {
+		if client, err := newAPIClient(c, quick.request); err != nil || client.Server() != "https://b.example.com" {
 			t.Errorf("the client does not use the context: %v", err)
 		}
 		c.Context = "c"
-		if _, err := c.loadRESTConfig(); err == nil || !strings.Contains(err.Error(), `context "c" does not exist`) {
+		if _, err := newAPIClient(c, quick.request); err == nil || !strings.Contains(err.Error(), `context "c" does not exist`) {
 			t.Errorf("error = %v", err)
 		}
 	})

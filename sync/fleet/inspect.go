@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -44,7 +46,7 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	if err != nil {
 		return f, err
 	}
-	defer client.close()
+	defer client.Close()
 	if f.Members, err = client.listNodes(ctx, LabelGroup); err != nil {
 		return f, err
 	}
@@ -54,8 +56,8 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	if f.Slots, err = client.listSlots(ctx); err != nil {
 		return f, err
 	}
-	if !client.serverTime.IsZero() {
-		f.Time = client.serverTime
+	if !client.ServerTime.IsZero() {
+		f.Time = client.ServerTime
 	}
 	if len(f.Members)+len(f.Slots) == 0 {
 		if err := client.checkNamespace(ctx); err != nil {
@@ -104,7 +106,7 @@ func InspectWithKubelets(ctx context.Context, c Config) (Fleet, error) {
 	if err != nil {
 		return f, err
 	}
-	defer client.close()
+	defer client.Close()
 	others, err := client.listNodes(ctx, "!"+LabelGroup)
 	f.Kubelets = map[string]string{}
 	for _, node := range slices.Concat(f.Members, others) {
@@ -117,7 +119,7 @@ const labelControlPlane = "node-role.kubernetes.io/control-plane"
 
 // checkNamespace returns an error if the namespace is known not to exist.
 func (c *apiClient) checkNamespace(ctx context.Context) error {
-	if err := c.get(ctx, "/api/v1/namespaces/"+url.PathEscape(c.Namespace), &metav1.PartialObjectMetadata{}); hasStatusCode(err, http.StatusNotFound) {
+	if err := c.Get(ctx, "/api/v1/namespaces/"+url.PathEscape(c.Namespace), &metav1.PartialObjectMetadata{}); apiclient.HasStatusCode(err, http.StatusNotFound) {
 		return &NamespaceError{Namespace: c.Namespace}
 	}
 	return nil
@@ -129,4 +131,22 @@ type NamespaceError struct{ Namespace string }
 func (e *NamespaceError) Error() string {
 	return fmt.Sprintf("namespace %s for the fleet's rollout slots does not exist; create it with `perch fleet enroll NODE` or "+
 		"`kubectl apply -f examples/cluster/namespace.yaml`, or select another one with --namespace", e.Namespace)
+}
+
+// FindNode returns a Node, with or without an agent, or nil if there is none with that name.
+func FindNode(ctx context.Context, c Config, name string) (*Member, error) {
+	client, err := newAPIClient(c, defaultTimeouts.request)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	var node corev1.Node
+	switch err := client.Get(ctx, apiclient.NodePath(name), &node); {
+	case apiclient.HasStatusCode(err, http.StatusNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	default:
+		return new(parseMember(&node)), nil
+	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/testing/certtest"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -28,7 +29,7 @@ func newKubeletConfig(t *testing.T, local *server, user string, fallbacks ...str
 	t.Helper()
 	logger := logrus.New()
 	logger.SetOutput(io.Discard)
-	return Config{Kubeconfig: local.kubeconfig(t, user), Kubelet: &KubeletIdentity{Servers: fallbacks}, Node: "cp-1", Namespace: defaultNamespace, Log: logger}
+	return Config{Access: apiclient.Access{Kubeconfig: local.kubeconfig(t, user), Kubelet: &apiclient.KubeletIdentity{Servers: fallbacks}, Node: "cp-1", Namespace: apiclient.DefaultNamespace, Log: logger}}
 }
 
 // newKeyPair returns a self-signed certificate for 127.0.0.1, followed by its key, as in the kubelet's certificate file.
@@ -74,7 +75,19 @@ func openClient(t *testing.T, c Config) *apiClient {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(client.close)
+	t.Cleanup(client.Close)
+	return client
+}
+
+// openLocalClient returns a client that has selected the server of its kubeconfig, however slowly that has answered.
+func openLocalClient(t *testing.T, c Config, fallback *server) *apiClient {
+	t.Helper()
+	defer fallback.answers(fallback.answer)
+	fallback.answers(respond(http.StatusServiceUnavailable, "not ready"))
+	client := openClient(t, c)
+	if err := client.Get(t.Context(), apiclient.NodePath(c.Node), nil); err != nil {
+		t.Fatal(err)
+	}
 	return client
 }
 
@@ -83,7 +96,7 @@ func countRequests(s *server, method string) int {
 }
 
 func patchOwnNode(t *testing.T, client *apiClient) error {
-	return client.doRequest(t.Context(), http.MethodPatch, nodePath(client.Node), map[string]any{}, nil)
+	return client.DoRequest(t.Context(), http.MethodPatch, apiclient.NodePath(client.Node), map[string]any{}, nil)
 }
 
 func TestKubeletIdentity_ImpersonatesOnlyTheAgent(t *testing.T) {
@@ -151,7 +164,7 @@ func TestKubeletIdentity_VerifiesEveryServerAgainstTheKubeletsCA(t *testing.T) {
 	if err := patchOwnNode(t, openClient(t, c)); err == nil || !strings.Contains(err.Error(), foreign.URL) || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("error = %v, want a certificate error for %s", err, foreign.URL)
 	}
-	if IsReachable(t.Context(), c) {
+	if apiclient.IsReachable(t.Context(), c.Access) {
 		t.Error("a server of another cluster counts as reachable")
 	}
 	if requests := slices.Concat(foreign.got(), plain.got()); len(requests) > 0 {
@@ -168,21 +181,20 @@ func TestKubeletIdentity_RepeatsOnlyReads(t *testing.T) {
 	// selectAndStop returns a client whose selected server has stopped, and the server that replaces it.
 	selectAndStop := func(t *testing.T) (*apiClient, *server) {
 		local, other := newServer(t), newServer(t)
-		client := openClient(t, newKubeletConfig(t, local, "token: t", other.URL))
-		client.selected = client.endpoints[0]
+		client := openLocalClient(t, newKubeletConfig(t, local, "token: t", other.URL), other)
 		local.Close()
 		return client, other
 	}
 	t.Run("a read continues on another server", func(t *testing.T) {
 		client, _ := selectAndStop(t)
-		if err := client.get(t.Context(), "/api/v1/nodes", nil); err != nil {
+		if err := client.Get(t.Context(), "/api/v1/nodes", nil); err != nil {
 			t.Error(err)
 		}
 	})
 	t.Run("a write fails", func(t *testing.T) {
 		client, other := selectAndStop(t)
-		if err := patchOwnNode(t, client); err == nil || len(other.got()) > 0 {
-			t.Errorf("error = %v and the other server received %q, want an error and no request", err, other.got())
+		if err := patchOwnNode(t, client); err == nil || countRequests(other, http.MethodPatch) > 0 {
+			t.Errorf("error = %v and the other server received %q, want an error and no write", err, other.got())
 		}
 	})
 }
@@ -204,8 +216,7 @@ func TestKubeletIdentity_TakesOneSlotIfTheResponseIsLost(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	})
 	a := agent{New(newKubeletConfig(t, local, "token: t", api.server.URL), t.TempDir())}
-	a.connection.client = openClient(t, a.config)
-	a.connection.client.selected = a.connection.client.endpoints[0]
+	a.connection.client = openLocalClient(t, a.config, api.server)
 
 	waits(t, a.Acquire(t.Context(), in(cp, c1)), "failed to request a rollout slot")
 	if !a.MayHoldSlot() {
@@ -251,15 +262,15 @@ func TestKubeletIdentity_FollowsCertificateRotation(t *testing.T) {
 			}
 		}
 		var serial int64
-		if err := openClient(t, c).get(t.Context(), "/", &serial); err != nil || serial != want {
+		if err := openClient(t, c).Get(t.Context(), "/", &serial); err != nil || serial != want {
 			t.Errorf("the agent presented certificate %d (error %v), want %d", serial, err, want)
 		}
-		if credential, err := ReadCredential(c); err != nil || credential.IsRotated != isRotated {
+		if credential, err := apiclient.ReadCredential(c.Access); err != nil || credential.IsRotated != isRotated {
 			t.Errorf("credential = %+v (error %v), want IsRotated = %t", credential, err, isRotated)
 		}
 	}
 	c.Node = "cp-2"
-	if _, err := ReadCredential(c); err == nil || !strings.Contains(err.Error(), "node.name must match") {
+	if _, err := apiclient.ReadCredential(c.Access); err == nil || !strings.Contains(err.Error(), "node.name must match") {
 		t.Errorf("error = %v, want a mismatch of the node name", err)
 	}
 }
@@ -272,14 +283,14 @@ func TestIsReachable_NeedsNoKubeletCredential(t *testing.T) {
 	if err := os.Remove(c.Kubeconfig); err != nil {
 		t.Fatal(err)
 	}
-	if !IsReachable(t.Context(), c) {
+	if !apiclient.IsReachable(t.Context(), c.Access) {
 		t.Fatal("the cluster in admin.conf does not count as reachable")
 	}
 	if got := balancer.headers[0].Get("Authorization"); got != "" {
 		t.Errorf("Authorization = %q, want no credential", got)
 	}
 	balancer.answers(respond(http.StatusServiceUnavailable, "no backend"))
-	if IsReachable(t.Context(), c) {
+	if apiclient.IsReachable(t.Context(), c.Access) {
 		t.Error("a load balancer without backends counts as reachable")
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // slowNode is a Node behind an API server that takes its time for the first request, and carries it out although nobody waits for that any more.
@@ -56,7 +58,7 @@ func TestWhatArrivesLateIsSaidAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node, log := &slowNode{takes: 50 * time.Second}, logrus.New()
 		log.Out = io.Discard
-		a := agent{New(Config{Node: "a", Namespace: "perch-system", Log: log, Transport: node}, t.TempDir())}
+		a := agent{New(Config{Access: apiclient.Access{Node: "a", Namespace: "perch-system", Log: log, Transport: node}}, t.TempDir())}
 		a.Settle(t.Context(), self{Running: "c1"}, false) // which takes too long
 		time.Sleep(20 * time.Second)
 		a.Settle(t.Context(), self{Running: "c2"}, false)

@@ -14,6 +14,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -39,10 +40,6 @@ const (
 	AnnotationSlotRetry = "perch/again"
 )
 
-func (c *apiClient) leasesPath() string {
-	return "/apis/coordination.k8s.io/v1/namespaces/" + url.PathEscape(c.Namespace) + "/leases"
-}
-
 // listSlots returns the slots of the given groups, or of all groups if none is given.
 func (c *apiClient) listSlots(ctx context.Context, groups ...string) ([]rule.Slot, error) {
 	selector := LabelGroup
@@ -50,7 +47,7 @@ func (c *apiClient) listSlots(ctx context.Context, groups ...string) ([]rule.Slo
 		selector = setSelector(LabelGroup, groups...)
 	}
 	var list coordinationv1.LeaseList
-	if err := c.get(ctx, c.leasesPath()+"?labelSelector="+url.QueryEscape(selector), &list); err != nil {
+	if err := c.Get(ctx, c.LeasesPath()+"?labelSelector="+url.QueryEscape(selector), &list); err != nil {
 		return nil, err
 	}
 	var slots []rule.Slot
@@ -90,8 +87,8 @@ func parseSlot(l *coordinationv1.Lease) (rule.Slot, bool) {
 // getLease returns the named Lease, or nil if it does not exist.
 func (c *apiClient) getLease(ctx context.Context, name string) (*coordinationv1.Lease, error) {
 	var l coordinationv1.Lease
-	err := c.get(ctx, c.leasesPath()+"/"+url.PathEscape(name), &l)
-	if hasStatusCode(err, http.StatusNotFound) {
+	err := c.Get(ctx, c.LeasesPath()+"/"+url.PathEscape(name), &l)
+	if apiclient.HasStatusCode(err, http.StatusNotFound) {
 		return nil, nil
 	}
 	if err != nil {
@@ -114,7 +111,7 @@ func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Re
 			Labels: map[string]string{LabelGroup: group}}, Spec: coordinationv1.LeaseSpec{HolderIdentity: &c.Node, AcquireTime: &now, RenewTime: &now}}
 		annotateSlot(l, want)
 		created := &coordinationv1.Lease{}
-		return created, c.doRequest(ctx, http.MethodPost, c.leasesPath(), l, created)
+		return created, c.DoRequest(ctx, http.MethodPost, c.LeasesPath(), l, created)
 	}
 	l := c.leaseCache[slot.Name]
 	if l == nil || l.ResourceVersion != slot.ResourceVersion {
@@ -174,14 +171,14 @@ func (c *apiClient) releaseLease(ctx context.Context, l *coordinationv1.Lease, r
 }
 
 // errLeaseConflict means that a Lease has changed since it was read.
-var errLeaseConflict = &statusError{code: http.StatusConflict, message: "the Lease was modified concurrently"}
+var errLeaseConflict = apiclient.NewConflictError("the Lease was modified concurrently")
 
 // updateLease updates a Lease. It fails with a conflict if the Lease has changed since it was read.
 func (c *apiClient) updateLease(ctx context.Context, l *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 	l.TypeMeta = leaseType
 	l.ManagedFields = nil
 	updated := &coordinationv1.Lease{}
-	return updated, c.doRequest(ctx, http.MethodPut, c.leasesPath()+"/"+url.PathEscape(l.Name), l, updated)
+	return updated, c.DoRequest(ctx, http.MethodPut, c.LeasesPath()+"/"+url.PathEscape(l.Name), l, updated)
 }
 
 var leaseType = metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // Mirrors reads and deletes the mirror Pods of a node's static Pods. It uses the kubelet's credential, which may read
@@ -29,7 +30,7 @@ const mirrorTimeout = 3 * time.Second
 func (m Mirrors) CheckRenewable() error {
 	client, err := m.newClient()
 	if err == nil {
-		client.close()
+		client.Close()
 	}
 	return err
 }
@@ -41,13 +42,13 @@ func (m Mirrors) Find(ctx context.Context, manifest render.Manifest) (uid, diges
 	if err != nil {
 		return "", "", err
 	}
-	defer client.close()
+	defer client.Close()
 	var found metav1.PartialObjectMetadata
-	if err := client.get(ctx, m.podPath(manifest), &found); err != nil {
+	if err := client.Get(ctx, m.podPath(manifest), &found); err != nil {
 		switch {
-		case hasStatusCode(err, http.StatusNotFound):
+		case apiclient.HasStatusCode(err, http.StatusNotFound):
 			err = nil
-		case hasStatusCode(err, http.StatusForbidden):
+		case apiclient.HasStatusCode(err, http.StatusForbidden):
 			err = fmt.Errorf("%w: %w", fs.ErrPermission, err)
 		}
 		return "", "", err
@@ -61,18 +62,18 @@ func (m Mirrors) Delete(ctx context.Context, manifest render.Manifest, uid strin
 	if err != nil {
 		return err
 	}
-	defer client.close()
+	defer client.Close()
 	options := metav1.DeleteOptions{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "DeleteOptions"},
 		GracePeriodSeconds: new(int64), Preconditions: &metav1.Preconditions{UID: new(types.UID(uid))}}
-	err = client.doRequest(ctx, http.MethodDelete, m.podPath(manifest), options, nil)
-	if hasStatusCode(err, http.StatusNotFound, http.StatusConflict) {
+	err = client.DoRequest(ctx, http.MethodDelete, m.podPath(manifest), options, nil)
+	if apiclient.HasStatusCode(err, http.StatusNotFound, http.StatusConflict) {
 		return nil
 	}
 	return err
 }
 
-func (m Mirrors) newClient() (*apiClient, error) {
-	return newAPIClient(Config{Kubeconfig: m.Kubeconfig, Node: m.Node, Version: m.Version}, mirrorTimeout)
+func (m Mirrors) newClient() (*apiclient.Client, error) {
+	return apiclient.New(apiclient.Access{Kubeconfig: m.Kubeconfig, Node: m.Node, Version: m.Version}, mirrorTimeout)
 }
 
 func (m Mirrors) podPath(manifest render.Manifest) string {

@@ -5,6 +5,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // NodePods reads the Pods of a node from the API server. It uses the kubelet's credential, which may read the Pods that
@@ -16,13 +18,13 @@ type NodePods struct {
 
 // Get returns a Pod, using the kubelet's kubeconfig at the given path.
 func (p NodePods) Get(ctx context.Context, kubeconfig string, name types.NamespacedName) (*corev1.Pod, error) {
-	client, err := newAPIClient(Config{Kubeconfig: kubeconfig, Node: p.Node, Version: p.Version}, mirrorTimeout)
+	client, err := apiclient.New(apiclient.Access{Kubeconfig: kubeconfig, Node: p.Node, Version: p.Version}, mirrorTimeout)
 	if err != nil {
 		return nil, err
 	}
-	defer client.close()
+	defer client.Close()
 	pod := &corev1.Pod{}
-	if err := client.get(ctx, "/api/v1/namespaces/"+name.Namespace+"/pods/"+name.Name, pod); err != nil {
+	if err := client.Get(ctx, "/api/v1/namespaces/"+name.Namespace+"/pods/"+name.Name, pod); err != nil {
 		return nil, err
 	}
 	return pod, nil

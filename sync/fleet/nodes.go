@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -138,7 +137,7 @@ func (c *apiClient) listNodes(ctx context.Context, selector string) ([]Member, e
 // listNodesPage returns one page of Nodes and the continue token for the next page.
 func (c *apiClient) listNodesPage(ctx context.Context, query url.Values) (members []Member, continueToken string, err error) {
 	var list corev1.NodeList
-	if err := c.get(ctx, "/api/v1/nodes?"+query.Encode(), &list); err != nil {
+	if err := c.Get(ctx, "/api/v1/nodes?"+query.Encode(), &list); err != nil {
 		return nil, "", err
 	}
 	members = make([]Member, len(list.Items))
@@ -148,22 +147,10 @@ func (c *apiClient) listNodesPage(ctx context.Context, query url.Values) (member
 	return members, list.Continue, nil
 }
 
-func nodePath(name string) string { return "/api/v1/nodes/" + url.PathEscape(name) }
-
-// getNodeMetadata returns a Node's metadata. The name is empty if the Node does not exist.
-func (c *apiClient) getNodeMetadata(ctx context.Context, name string) (metav1.ObjectMeta, error) {
-	var node metav1.PartialObjectMetadata
-	err := c.get(ctx, nodePath(name), &node)
-	if hasStatusCode(err, http.StatusNotFound) {
-		return metav1.ObjectMeta{}, nil
-	}
-	return node.ObjectMeta, err
-}
-
 // listRolledBackNodes returns the nodes with LabelRolledBack. Only their names, commits and rollbacks are set.
 func (c *apiClient) listRolledBackNodes(ctx context.Context) ([]rule.Node, error) {
 	var list metav1.PartialObjectMetadataList
-	if err := c.get(ctx, "/api/v1/nodes?"+url.Values{"labelSelector": {LabelRolledBack}}.Encode(), &list); err != nil {
+	if err := c.Get(ctx, "/api/v1/nodes?"+url.Values{"labelSelector": {LabelRolledBack}}.Encode(), &list); err != nil {
 		return nil, err
 	}
 	nodes := make([]rule.Node, len(list.Items))

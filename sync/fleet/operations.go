@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"time"
 
-	authenticationv1 "k8s.io/api/authentication/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -40,20 +40,12 @@ func LookupUser(ctx context.Context, c Config) string {
 	if err != nil {
 		return ""
 	}
-	defer client.close()
-	user, err := client.getUser(ctx)
+	defer client.Close()
+	user, err := client.GetUser(ctx)
 	if err != nil {
 		return ""
 	}
 	return user.Username
-}
-
-// getUser returns the client's user as the API server sees it.
-func (c *apiClient) getUser(ctx context.Context) (authenticationv1.UserInfo, error) {
-	var review authenticationv1.SelfSubjectReview
-	review.TypeMeta = metav1.TypeMeta{APIVersion: "authentication.k8s.io/v1", Kind: "SelfSubjectReview"}
-	err := c.doRequest(ctx, http.MethodPost, "/apis/authentication.k8s.io/v1/selfsubjectreviews", review, &review)
-	return review.Status.UserInfo, err
 }
 
 // Pause prevents a group from starting new changes. If group is empty, it pauses all groups. It returns the pause that
@@ -116,7 +108,7 @@ func Unlock(ctx context.Context, c Config, slot rule.Slot, mark rule.OperatorAct
 	if err != nil {
 		return false, err
 	}
-	defer client.close()
+	defer client.Close()
 	err = retryOnConflict(func() error {
 		l, err := client.getLease(ctx, slot.Name)
 		if err != nil {
@@ -143,7 +135,7 @@ func Unlock(ctx context.Context, c Config, slot rule.Slot, mark rule.OperatorAct
 	}
 	event := Event{ID: "unlock " + slot.Name + mark.Time.Format(time.RFC3339Nano), Reason: "TurnTakenAway", Warning: true, Time: mark.Time,
 		Message: fmt.Sprintf("slot %s of group %s was forcibly released %s; this node may still be changing", slot.Name, slot.Group, mark)}
-	eventErr := client.doRequest(ctx, http.MethodPost, eventsPath, client.buildEvent(event), nil)
+	eventErr := client.Do(ctx, NewEventRequest(slot.Holder, event), nil)
 	return eventErr == nil, nil
 }
 
@@ -154,7 +146,7 @@ func editControlLease(ctx context.Context, c Config, edit func(*coordinationv1.L
 	if err != nil {
 		return err
 	}
-	defer client.close()
+	defer client.Close()
 	return retryOnConflict(func() error {
 		l, err := client.getLease(ctx, ControlLease)
 		if err != nil {
@@ -171,8 +163,8 @@ func editControlLease(ctx context.Context, c Config, edit func(*coordinationv1.L
 		if err := edit(l); err != nil {
 			return err
 		}
-		err = client.doRequest(ctx, http.MethodPost, client.leasesPath(), l, nil)
-		if hasStatusCode(err, http.StatusNotFound) {
+		err = client.DoRequest(ctx, http.MethodPost, client.LeasesPath(), l, nil)
+		if apiclient.HasStatusCode(err, http.StatusNotFound) {
 			return &NamespaceError{Namespace: client.Namespace}
 		}
 		return wrapWriteError(err)
@@ -181,7 +173,7 @@ func editControlLease(ctx context.Context, c Config, edit func(*coordinationv1.L
 
 // wrapWriteError adds a note that the write may have been applied, unless the API server has clearly rejected it.
 func wrapWriteError(err error) error {
-	if hasResponded(err) {
+	if apiclient.HasResponded(err) {
 		return err
 	}
 	return fmt.Errorf("%w; the request may still have been applied: check `perch fleet status`", err)
@@ -191,7 +183,7 @@ func wrapWriteError(err error) error {
 func retryOnConflict(update func() error) error {
 	var err error
 	for range maxConflictAttempts {
-		if err = update(); !hasStatusCode(err, http.StatusConflict) {
+		if err = update(); !apiclient.HasStatusCode(err, http.StatusConflict) {
 			return err
 		}
 	}

@@ -6,13 +6,12 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"net/url"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -31,7 +30,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	c.mutex.Unlock()
 	labels := map[string]string{LabelCommit: running, LabelBlocked: "", LabelRolledBack: ""}
 	maps.Copy(annotations, map[string]string{AnnotationWaitingFor: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
-		AnnotationAPIServer: c.apiServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
+		AnnotationAPIServer: c.config.ServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})
 	annotations[AnnotationKubernetes] = encodeOptional(node.Kubernetes)
 	annotations[AnnotationVersions] = encodeOptional(node.Versions)
 	annotations[AnnotationBackups] = encodeBackups(node)
@@ -154,7 +153,7 @@ func (c *Cluster) patchNode(ctx context.Context, client *apiClient, next nodeMet
 			}
 		}
 	}
-	err := client.doRequest(ctx, http.MethodPatch, nodePath(client.Node), map[string]any{"metadata": metadata}, nil)
+	err := client.DoRequest(ctx, http.MethodPatch, apiclient.NodePath(client.Node), map[string]any{"metadata": metadata}, nil)
 	if err != nil {
 		// The patch may still be applied despite the error.
 		c.patchInFlightUntil = time.Now().Add(defaultInFlightTimeout)
@@ -172,20 +171,4 @@ func (c *Cluster) isPublished(next nodeMetadata) bool {
 		c.published = nil
 	}
 	return reflect.DeepEqual(c.published, next)
-}
-
-// apiServerAddress returns the host and port of the server in the kubeconfig.
-func (c *Cluster) apiServerAddress() string {
-	config, err := readKubeconfig(c.config)
-	if err != nil {
-		return ""
-	}
-	server, err := url.Parse(config.Host)
-	if err != nil {
-		return ""
-	}
-	if server.Port() == "" {
-		return strings.TrimSuffix(server.Host, ":") + ":443"
-	}
-	return server.Host
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -45,7 +46,7 @@ func TestWhatANodeSaysOfItself(t *testing.T) {
 			log.SetOutput(io.Discard)
 			now := status.New(c.state, state.Holds{}, c.last)
 			now.Place = c.place
-			says := New(Config{Log: log}, t.TempDir()).buildMetadata(now, newestBlock(now))
+			says := New(Config{Access: apiclient.Access{Log: log}}, t.TempDir()).buildMetadata(now, newestBlock(now))
 			labels, annotations := says["labels"], says["annotations"]
 			var got []string
 			for _, text := range []string{labels[LabelGroup], labels[LabelCommit], labels[LabelBlocked], annotations[AnnotationDesired], annotations[AnnotationWaitingFor]} {

@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -74,7 +74,7 @@ func (c *Cluster) Serve(ctx context.Context) {
 			rejections = 0
 			continue
 		}
-		isPermanent := errors.As(err, new(*permanentError))
+		isPermanent := apiclient.IsPermanent(err)
 		if isPermanent {
 			rejections++
 		}
@@ -85,7 +85,7 @@ func (c *Cluster) Serve(ctx context.Context) {
 			c.config.Log.WithError(err).Debug("failed to publish the node status to the cluster; retrying")
 		}
 		delay := retryBackoff.NextBackOff()
-		if !wait.Sleep(ctx, max(delay/2+wait.Jitter(c.config.Random, delay), retryAfter(err))) {
+		if !wait.Sleep(ctx, max(delay/2+wait.Jitter(c.config.Random, delay), apiclient.RetryAfter(err))) {
 			return
 		}
 	}
@@ -121,7 +121,7 @@ func (c *Cluster) sendReports(ctx context.Context, next nodeMetadata, events []E
 	if err != nil {
 		return err
 	}
-	defer client.close()
+	defer client.Close()
 	if next != nil {
 		if err := c.patchNode(ctx, client, next); err != nil {
 			return err

@@ -24,7 +24,7 @@ func IsActiveReporter(ctx context.Context, c Config) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	defer client.close()
+	defer client.Close()
 	query := url.Values{"labelSelector": {LabelReporter + "=" + c.ReporterID}, "limit": {strconv.Itoa(reporterPageSize)}}
 	ahead := 0
 	for {

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -43,7 +44,7 @@ func TestAPIClient_RepeatsAWriteOnlyAfterAWebhookFailure(t *testing.T) {
 		local, other := newServer(t), newServer(t)
 		onWrite(local, webhookFailure)
 		onWrite(other, webhookFailure)
-		if err := patchOwnNode(t, openClient(t, newKubeletConfig(t, local, "token: kubelet-token", other.URL))); !isWebhookFailure(err) {
+		if err := patchOwnNode(t, openClient(t, newKubeletConfig(t, local, "token: kubelet-token", other.URL))); err == nil || !strings.Contains(err.Error(), "failed calling webhook") {
 			t.Errorf("the write returned %v, want the webhook's failure", err)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -66,7 +67,7 @@ func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want 
 		return err
 	}
 	// The rule reports a missing Node.
-	if err := c.patchNode(ctx, client, c.buildMetadata(node, c.currentBlock(node))); err != nil && !hasStatusCode(err, http.StatusNotFound) {
+	if err := c.patchNode(ctx, client, c.buildMetadata(node, c.currentBlock(node))); err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
 		return err
 	}
 	slot, err := c.decideRestart(ctx, client, want, honorsPause)
@@ -92,7 +93,7 @@ func (c *Cluster) acquireForRestart(ctx context.Context, node status.Node, want 
 // getPublishedGroup returns the group that this node has last published. An agent that has started without Git knows no other.
 func (c *apiClient) getPublishedGroup(ctx context.Context, want rule.Request) (nodeselect.Group, error) {
 	var own corev1.Node
-	if err := c.get(ctx, nodePath(want.Node), &own); err != nil && !hasStatusCode(err, http.StatusNotFound) {
+	if err := c.Get(ctx, apiclient.NodePath(want.Node), &own); err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
 		return nodeselect.Group{}, err
 	}
 	name, limit := own.Labels[LabelGroup], parseMember(&own).Place.MaxUnavailable
@@ -128,8 +129,8 @@ func (c *Cluster) decideRestart(ctx context.Context, client *apiClient, want rul
 			continue
 		}
 		var holder corev1.Node
-		switch err := client.get(ctx, nodePath(held.Holder), &holder); {
-		case hasStatusCode(err, http.StatusNotFound):
+		switch err := client.Get(ctx, apiclient.NodePath(held.Holder), &holder); {
+		case apiclient.HasStatusCode(err, http.StatusNotFound):
 			f.DeletedHolders[held.Holder] = true
 		case err != nil:
 			return slot, err

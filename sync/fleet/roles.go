@@ -83,7 +83,7 @@ func listNodesOnce(ctx context.Context, c Config, selector string) ([]Member, er
 	if err != nil {
 		return nil, err
 	}
-	defer client.close()
+	defer client.Close()
 	return client.listNodes(ctx, selector)
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -129,7 +130,7 @@ func serve(t *testing.T, kubeconfig string) *site {
 	logger := logrus.New()
 	logger.SetOutput(s.log)
 	logger.SetLevel(logrus.DebugLevel)
-	s.Cluster = New(Config{Kubeconfig: kubeconfig, Node: "cp-1", Version: "v0", Log: logger}, "")
+	s.Cluster = New(Config{Access: apiclient.Access{Kubeconfig: kubeconfig, Node: "cp-1", Version: "v0", Log: logger}}, "")
 	s.timeouts = quick
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})

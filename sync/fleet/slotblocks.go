@@ -25,7 +25,7 @@ func (c *apiClient) addBlock(l *coordinationv1.Lease, block *rule.Block) bool {
 	}
 	others := removeBlocks(readSlotBlocks(l), block.Commit)
 	previous := l.Annotations[AnnotationBlocked]
-	if limit := c.Limits.SlotBlocks; limit > 0 {
+	if limit := c.limits.SlotBlocks; limit > 0 {
 		others = others[:min(len(others), limit-1)]
 	}
 	writeSlotBlocks(l, slices.Insert(others, 0, rule.NodeBlock{Node: c.Node, Block: truncateReason(*block)}))
@@ -76,7 +76,7 @@ func (c *apiClient) findDepartedNodes(ctx context.Context, slots []rule.Slot, is
 			if !isRelevant(block.Commit) {
 				continue
 			}
-			node, err := c.getNodeMetadata(ctx, block.Node)
+			node, err := c.GetNodeMetadata(ctx, block.Node)
 			if err != nil {
 				return nil, err
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -133,7 +134,7 @@ func (c *Cluster) claimSlot(ctx context.Context, client *apiClient, slot rule.Sl
 	}
 	lease, err := client.claimLease(ctx, slot, want)
 	switch {
-	case hasStatusCode(err, http.StatusConflict):
+	case apiclient.HasStatusCode(err, http.StatusConflict):
 		return &rule.RetryAfterError{After: time.Second, Reason: fmt.Sprintf("commit %.12s is waiting for a rollout slot: another node acquired it first", want.Commit)}
 	case err != nil:
 		c.unconfirmedWriteAt = time.Now()
@@ -156,7 +157,7 @@ func (c *apiClient) findDeletedHolders(ctx context.Context, slots []rule.Slot, m
 		if _, known := deleted[slot.Holder]; known || slot.Holder == "" {
 			continue
 		}
-		node, err := c.getNodeMetadata(ctx, slot.Holder)
+		node, err := c.GetNodeMetadata(ctx, slot.Holder)
 		if err != nil {
 			return nil, err
 		}

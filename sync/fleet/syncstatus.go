@@ -2,12 +2,12 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -90,7 +90,7 @@ func (c *Cluster) recordBlock(ctx context.Context, client *apiClient, block rule
 // logFailure logs a failure to publish the status. It logs a warning if an operator must intervene, since other nodes
 // may be waiting for this node's slot.
 func (c *Cluster) logFailure(err error) {
-	if errors.As(err, new(*permanentError)) {
+	if apiclient.IsPermanent(err) {
 		c.rejections++
 		if c.rejections == rejectionWarningThreshold {
 			c.config.Faults.Record(statusFault, err)
@@ -113,7 +113,7 @@ func (c *Cluster) syncStatus(ctx context.Context, node status.Node, next nodeMet
 		next = c.buildMetadata(node, block)
 	}
 	// A missing Node is ignored because it cannot block other nodes.
-	if err := c.patchNode(ctx, client, next); err != nil && !hasStatusCode(err, http.StatusNotFound) {
+	if err := c.patchNode(ctx, client, next); err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
 		return err
 	}
 	if shouldRelease {
@@ -161,7 +161,7 @@ func (c *Cluster) releaseSlots(ctx context.Context, client *apiClient, runningCo
 			c.logRelease(lease)
 			return c.clearMayHoldSlot()
 		}
-		if !hasStatusCode(err, http.StatusConflict, http.StatusNotFound) {
+		if !apiclient.HasStatusCode(err, http.StatusConflict, http.StatusNotFound) {
 			return err
 		}
 	}

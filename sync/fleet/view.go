@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -70,7 +71,7 @@ func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Reque
 		}
 		// Publish only after the block checks have passed, so that a refused request is not published.
 		if d.Missing > rule.PartRollbacks && !want.IsFix {
-			if err := c.patchNode(ctx, client, next); hasStatusCode(err, http.StatusNotFound) {
+			if err := c.patchNode(ctx, client, next); apiclient.HasStatusCode(err, http.StatusNotFound) {
 				return d, &rule.RetryAfterError{After: missingNodeRetryInterval, Reason: fmt.Sprintf("commit %.12s is waiting: Node %s does not exist, so it cannot acquire a rollout slot; the kubelet "+
 					"registers the Node at startup, and node.name must match the kubelet's node name",
 					want.Commit, want.Node)}

@@ -119,6 +119,8 @@ var floor = map[string]int{
 	"cmd/perch/internal/repo/nodesource":     9,
 	"cmd/perch/internal/repo/scaffold":       9,
 	"cmd/perch/internal/daemon/monitor":      3,
+	"sync/fleet/apiclient":                   0,
+	"sync/fleet/enroll":                      10,
 	"sync/fleet/rule":                        2,
 	"sync/fleet":                             9,
 	"cmd/perch/internal/daemon/notify":       9,
@@ -190,13 +192,14 @@ func TestOnlyTwoPackagesKnowTheKubeletsInternals(t *testing.T) {
 // what shows a fleet to operators, nothing has it among its dependencies, however far away. client-go's features are gates that the
 // kubelet's validation asks.
 func TestNothingNeedsAnAPIClient(t *testing.T) {
-	const client, gates, speaks = "k8s.io/client-go/", "k8s.io/client-go/features", module + "sync/fleet"
+	const client, gates, speaks = "k8s.io/client-go/", "k8s.io/client-go/features", module + "sync/fleet/apiclient"
 	within := module + "cmd/perch"
 	shows := []string{within, within + "/internal/daemon/assembly", within + "/internal/cli/nodecmd", within + "/internal/cli/fleetcmd", within + "/internal/dashboard/fleetview"}
 	shows = append(shows, within+"/internal/node/checks", within+"/internal/node/setup", within+"/internal/cli/setupcmd", within+"/internal/daemon/commitstatus")
 	// A restore releases stale rollout slots after it has brought the API server up.
 	shows = append(shows, within+"/internal/node/restore", within+"/internal/cli/etcdcmd")
 	shows = append(shows, within+"/internal/node/maintenance") // It deletes the Node of a dead member.
+	shows = append(shows, module+"sync/fleet", module+"sync/fleet/enroll")
 	found := false
 	for _, p := range list(t) {
 		for _, imported := range p.Imports {

@@ -20,6 +20,8 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
+	"github.com/perch-gitops/perch/sync/fleet/enroll"
 	"github.com/perch-gitops/perch/test/framework/apiserver"
 )
 
@@ -74,7 +76,7 @@ func (s *enrollSite) enroll(t *testing.T, wantCode int, wantText string, args ..
 
 // agentConfig returns the configuration of an agent that claims to be node, with the credential of a kubelet.
 func (s *enrollSite) agentConfig(t *testing.T, node, kubelet string) fleet.Config {
-	return fleet.Config{Kubeconfig: s.KubeletConf(t, kubelet), Kubelet: &fleet.KubeletIdentity{}, Node: node, Namespace: "perch-system"}
+	return fleet.Config{Access: apiclient.Access{Kubeconfig: s.KubeletConf(t, kubelet), Kubelet: &apiclient.KubeletIdentity{}, Node: node, Namespace: "perch-system"}}
 }
 
 func (s *enrollSite) waitForAccess(t *testing.T, node string, want error) {
@@ -83,7 +85,7 @@ func (s *enrollSite) waitForAccess(t *testing.T, node string, want error) {
 	var err error
 	defer func() { t.Logf("access of node %s: %v", node, err) }()
 	eventually(t, fmt.Sprintf("the access check of node %s returns %v", node, want), func() bool {
-		err = fleet.CheckAccess(t.Context(), agent)
+		err = enroll.CheckAccess(t.Context(), agent.Access)
 		return errors.Is(err, want)
 	})
 }
@@ -191,7 +193,7 @@ func TestEnroll_ManagesGrants(t *testing.T) {
 
 	t.Run("a dry run changes nothing", func(t *testing.T) {
 		s.wantNoWrites(t, func() { s.enroll(t, 0, "ClusterRoleBinding perch-node-a created (dry run)", "a", "--dry-run") })
-		s.waitForAccess(t, "a", fleet.ErrNotEnrolled)
+		s.waitForAccess(t, "a", apiclient.ErrNotEnrolled)
 	})
 
 	t.Run("invalid input changes nothing", func(t *testing.T) {
@@ -222,11 +224,11 @@ func TestEnroll_ManagesGrants(t *testing.T) {
 		}
 		s.waitForAccess(t, "a", nil)
 		s.waitForAccess(t, "b", nil)
-		s.waitForAccess(t, "c", fleet.ErrNotEnrolled)
+		s.waitForAccess(t, "c", apiclient.ErrNotEnrolled)
 	})
 
 	t.Run("an enrolled kubelet cannot act for another node", func(t *testing.T) {
-		if err := fleet.CheckAccess(t.Context(), s.agentConfig(t, "b", "a")); !errors.Is(err, fleet.ErrNotEnrolled) {
+		if err := enroll.CheckAccess(t.Context(), s.agentConfig(t, "b", "a").Access); !errors.Is(err, apiclient.ErrNotEnrolled) {
 			t.Errorf("kubelet a as the agent of b: error = %v, want ErrNotEnrolled", err)
 		}
 		kubelet := s.Client(t, "system:node:a", "system:nodes")
@@ -288,7 +290,7 @@ func TestEnroll_ManagesGrants(t *testing.T) {
 		s.wantNoWrites(t, func() { s.enroll(t, 0, "ClusterRole perch-node-b deleted (dry run)", "--prune", "--dry-run") })
 		s.enroll(t, 0, "ClusterRole perch-node-b deleted\n", "--prune", "future")
 		s.wantGrants(t, "a", "c", "future")
-		s.waitForAccess(t, "b", fleet.ErrNotEnrolled)
+		s.waitForAccess(t, "b", apiclient.ErrNotEnrolled)
 
 		apply(t, s.Cluster, object{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": m{"name": "perch-node-unlabeled"}})
 		s.enroll(t, 0, "ClusterRole perch-node-future deleted\n", "--prune")
@@ -303,7 +305,7 @@ func TestEnroll_ManagesGrants(t *testing.T) {
 		if code := s.Do(t, http.MethodDelete, binding.path(), nil, nil); code != http.StatusOK {
 			t.Fatalf("delete %s: status %d", binding, code)
 		}
-		s.waitForAccess(t, "a", fleet.ErrPolicyNotInForce)
+		s.waitForAccess(t, "a", enroll.ErrPolicyNotInForce)
 		s.enroll(t, 0, "ValidatingAdmissionPolicyBinding perch-nodes-node created", "a")
 		s.waitForAccess(t, "a", nil)
 	})

@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -157,7 +158,7 @@ func (s *site) unlocking() {
 
 // staleLook is of an operator who has looked before the slot was given back and taken anew: he meant another change.
 func (s *site) staleLook() {
-	c := fleet.Config{Kubeconfig: s.operator, IsOperator: true, Namespace: "perch-system"}
+	c := fleet.Config{Access: apiclient.Access{Kubeconfig: s.operator, IsOperator: true, Namespace: "perch-system"}}
 	var changed *fleet.SlotChangedError
 	for _, was := range []rule.Slot{{Name: "rest-0", Group: "rest", Holder: "cp-2", Since: time.Now().Add(-time.Hour)}, {Name: "rest-0", Group: "rest", Holder: "cp-3"}, {Name: "rest-7", Holder: "cp-2"}} {
 		if _, err := fleet.Unlock(s.t.Context(), c, was, rule.OperatorAction{By: "x", Time: time.Now()}); !errors.As(err, &changed) {
@@ -168,7 +169,7 @@ func (s *site) staleLook() {
 
 // atOnce has operators write into one Lease at the same time: none of it is lost.
 func (s *site) atOnce() {
-	c := fleet.Config{Kubeconfig: s.operator, IsOperator: true, Namespace: "perch-system"}
+	c := fleet.Config{Access: apiclient.Access{Kubeconfig: s.operator, IsOperator: true, Namespace: "perch-system"}}
 	var all sync.WaitGroup
 	for i := range 5 {
 		all.Go(func() {

@@ -23,6 +23,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -119,7 +120,7 @@ func (s *site) restarted(name, dir string) *fleet.Cluster {
 	s.t.Helper()
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	return fleet.New(fleet.Config{Kubeconfig: s.At("agent-" + name + ".conf"), Namespace: "perch-system", Node: name, Version: "v0", Log: log}, dir)
+	return fleet.New(fleet.Config{Access: apiclient.Access{Kubeconfig: s.At("agent-" + name + ".conf"), Namespace: "perch-system", Node: name, Version: "v0", Log: log}}, dir)
 }
 
 // degrade has a Node say what an agent reports of one that is unhealthy.

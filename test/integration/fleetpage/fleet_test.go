@@ -19,6 +19,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -83,7 +84,7 @@ func (s *site) join(t *testing.T, name string, group int) {
 	s.create(t, "/api/v1/nodes", nodeOf(name))
 	quiet := logrus.New()
 	quiet.SetOutput(io.Discard)
-	config := fleet.Config{Kubeconfig: s.kubeconfig, Node: name, Namespace: namespace, Version: "v0", Log: quiet}
+	config := fleet.Config{Access: apiclient.Access{Kubeconfig: s.kubeconfig, Node: name, Namespace: namespace, Version: "v0", Log: quiet}}
 	place := &nodeselect.Place{Group: rollout[group], Index: group, Before: rollout[:group]}
 	runs := &state.Origin{Commit: before}
 	a := &agent{fleet.New(config, t.TempDir()), status.Node{Place: place, Desired: runs, Confirmed: runs}}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -50,7 +51,7 @@ func reporter(t *testing.T, kubeconfig, node string) (*fleet.Cluster, *log, func
 	out, logger := &log{}, logrus.New()
 	logger.SetOutput(out)
 	logger.SetLevel(logrus.DebugLevel)
-	r := fleet.New(fleet.Config{Kubeconfig: kubeconfig, Node: node, Version: "v0", Log: logger}, "")
+	r := fleet.New(fleet.Config{Access: apiclient.Access{Kubeconfig: kubeconfig, Node: node, Version: "v0", Log: logger}}, "")
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {

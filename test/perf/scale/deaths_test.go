@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -92,7 +93,7 @@ func (s *site) withDeaths(t *testing.T, commit string) deaths {
 // mended. It returns those that are deleted.
 func (s *site) tend(t *testing.T, done <-chan struct{}) []string {
 	t.Helper()
-	c := fleet.Config{Kubeconfig: s.Kubeconfig(t, "operator", pkix.Name{CommonName: "operator", Organization: []string{"system:masters"}}), IsOperator: true, Namespace: "perch-system", Version: "v0"}
+	c := fleet.Config{Access: apiclient.Access{Kubeconfig: s.Kubeconfig(t, "operator", pkix.Name{CommonName: "operator", Organization: []string{"system:masters"}}), IsOperator: true, Namespace: "perch-system", Version: "v0"}}
 	var deleted []string
 	for n := 0; ; {
 		select {

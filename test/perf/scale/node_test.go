@@ -15,6 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -61,7 +62,7 @@ type node struct {
 
 func (n *node) begin(ctx context.Context) {
 	ctx, n.stop = context.WithCancel(ctx)
-	config := fleet.Config{Kubeconfig: n.kubeconfig, Node: n.name, Namespace: "perch-system", Version: "v0", Log: n.log}
+	config := fleet.Config{Access: apiclient.Access{Kubeconfig: n.kubeconfig, Node: n.name, Namespace: "perch-system", Version: "v0", Log: n.log}}
 	cluster := fleet.New(config, n.dir)
 	n.ended.Go(func() { cluster.Serve(ctx) })
 	n.ended.Go(func() { n.run(ctx, cluster) })

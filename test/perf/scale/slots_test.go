@@ -19,6 +19,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -36,7 +37,7 @@ func (s *site) askers(nodes []*node) []*asker {
 	var all []*asker
 	for _, n := range nodes {
 		all = append(all, &asker{name: n.name, place: n.place,
-			Cluster: fleet.New(fleet.Config{Kubeconfig: n.kubeconfig, Node: n.name, Namespace: "perch-system", Version: "v0", Log: n.log}, n.dir)})
+			Cluster: fleet.New(fleet.Config{Access: apiclient.Access{Kubeconfig: n.kubeconfig, Node: n.name, Namespace: "perch-system", Version: "v0", Log: n.log}}, n.dir)})
 	}
 	return all
 }

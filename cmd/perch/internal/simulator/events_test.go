@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // event is something that happens to a fleet.
@@ -147,7 +148,7 @@ func (w *world) retryCommit(commit string) {
 
 // fleet is how an operator reaches it.
 func (w *world) fleet() fleet.Config {
-	return fleet.Config{Namespace: "perch-system", Transport: fakes.Network{Handler: w.cluster, Latency: 4 * time.Millisecond, InjectFault: func(*http.Request) fakes.Fault { return fakes.Fault{RequestLost: !w.answers()} }}}
+	return fleet.Config{Access: apiclient.Access{Namespace: "perch-system", Transport: fakes.Network{Handler: w.cluster, Latency: 4 * time.Millisecond, InjectFault: func(*http.Request) fakes.Fault { return fakes.Fault{RequestLost: !w.answers()} }}}}
 }
 
 // resume ends all pauses.

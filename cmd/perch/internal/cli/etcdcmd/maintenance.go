@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/maintenance"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -32,7 +33,7 @@ Repeat the command to finish an interrupted removal, or to see the steps again.`
 			return cluster.RemoveMember(cmd.Context(), args[0])
 		}
 		// $KUBECONFIG is not used, because it may select another cluster.
-		admin := fleet.Config{IsOperator: true, Kubeconfig: filepath.Join(filepath.Dir(c.Kubelet.KubeconfigPath), "admin.conf"), Version: cli.Version}
+		admin := fleet.Config{Access: apiclient.Access{IsOperator: true, Kubeconfig: filepath.Join(filepath.Dir(c.Kubelet.KubeconfigPath), "admin.conf"), Version: cli.Version}}
 		return cluster.RemoveDeadNode(cmd.Context(), args[0], admin)
 	})
 	cmd.Flags().BoolVar(&deletesNode, "delete-node", false, "also delete the Node of a machine that is down")

@@ -12,10 +12,11 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/enroll"
 )
 
 func newEnrollCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
-	var options fleet.EnrollOptions
+	var options enroll.Options
 	var export bool
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
 		Use:   "enroll [NODE...]",
@@ -70,7 +71,7 @@ Exit codes:
 			if export {
 				return exportGrants(cmd, c, options)
 			}
-			return enroll(cmd, o, c, options)
+			return enrollNodes(cmd, o, c, options)
 		},
 	})
 	flags := cmd.Flags()
@@ -78,15 +79,15 @@ Exit codes:
 	flags.BoolVar(&options.Prune, "prune", false, "delete the grants of Nodes that do not exist")
 	flags.BoolVar(&options.DryRun, "dry-run", false, "show the changes without making them")
 	flags.BoolVar(&export, "export", false, "print the objects as YAML instead of applying them")
-	flags.DurationVar(&options.PolicyTimeout, "timeout", fleet.DefaultPolicyTimeout, "maximum `duration` to wait for the admission policy to take effect")
+	flags.DurationVar(&options.PolicyTimeout, "timeout", enroll.DefaultPolicyTimeout, "maximum `duration` to wait for the admission policy to take effect")
 	return cmd
 }
 
-func selectsNodes(options fleet.EnrollOptions) bool {
+func selectsNodes(options enroll.Options) bool {
 	return len(options.Nodes) > 0 || options.Selector != ""
 }
 
-func validateEnrollUsage(cmd *cobra.Command, options fleet.EnrollOptions, export bool, namespace string) error {
+func validateEnrollUsage(cmd *cobra.Command, options enroll.Options, export bool, namespace string) error {
 	for _, name := range []string{"prune", "dry-run", "output", "timeout"} {
 		if export && cmd.Flags().Changed(name) {
 			return fmt.Errorf("--export cannot be combined with --%s", name)
@@ -101,19 +102,19 @@ func validateEnrollUsage(cmd *cobra.Command, options fleet.EnrollOptions, export
 	case options.PolicyTimeout <= 0:
 		return fmt.Errorf("--timeout must be positive, got %s", options.PolicyTimeout)
 	}
-	return errors.Join(options.Validate(), fleet.ValidateNamespace(namespace))
+	return errors.Join(options.Validate(), enroll.ValidateNamespace(namespace))
 }
 
 func exportSharedObjects(cmd *cobra.Command, namespace string) error {
-	stream, err := fleet.ExportSharedObjects(namespace)
+	stream, err := enroll.ExportSharedObjects(namespace)
 	if err == nil {
 		_, err = cmd.OutOrStdout().Write(stream)
 	}
 	return cli.WrapFailure(err)
 }
 
-func exportGrants(cmd *cobra.Command, c fleet.Config, options fleet.EnrollOptions) error {
-	stream, notes, err := fleet.ExportGrants(cmd.Context(), c, options)
+func exportGrants(cmd *cobra.Command, c fleet.Config, options enroll.Options) error {
+	stream, notes, err := enroll.ExportGrants(cmd.Context(), c.Access, options)
 	if err != nil {
 		return wrapEnrollError(c, err)
 	}
@@ -124,8 +125,8 @@ func exportGrants(cmd *cobra.Command, c fleet.Config, options fleet.EnrollOption
 	return cli.WrapFailure(err)
 }
 
-func enroll(cmd *cobra.Command, o *cli.Options, c fleet.Config, options fleet.EnrollOptions) error {
-	result, enrollErr := fleet.Enroll(cmd.Context(), c, options)
+func enrollNodes(cmd *cobra.Command, o *cli.Options, c fleet.Config, options enroll.Options) error {
+	result, enrollErr := enroll.Enroll(cmd.Context(), c.Access, options)
 	var printErr error
 	if enrollErr == nil || len(result.Objects) > 0 {
 		printErr = o.Print(cmd.OutOrStdout(), result, func(out io.Writer) error { return printEnrollment(out, result, enrollErr == nil) })
@@ -137,21 +138,21 @@ func enroll(cmd *cobra.Command, o *cli.Options, c fleet.Config, options fleet.En
 }
 
 func wrapEnrollError(c fleet.Config, err error) error {
-	if _, isRefused := errors.AsType[*fleet.EnrollmentRefusedError](err); isRefused {
+	if _, isRefused := errors.AsType[*enroll.RefusedError](err); isRefused {
 		return cli.WithExitCode(cli.ExitRefused, err)
 	}
 	return wrapClusterError(c, err)
 }
 
 // printEnrollment prints the objects that have changed, the notes, and a summary if the enrollment is complete.
-func printEnrollment(out io.Writer, e fleet.Enrollment, isComplete bool) error {
+func printEnrollment(out io.Writer, e enroll.Result, isComplete bool) error {
 	w := &terminal.Writer{Out: out}
 	suffix := ""
 	if e.DryRun {
 		suffix = " (dry run)"
 	}
 	for _, change := range e.Objects {
-		if change.Action != fleet.ObjectUnchanged {
+		if change.Action != enroll.ObjectUnchanged {
 			w.Printf("%s %s%s\n", sanitize.Text(change.String(), maxMessageBytes), change.Action, suffix)
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -159,7 +160,7 @@ func identifyCluster(ctx context.Context, c fleet.Config) (fleet.Identity, error
 // agent's credentials must not be able to modify the whole fleet.
 func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, error) {
 	agentConfig := loadAgentConfig(o)
-	c := fleet.Config{IsOperator: true, Version: cli.Version, Namespace: f.resolveNamespace(agentConfig), Context: f.Context}
+	c := fleet.Config{Access: apiclient.Access{IsOperator: true, Version: cli.Version, Namespace: f.resolveNamespace(agentConfig), Context: f.Context}}
 	var err error
 	if c.ExpectedPath, err = f.resolvePath(); err != nil {
 		return c, cli.WithExitCode(cli.ExitUsage, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -91,9 +92,9 @@ func TestANodeMayBeNamedLikeASlot(t *testing.T) {
 func TestUnlockSaysWhatItHasFreedBeforeItFailed(t *testing.T) {
 	cluster := fakes.NewCluster("cp-1")
 	cluster.Patch(fakes.NodesPath+"/cp-1", map[string]any{"metadata": map[string]any{"labels": map[string]any{"perch/group": "cp"}}})
-	c := fleet.Config{Namespace: "perch-system", Transport: fakes.Network{Handler: cluster, InjectFault: func(r *http.Request) fakes.Fault {
+	c := fleet.Config{Access: apiclient.Access{Namespace: "perch-system", Transport: fakes.Network{Handler: cluster, InjectFault: func(r *http.Request) fakes.Fault {
 		return fakes.Fault{RequestLost: r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/old-0")}
-	}}}
+	}}}}
 	for _, group := range []string{"cp", "old"} {
 		lease := fmt.Sprintf(`{"metadata": {"name": "%[1]s-0", "labels": {"perch/group": %[1]q}}, "spec": {"holderIdentity": "cp-1"}}`, group)
 		answer, err := c.Transport.RoundTrip(httptest.NewRequest(http.MethodPost, fakes.LeasesPath, strings.NewReader(lease)))

@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // serveNodes starts a cluster with the given Nodes, and returns its kubeconfig.
@@ -112,7 +113,7 @@ func TestFleetCommands_NameUnseenHosts(t *testing.T) {
 				t.Errorf("fleet %s printed %s", args[0], text)
 			}
 		}
-		if hosts, err := fleet.ListEtcdHosts(t.Context(), fleet.Config{Kubeconfig: kubeconfig}); err != nil || !slices.Contains(hosts, "192.0.2.22") {
+		if hosts, err := fleet.ListEtcdHosts(t.Context(), fleet.Config{Access: apiclient.Access{Kubeconfig: kubeconfig}}); err != nil || !slices.Contains(hosts, "192.0.2.22") {
 			t.Errorf("ListEtcdHosts() = %q, %v; want the new host", hosts, err)
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -169,7 +170,7 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 		case errors.As(err, new(*fleet.WrongClusterError)):
 			return nil, wrapClusterError(w.config, err)
 		// An API server that is starting rejects all clients for a few seconds, so only the first response is conclusive.
-		case err != nil && result == nil && readErr == nil && !fleet.IsTemporary(err):
+		case err != nil && result == nil && readErr == nil && !apiclient.IsTemporary(err):
 			return nil, wrapClusterError(w.config, err)
 		case err != nil:
 			readErr = err

@@ -7,6 +7,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/commitstatus"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/peers"
 )
 
@@ -14,18 +15,15 @@ import (
 // c.Kubernetes.IsEnabled.
 func ClusterConfig(c config.AgentConfiguration, version string) fleet.Config {
 	cluster := fleet.Config{
-		Kubeconfig: c.Kubernetes.Kubeconfig,
-		Namespace:  c.Kubernetes.Namespace,
-		Node:       c.Node.Name,
+		Access:     apiclient.Access{Kubeconfig: c.Kubernetes.Kubeconfig, Namespace: c.Kubernetes.Namespace, Node: c.Node.Name, Version: version},
 		Path:       c.Source.Path,
-		Version:    version,
 		ReporterID: commitstatus.ReporterID(c.Notifications),
 	}
 	if c.Kubernetes.Identity != config.IdentityKubelet {
 		return cluster
 	}
 	cluster.Kubeconfig = c.Kubelet.KubeconfigPath
-	cluster.Kubelet = &fleet.KubeletIdentity{Servers: c.Kubernetes.Servers, ListPeers: c.ListPeerAPIServers, RotatedCertificate: c.Kubelet.RotatedCertificatePath()}
+	cluster.Kubelet = &apiclient.KubeletIdentity{Servers: c.Kubernetes.Servers, ListPeers: c.ListPeerAPIServers, RotatedCertificate: c.Kubelet.RotatedCertificatePath()}
 	return cluster
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
-	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/keysurvey"
@@ -100,7 +100,7 @@ func (m etcdMember) CheckSameCluster(ctx context.Context, member render.Manifest
 }
 
 func (m etcdMember) WouldBootstrapCluster(ctx context.Context, next render.Manifest) bool {
-	return m.node.isCoordinated() && etcd.WouldBootstrapCluster(next.Pod) && fleet.IsReachable(ctx, m.node.newFleetConfig())
+	return m.node.isCoordinated() && etcd.WouldBootstrapCluster(next.Pod) && apiclient.IsReachable(ctx, m.node.newFleetConfig().Access)
 }
 
 func (m etcdMember) LastSnapshotTime(old render.Manifest) time.Time {

@@ -11,6 +11,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
+	"github.com/perch-gitops/perch/sync/fleet/enroll"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -29,11 +31,11 @@ func checkCoordination(ctx context.Context, n *Node) Result {
 			"run `perch setup` once the node has joined its cluster, or `perch setup --coordination none` for a standalone node")
 	}
 	cluster := assembly.ClusterConfig(c, n.options.Version)
-	enrollFix := "as a cluster administrator, run `" + fleet.EnrollCommand(c.Node.Name, c.Kubernetes.Namespace) + "`"
-	switch err := fleet.CheckAccess(ctx, cluster); {
-	case errors.Is(err, fleet.ErrNotEnrolled):
+	enrollFix := "as a cluster administrator, run `" + apiclient.EnrollCommand(c.Node.Name, c.Kubernetes.Namespace) + "`"
+	switch err := enroll.CheckAccess(ctx, cluster.Access); {
+	case errors.Is(err, apiclient.ErrNotEnrolled):
 		return Result{Status: Fail, Message: "node " + c.Node.Name + " is not enrolled, so it cannot acquire a rollout slot", Fix: enrollFix, Err: err}
-	case errors.Is(err, fleet.ErrPolicyNotInForce):
+	case errors.Is(err, enroll.ErrPolicyNotInForce):
 		return failWithError(err, enrollFix)
 	case err != nil:
 		return failWithError(err, "restore access to the API server; until then, only `perch sync --alone` applies a new commit")
@@ -47,8 +49,8 @@ func (n *Node) checkFallbackServers(ctx context.Context, cluster fleet.Config) [
 	if !n.hasEtcdPeers(ctx) {
 		return nil
 	}
-	servers, err := fleet.ProbeServers(ctx, cluster)
-	if err == nil && slices.ContainsFunc(servers, func(s fleet.ServerStatus) bool { return !s.IsLocal && s.Err == nil }) {
+	servers, err := apiclient.ProbeServers(ctx, cluster.Access)
+	if err == nil && slices.ContainsFunc(servers, func(s apiclient.ServerStatus) bool { return !s.IsLocal && s.Err == nil }) {
 		return nil
 	}
 	fix := "add the control plane endpoint to kubernetes.servers in " + n.options.ConfigPath
@@ -69,7 +71,7 @@ func checkCredential(_ context.Context, n *Node) Result {
 		fix = "set rotateCertificates in the kubelet configuration, and make " + c.Kubelet.KubeconfigPath +
 			" refer to kubelet-client-current.pem, as `kubeadm init phase kubelet-finalize all` does"
 	}
-	credential, err := fleet.ReadCredential(assembly.ClusterConfig(c, n.options.Version))
+	credential, err := apiclient.ReadCredential(assembly.ClusterConfig(c, n.options.Version).Access)
 	switch {
 	case err != nil && usesKubelet:
 		return failWithError(err, "if this node has not joined its cluster, run `kubeadm join`; otherwise check kubelet.kubeconfig and node.name in "+n.options.ConfigPath)

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/enroll"
 )
 
 // apiTimeout limits the attempts to read or delete a Node. API servers that list the dead member in --etcd-servers have a connection
@@ -51,7 +52,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 			return err
 		}
 	}
-	if err := c.Operator.Await(ctx, apiTimeout, func() error { return fleet.DeleteNode(ctx, admin, plan.name) }); err != nil {
+	if err := c.Operator.Await(ctx, apiTimeout, func() error { return enroll.DeleteNode(ctx, admin.Access, plan.name) }); err != nil {
 		return fmt.Errorf("%[1]s is no etcd member any longer, but deleting its Node failed: %[2]w; run this command again for %[1]s", plan.name, err)
 	}
 	c.Operator.Reportf("Removed %s.", plan.name)

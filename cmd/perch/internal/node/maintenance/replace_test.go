@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // recordingConsole records the reports of a command.
@@ -46,7 +47,7 @@ func TestCluster_ReplacesAnEtcdHost(t *testing.T) {
 		}
 	})
 	t.Run("deleting the Node is refused without admin.conf", func(t *testing.T) {
-		err := cluster.RemoveDeadNode(t.Context(), "etcd-3", fleet.Config{Kubeconfig: filepath.Join(t.TempDir(), "admin.conf")})
+		err := cluster.RemoveDeadNode(t.Context(), "etcd-3", fleet.Config{Access: apiclient.Access{Kubeconfig: filepath.Join(t.TempDir(), "admin.conf")}})
 		gittest.AssertErrorContains(t, err, "without --delete-node")
 	})
 }

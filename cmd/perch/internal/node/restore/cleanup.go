@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
 )
@@ -88,7 +89,7 @@ func (r *Runner) resetFleet(ctx context.Context) (remaining []string) {
 		return []string{fmt.Sprintf(advice, "this node has no kubeconfig of an administrator")}
 	}
 	// A new machine is not enrolled yet, but its cluster may have agents.
-	access := fleet.Config{IsOperator: true, Version: r.Version, Namespace: c.Kubernetes.Namespace, Kubeconfig: kubeconfigs[i]}
+	access := fleet.Config{Access: apiclient.Access{IsOperator: true, Version: r.Version, Namespace: c.Kubernetes.Namespace, Kubeconfig: kubeconfigs[i]}}
 	r.Operator.Reportf("Checking the fleet's pauses and rollout slots.")
 	err := r.Operator.Await(ctx, fleetTimeout, func() error {
 		current, err := fleet.Inspect(ctx, access)

@@ -13,6 +13,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/checks"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
+	"github.com/perch-gitops/perch/sync/fleet/enroll"
 )
 
 const (
@@ -37,8 +39,8 @@ func (r *runner) enroll(ctx context.Context) error {
 	if kubeconfig == "" {
 		return nil
 	}
-	admin := fleet.Config{IsOperator: true, Kubeconfig: kubeconfig, Namespace: c.Kubernetes.Namespace, Version: r.Version}
-	enrollment, err := fleet.Enroll(ctx, admin, fleet.EnrollOptions{Nodes: []string{c.Node.Name}, DryRun: r.DryRun})
+	admin := fleet.Config{Access: apiclient.Access{IsOperator: true, Kubeconfig: kubeconfig, Namespace: c.Kubernetes.Namespace, Version: r.Version}}
+	enrollment, err := enroll.Enroll(ctx, admin.Access, enroll.Options{Nodes: []string{c.Node.Name}, DryRun: r.DryRun})
 	r.report.Notes = append(r.report.Notes, enrollment.Notes...)
 	for _, object := range enrollment.Objects {
 		if verb, isChange := objectVerbs[object.Action]; isChange {
@@ -64,14 +66,14 @@ func (r *runner) enroll(ctx context.Context) error {
 }
 
 // objectVerbs describes the enrollment actions that change an object.
-var objectVerbs = map[fleet.ObjectAction]string{fleet.ObjectCreated: "create", fleet.ObjectUpdated: "update", fleet.ObjectDeleted: "delete"}
+var objectVerbs = map[enroll.ObjectAction]string{enroll.ObjectCreated: "create", enroll.ObjectUpdated: "update", enroll.ObjectDeleted: "delete"}
 
 // waitForGrant waits until the agent's requests succeed. The coordination check reports it if they never do.
 func (r *runner) waitForGrant(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, grantTimeout)
 	defer cancel()
 	agent := assembly.ClusterConfig(r.node.Config, r.Version)
-	for fleet.CheckAccess(ctx, agent) != nil {
+	for enroll.CheckAccess(ctx, agent.Access) != nil {
 		if !wait.Sleep(ctx, grantRetryInterval) {
 			return
 		}
@@ -82,11 +84,11 @@ func (r *runner) waitForGrant(ctx context.Context) {
 // applies no commit until it can acquire a rollout slot.
 func (r *runner) tolerateMissingEnrollment(result *checks.Result) {
 	switch {
-	case !errors.Is(result.Err, fleet.ErrNotEnrolled):
+	case !errors.Is(result.Err, apiclient.ErrNotEnrolled):
 	case r.DryRun && r.isEnrolled:
 		*result = checks.Result{Name: result.Name, Status: checks.Skip, Message: "requires the enrollment that this dry run omits"}
 	default:
 		result.Status = checks.Warn
-		r.report.EnrollCommand = fleet.EnrollCommand(r.node.Config.Node.Name, r.node.Config.Kubernetes.Namespace)
+		r.report.EnrollCommand = apiclient.EnrollCommand(r.node.Config.Node.Name, r.node.Config.Kubernetes.Namespace)
 	}
 }

@@ -1,4 +1,4 @@
-package fleet
+package apiclient
 
 import (
 	"cmp"
@@ -9,6 +9,8 @@ import (
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // readOperatorKubeconfig loads an operator's kubeconfig like kubectl. Exec plugins are allowed, and if list names
@@ -45,4 +47,16 @@ func readOperatorKubeconfig(list, context string) (_ *rest.Config, selected stri
 		return nil, "", fmt.Errorf("kubeconfig %s: %w", list, err)
 	}
 	return config, file.CurrentContext, nil
+}
+
+// DescribeContext returns the context and the server of an operator's kubeconfig. Both are empty for any other identity.
+func (c Access) DescribeContext() (name, server string) {
+	if !c.IsOperator || c.Transport != nil {
+		return "", ""
+	}
+	config, name, err := readOperatorKubeconfig(c.Kubeconfig, c.Context)
+	if err != nil {
+		return "", ""
+	}
+	return name, sanitize.URL(config.Host, "")
 }

@@ -1,4 +1,6 @@
-package fleet
+// Package enroll lets kubelets act as their agents. It installs the objects of examples/cluster, tests their admission
+// policies, and creates and deletes the grants of nodes.
+package enroll
 
 import (
 	"cmp"
@@ -19,11 +21,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
-// EnrollOptions selects the nodes to enroll.
-type EnrollOptions struct {
+// Options selects the nodes to enroll.
+type Options struct {
 	// Nodes lists node names. Their Nodes need not exist yet.
 	Nodes []string
 	// Selector is a label selector for additional Nodes. If it is empty, it selects none.
@@ -36,15 +39,15 @@ type EnrollOptions struct {
 	PolicyTimeout time.Duration
 }
 
-// DefaultPolicyTimeout is the default of EnrollOptions.PolicyTimeout.
+// DefaultPolicyTimeout is the default of Options.PolicyTimeout.
 const DefaultPolicyTimeout = 30 * time.Second
 
 // policyPollInterval exceeds the interval at which an API server reloads admission policies
 // (k8s.io/apiserver/pkg/admission/plugin/policy/generic, policyRefreshIntervalDefault).
 const policyPollInterval = 1500 * time.Millisecond
 
-// Enrollment is the result of Enroll.
-type Enrollment struct {
+// Result is the result of Enroll.
+type Result struct {
 	// Server is the URL of the API server in the administrator's kubeconfig.
 	Server string `json:"server"`
 	// Nodes lists the nodes that are enrolled.
@@ -56,18 +59,18 @@ type Enrollment struct {
 }
 
 // HasChanges reports whether any object was created, updated or deleted.
-func (e Enrollment) HasChanges() bool {
+func (e Result) HasChanges() bool {
 	return slices.ContainsFunc(e.Objects, func(c ObjectChange) bool { return c.Action != ObjectUnchanged && c.Action != ObjectKept })
 }
 
-// EnrollmentRefusedError reports that an enrollment would be unsafe or would not have the intended effect.
-type EnrollmentRefusedError struct{ Err error }
+// RefusedError reports that an enrollment would be unsafe or would not have the intended effect.
+type RefusedError struct{ Err error }
 
-func (e *EnrollmentRefusedError) Error() string { return e.Err.Error() }
-func (e *EnrollmentRefusedError) Unwrap() error { return e.Err }
+func (e *RefusedError) Error() string { return e.Err.Error() }
+func (e *RefusedError) Unwrap() error { return e.Err }
 
-func newEnrollmentRefusal(format string, args ...any) error {
-	return &EnrollmentRefusedError{fmt.Errorf(format, args...)}
+func newRefusal(format string, args ...any) error {
+	return &RefusedError{fmt.Errorf(format, args...)}
 }
 
 // Enroll lets the kubelets of the selected nodes impersonate their agents. It requires an administrator's kubeconfig,
@@ -75,12 +78,12 @@ func newEnrollmentRefusal(format string, args ...any) error {
 //
 // RBAC lets every agent patch every Node, and only the admission policy restricts it to its own. Enroll therefore
 // installs the policy first, and creates no RBAC object until the API server has denied a dry run.
-func Enroll(ctx context.Context, c Config, o EnrollOptions) (Enrollment, error) {
+func Enroll(ctx context.Context, c apiclient.Access, o Options) (Result, error) {
 	e, err := newEnroller(c, o)
 	if err != nil {
-		return Enrollment{}, err
+		return Result{}, err
 	}
-	defer e.client.close()
+	defer e.client.Close()
 	if len(o.Nodes) > 0 || o.Selector != "" {
 		err = e.enroll(ctx)
 	}
@@ -90,17 +93,8 @@ func Enroll(ctx context.Context, c Config, o EnrollOptions) (Enrollment, error) 
 	return e.result, err
 }
 
-// EnrollCommand returns the command with which an administrator enrolls a node.
-func EnrollCommand(node, namespace string) string {
-	command := "perch fleet enroll " + node
-	if namespace != "" && namespace != defaultNamespace {
-		command += " --namespace " + namespace
-	}
-	return command
-}
-
 // Validate returns an error if a node name or the selector is malformed.
-func (o EnrollOptions) Validate() error {
+func (o Options) Validate() error {
 	for _, node := range o.Nodes {
 		if len(validation.IsDNS1123Subdomain(node)) > 0 {
 			return fmt.Errorf("invalid node name %q: must consist of lowercase letters, digits, hyphens and dots, as shown by kubectl get nodes", node)
@@ -119,27 +113,27 @@ func (o EnrollOptions) Validate() error {
 // enroller holds the state of one enrollment.
 type enroller struct {
 	client  *apiClient
-	options EnrollOptions
+	options Options
 	shared  sharedObjects
-	result  Enrollment
+	result  Result
 }
 
-func newEnroller(c Config, o EnrollOptions) (*enroller, error) {
+func newEnroller(c apiclient.Access, o Options) (*enroller, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	c.Namespace = cmp.Or(c.Namespace, defaultNamespace)
+	c.Namespace = cmp.Or(c.Namespace, apiclient.DefaultNamespace)
 	shared, err := loadSharedObjects(c.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	c.Node = ""
-	c.requiresAdmin = true
-	client, err := newAPIClient(c, defaultTimeouts.request)
+	c.RequiresAdmin = true
+	client, err := newAPIClient(c)
 	if err != nil {
 		return nil, err
 	}
-	result := Enrollment{Server: client.endpoints[0].url, Nodes: []string{}, Objects: []ObjectChange{}, DryRun: o.DryRun}
+	result := Result{Server: client.Server(), Nodes: []string{}, Objects: []ObjectChange{}, DryRun: o.DryRun}
 	return &enroller{client: client, options: o, shared: shared, result: result}, nil
 }
 
@@ -181,14 +175,14 @@ func (e *enroller) selectNodes(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 		if len(nodes) == 0 {
-			return nil, newEnrollmentRefusal("no Node matches the selector %q; nothing was changed; check kubectl get nodes --show-labels", selector)
+			return nil, newRefusal("no Node matches the selector %q; nothing was changed; check kubectl get nodes --show-labels", selector)
 		}
 	}
 	for _, name := range e.options.Nodes {
 		if slices.Contains(nodes, name) {
 			continue
 		}
-		node, err := e.client.getNodeMetadata(ctx, name)
+		node, err := e.client.GetNodeMetadata(ctx, name)
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +208,7 @@ func (e *enroller) checkInstalledNamespace(ctx context.Context) error {
 		}
 		installed, _, _ := unstructured.NestedString(existing.Object, "spec", "matchConstraints", "namespaceSelector", "matchLabels", corev1.LabelMetadataName)
 		if installed != "" && installed != e.client.Namespace {
-			return newEnrollmentRefusal("the fleet of this cluster uses the namespace %[1]q instead of %[2]q; nothing was changed; "+
+			return newRefusal("the fleet of this cluster uses the namespace %[1]q instead of %[2]q; nothing was changed; "+
 				"use --namespace %[1]s, and set kubernetes.namespace in the agent configuration accordingly", installed, e.client.Namespace)
 		}
 	}
@@ -255,7 +249,7 @@ func (e *enroller) applyGrant(ctx context.Context, node string) error {
 			return err
 		}
 		if action == ObjectKept {
-			return newEnrollmentRefusal("%s differs from the grant of node %s, and another tool manages it; it was not changed; delete it and retry", describeObject(object), node)
+			return newRefusal("%s differs from the grant of node %s, and another tool manages it; it was not changed; delete it and retry", describeObject(object), node)
 		}
 	}
 	return nil
@@ -263,8 +257,8 @@ func (e *enroller) applyGrant(ctx context.Context, node string) error {
 
 func (e *enroller) apply(ctx context.Context, object *unstructured.Unstructured) (ObjectAction, error) {
 	action, err := e.client.applyObject(ctx, object, e.options.DryRun)
-	if hasStatusCode(err, http.StatusNotFound) && slices.Contains(e.shared.policies, object) {
-		return "", newEnrollmentRefusal("%w: the API server does not serve %s %s, which requires Kubernetes 1.30 or later; nothing was granted",
+	if apiclient.HasStatusCode(err, http.StatusNotFound) && slices.Contains(e.shared.policies, object) {
+		return "", newRefusal("%w: the API server does not serve %s %s, which requires Kubernetes 1.30 or later; nothing was granted",
 			ErrPolicyNotInForce, object.GetAPIVersion(), object.GetKind())
 	}
 	if err != nil {
@@ -293,7 +287,7 @@ func (e *enroller) waitForPolicies(ctx context.Context) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return newEnrollmentRefusal("%w; nothing was granted; check that no API server lists ValidatingAdmissionPolicy in --disable-admission-plugins, "+
+			return newRefusal("%w; nothing was granted; check that no API server lists ValidatingAdmissionPolicy in --disable-admission-plugins, "+
 				"and that the policies match `perch fleet enroll --export`", err)
 		}
 		if !wait.Sleep(ctx, policyPollInterval) {
@@ -326,8 +320,8 @@ func (e *enroller) prune(ctx context.Context) error {
 			continue
 		}
 		if !e.options.DryRun {
-			err := e.client.doRequest(ctx, http.MethodDelete, objectPath(object), nil, nil)
-			if err != nil && !hasStatusCode(err, http.StatusNotFound) {
+			err := e.client.DoRequest(ctx, http.MethodDelete, objectPath(object), nil, nil)
+			if err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
 				return err
 			}
 		}
@@ -343,7 +337,7 @@ func (e *enroller) addNote(format string, args ...any) {
 // listNames returns the names of the objects in a collection that match a label selector.
 func (c *apiClient) listNames(ctx context.Context, collection, selector string) ([]string, error) {
 	var list metav1.PartialObjectMetadataList
-	if err := c.get(ctx, collection+"?"+url.Values{"labelSelector": {selector}}.Encode(), &list); err != nil {
+	if err := c.Get(ctx, collection+"?"+url.Values{"labelSelector": {selector}}.Encode(), &list); err != nil {
 		return nil, err
 	}
 	names := make([]string, len(list.Items))

@@ -1,4 +1,4 @@
-package fleet
+package enroll
 
 import (
 	"errors"
@@ -14,10 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	clusterfiles "github.com/perch-gitops/perch/examples/cluster"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
-
-// defaultNamespace is the namespace that the files in examples/cluster use.
-const defaultNamespace = "perch-system"
 
 // sharedObjects holds the objects of examples/cluster, which all agents share.
 type sharedObjects struct {
@@ -56,12 +54,12 @@ func loadSharedObjects(namespace string) (sharedObjects, error) {
 	}
 }
 
-// replaceNamespace replaces defaultNamespace in the values of nested maps.
+// replaceNamespace replaces apiclient.DefaultNamespace in the values of nested maps.
 func replaceNamespace(fields map[string]any, namespace string) {
 	for key, value := range fields {
 		if nested, isMap := value.(map[string]any); isMap {
 			replaceNamespace(nested, namespace)
-		} else if value == defaultNamespace {
+		} else if value == apiclient.DefaultNamespace {
 			fields[key] = namespace
 		}
 	}
@@ -73,7 +71,7 @@ func ValidateNamespace(namespace string) error {
 		return fmt.Errorf("invalid namespace %q: %s", namespace, problems[0])
 	}
 	if namespace == metav1.NamespaceDefault || strings.HasPrefix(namespace, "kube-") {
-		return fmt.Errorf("namespace %s belongs to Kubernetes, and agents could write its Leases; use a dedicated namespace such as %s", namespace, defaultNamespace)
+		return fmt.Errorf("namespace %s belongs to Kubernetes, and agents could write its Leases; use a dedicated namespace such as %s", namespace, apiclient.DefaultNamespace)
 	}
 	return nil
 }
@@ -93,10 +91,10 @@ func newGrant(node string) []*unstructured.Unstructured {
 		return map[string]any{"apiGroups": []any{""}, "resources": []any{resource}, "verbs": []any{"impersonate"}, "resourceNames": []any{resourceName}}
 	}
 	role := newGrantObject("ClusterRole", name)
-	role.Object["rules"] = []any{newRule("users", agentUserPrefix+node), newRule("groups", agentGroup)}
+	role.Object["rules"] = []any{newRule("users", apiclient.AgentUserPrefix+node), newRule("groups", apiclient.AgentGroup)}
 	binding := newGrantObject("ClusterRoleBinding", name)
 	binding.Object["roleRef"] = map[string]any{"apiGroup": rbacv1.GroupName, "kind": "ClusterRole", "name": name}
-	binding.Object["subjects"] = []any{map[string]any{"apiGroup": rbacv1.GroupName, "kind": rbacv1.UserKind, "name": kubeletUserPrefix + node}}
+	binding.Object["subjects"] = []any{map[string]any{"apiGroup": rbacv1.GroupName, "kind": rbacv1.UserKind, "name": apiclient.KubeletUserPrefix + node}}
 	return []*unstructured.Unstructured{role, binding}
 }
 

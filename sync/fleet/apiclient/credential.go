@@ -1,4 +1,4 @@
-package fleet
+package apiclient
 
 import (
 	"crypto/x509"
@@ -22,7 +22,7 @@ type Credential struct {
 
 // ReadCredential describes an agent's credential without contacting the cluster. It returns an error if the credential
 // is unusable or belongs to the kubelet of another node.
-func ReadCredential(c Config) (Credential, error) {
+func ReadCredential(c Access) (Credential, error) {
 	config, err := c.loadRESTConfig()
 	if err != nil {
 		return Credential{}, err
@@ -48,7 +48,7 @@ func ReadCredential(c Config) (Credential, error) {
 		return credential, nil
 	}
 	credential.IsRotated = credential.File == c.Kubelet.RotatedCertificate
-	if want := kubeletUserPrefix + c.Node; credential.User != want {
+	if want := KubeletUserPrefix + c.Node; credential.User != want {
 		return credential, fmt.Errorf("the client certificate in %s is for %q instead of %q; node.name must match the kubelet's node name, "+
 			"and kubelet.kubeconfig must be the kubelet's kubeconfig", credential.File, credential.User, want)
 	}

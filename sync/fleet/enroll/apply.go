@@ -1,4 +1,4 @@
-package fleet
+package enroll
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // ObjectAction is the effect of an enrollment on one object.
@@ -43,6 +45,14 @@ func (c ObjectChange) String() string {
 	return c.Kind + " " + c.Namespace + "/" + c.Name
 }
 
+// apiClient reads and writes the objects of an enrollment.
+type apiClient struct{ *apiclient.Client }
+
+func newAPIClient(c apiclient.Access) (*apiClient, error) {
+	client, err := apiclient.New(c, apiclient.DefaultTimeout)
+	return &apiClient{client}, err
+}
+
 // collectionPath returns the path of the collection that contains an object.
 func collectionPath(object *unstructured.Unstructured) string {
 	path := "/apis/" + object.GetAPIVersion()
@@ -64,8 +74,8 @@ func objectPath(object *unstructured.Unstructured) string {
 // getObject returns the cluster's version of an object, or nil if it does not exist.
 func (c *apiClient) getObject(ctx context.Context, object *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	existing := &unstructured.Unstructured{}
-	err := c.get(ctx, objectPath(object), existing)
-	if hasStatusCode(err, http.StatusNotFound) {
+	err := c.Get(ctx, objectPath(object), existing)
+	if apiclient.HasStatusCode(err, http.StatusNotFound) {
 		return nil, nil
 	}
 	if err != nil {
@@ -80,22 +90,22 @@ func (c *apiClient) applyObject(ctx context.Context, object *unstructured.Unstru
 	if err != nil {
 		return "", err
 	}
-	apply := apiRequest{method: http.MethodPatch, path: objectPath(object), body: object, isDryRun: isDryRun,
-		header: http.Header{"Content-Type": {"application/apply-patch+yaml"}}}
+	apply := apiclient.Request{Method: http.MethodPatch, Path: objectPath(object), Body: object, IsDryRun: isDryRun,
+		Header: http.Header{"Content-Type": {"application/apply-patch+yaml"}}}
 	if existing == nil {
 		if isDryRun {
 			return ObjectCreated, nil // The API server would reject the object if its namespace does not exist yet.
 		}
-		return ObjectCreated, c.do(ctx, apply, nil)
+		return ObjectCreated, c.Do(ctx, apply, nil)
 	}
 	// The API server adds defaults, so only its own result can be compared with the existing object.
 	preview := apply
-	preview.path += "?force=true"
-	preview.isDryRun = true
+	preview.Path += "?force=true"
+	preview.IsDryRun = true
 	desired := &unstructured.Unstructured{}
-	err = c.do(ctx, preview, desired)
+	err = c.Do(ctx, preview, desired)
 	// The merged object is invalid if another tool has set a contradictory or immutable field.
-	if hasStatusCode(err, http.StatusUnprocessableEntity) {
+	if apiclient.HasStatusCode(err, http.StatusUnprocessableEntity) {
 		return ObjectKept, nil
 	}
 	if err != nil {
@@ -104,8 +114,8 @@ func (c *apiClient) applyObject(ctx context.Context, object *unstructured.Unstru
 	if reflect.DeepEqual(stripServerFields(existing), stripServerFields(desired)) {
 		return ObjectUnchanged, nil
 	}
-	err = c.do(ctx, apply, nil)
-	if hasStatusCode(err, http.StatusConflict) {
+	err = c.Do(ctx, apply, nil)
+	if apiclient.HasStatusCode(err, http.StatusConflict) {
 		return ObjectKept, nil
 	}
 	return ObjectUpdated, err

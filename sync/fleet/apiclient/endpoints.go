@@ -1,4 +1,4 @@
-package fleet
+package apiclient
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type endpoint struct {
 
 // newEndpoints returns the endpoint of config, followed by the fallbacks of a kubelet identity. All of them verify the
 // server against the CA of config, so a wrong address never receives the credential.
-func newEndpoints(c Config, config *rest.Config, timeout time.Duration) ([]*endpoint, error) {
+func newEndpoints(c Access, config *rest.Config, timeout time.Duration) ([]*endpoint, error) {
 	config.UserAgent = "perch/" + c.Version
 	var endpoints []*endpoint
 	for i, address := range listServers(c, config.Host) {
@@ -47,13 +47,13 @@ func newEndpoints(c Config, config *rest.Config, timeout time.Duration) ([]*endp
 	return endpoints, nil
 }
 
-func newEndpoint(c Config, config *rest.Config, timeout time.Duration) (*endpoint, error) {
+func newEndpoint(c Access, config *rest.Config, timeout time.Duration) (*endpoint, error) {
 	tlsConfig, err := rest.TLSConfigFor(config)
 	if err != nil {
 		return nil, c.newKubeconfigError(err)
 	}
 	transport := &http.Transport{Proxy: config.Proxy, DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSClientConfig: tlsConfig,
-		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * idleTimeout, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
+		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * IdleTimeout, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
 	if transport.Proxy == nil {
 		proxyForURL, err := access.ProxyFromEnvironment()
 		if err != nil {
@@ -76,8 +76,8 @@ func (e *endpoint) close() { e.transport.CloseIdleConnections() }
 // probe reads the agent's Node. Unlike /readyz, this also fails on an API server that is ready but rejects the agent,
 // for example after a change to its authentication flags.
 func (e *endpoint) probe(ctx context.Context, node string) error {
-	_, err := e.send(ctx, apiRequest{method: http.MethodGet, path: nodePath(node)}, nil)
-	if hasStatusCode(err, http.StatusNotFound) {
+	_, err := e.send(ctx, Request{Method: http.MethodGet, Path: NodePath(node)}, nil)
+	if HasStatusCode(err, http.StatusNotFound) {
 		return nil
 	}
 	return err
@@ -88,7 +88,7 @@ func (e *endpoint) probe(ctx context.Context, node string) error {
 const fallbackDelay = 500 * time.Millisecond
 
 // selectEndpoint returns an endpoint that serves this agent, preferring earlier ones. A sole endpoint is not probed.
-func (c *apiClient) selectEndpoint(ctx context.Context) (*endpoint, error) {
+func (c *Client) selectEndpoint(ctx context.Context) (*endpoint, error) {
 	if len(c.endpoints) == 1 {
 		return c.endpoints[0], nil
 	}
@@ -139,10 +139,10 @@ func findEndpoint(ctx context.Context, endpoints []*endpoint, check func(context
 
 // newNoEndpointError combines the failed probes. If a server rejected the agent, only that is reported, because the
 // other servers are then irrelevant to the fix.
-func (c *apiClient) newNoEndpointError(errs []error) error {
+func (c *Client) newNoEndpointError(errs []error) error {
 	var failures []string
 	for i, err := range errs {
-		if hasStatusCode(err, http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests) {
+		if HasStatusCode(err, http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests) {
 			return fmt.Errorf("%s: %w", c.endpoints[i].url, c.explainRejection(err))
 		}
 		failures = append(failures, c.endpoints[i].url+": "+err.Error())

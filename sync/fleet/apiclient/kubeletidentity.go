@@ -1,4 +1,4 @@
-package fleet
+package apiclient
 
 import (
 	"cmp"
@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// agentUserPrefix and the node name form the user name of an agent.
-	agentUserPrefix = "perch:node:"
-	// agentGroup is the group of all agents.
-	agentGroup = "perch:nodes"
-	// kubeletUserPrefix and the node name form the user name of a kubelet.
-	kubeletUserPrefix = "system:node:"
+	// AgentUserPrefix and the node name form the user name of an agent.
+	AgentUserPrefix = "perch:node:"
+	// AgentGroup is the group of all agents.
+	AgentGroup = "perch:nodes"
+	// KubeletUserPrefix and the node name form the user name of a kubelet.
+	KubeletUserPrefix = "system:node:"
 )
 
 // KubeletIdentity lets an agent use the kubelet's credential. kubeadm points the kubelet of a control-plane node at the
@@ -42,7 +42,7 @@ type KubeletIdentity struct {
 var siblingKubeconfigs = []string{"admin.conf", "super-admin.conf", "bootstrap-kubelet.conf"}
 
 // readKubeletIdentity returns the configuration that impersonates the agent's user with the kubelet's credential.
-func readKubeletIdentity(c Config) (*rest.Config, error) {
+func readKubeletIdentity(c Access) (*rest.Config, error) {
 	config, err := readKubeconfig(c)
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func readKubeletIdentity(c Config) (*rest.Config, error) {
 	if config.CAFile == "" && len(config.CAData) == 0 {
 		return nil, c.newKubeconfigError(errors.New("certificate-authority is not set, so API servers cannot be verified against the cluster's CA"))
 	}
-	config.Impersonate = rest.ImpersonationConfig{UserName: agentUserPrefix + c.Node, Groups: []string{agentGroup}}
+	config.Impersonate = rest.ImpersonationConfig{UserName: AgentUserPrefix + c.Node, Groups: []string{AgentGroup}}
 	// A kubelet that rotates its certificate ignores the one in its kubeconfig, which may have expired long ago
 	// (k8s.io/client-go/util/certificate, getCurrentCertificateOrBootstrap).
 	if file := c.Kubelet.RotatedCertificate; isRegularFile(file) {
@@ -72,7 +72,7 @@ type serverAddress struct{ url, source string }
 
 // listServers returns the server of the kubeconfig, followed by the fallbacks of a kubelet identity. All sources are on
 // the node's disk, so they are available while its API server is down.
-func listServers(c Config, server string) []serverAddress {
+func listServers(c Access, server string) []serverAddress {
 	servers := []serverAddress{{strings.TrimRight(server, "/"), c.Kubeconfig}}
 	if c.Kubelet == nil {
 		return servers

@@ -1,4 +1,4 @@
-package fleet
+package enroll
 
 import (
 	"context"
@@ -12,6 +12,9 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // ErrPolicyNotInForce reports that the API server does not restrict agents to their own Nodes.
@@ -33,7 +36,7 @@ const (
 	foreignProbeAnnotation = "perch.invalid/probe"
 )
 
-// verifyPolicies returns an error that wraps ErrPolicyNotInForce unless the policies restrict the members of agentGroup.
+// verifyPolicies returns an error that wraps ErrPolicyNotInForce unless the policies restrict the members of apiclient.AgentGroup.
 //
 // The administrator impersonates their own user with that group added. The dry runs therefore reach admission before
 // the group has any permissions.
@@ -52,13 +55,13 @@ func (c *apiClient) verifyPolicies(ctx context.Context, policies []*unstructured
 			return fmt.Errorf("%w: the validationActions of %s do not include Deny", ErrPolicyNotInForce, describeObject(policy))
 		}
 	}
-	user, err := c.getUser(ctx)
+	user, err := c.GetUser(ctx)
 	if err != nil {
 		return err
 	}
 	return c.probePolicies(ctx, http.Header{
 		authenticationv1.ImpersonateUserHeader:  {user.Username},
-		authenticationv1.ImpersonateGroupHeader: append(user.Groups, agentGroup),
+		authenticationv1.ImpersonateGroupHeader: append(user.Groups, apiclient.AgentGroup),
 	})
 }
 
@@ -71,20 +74,20 @@ func (c *apiClient) probePolicies(ctx context.Context, header http.Header) error
 	}
 	probes := []struct {
 		policy  string
-		request apiRequest
+		request apiclient.Request
 	}{
 		{nodePolicy, nodeProbe},
 		{leasePolicy, c.newLeaseProbe(probeName)},
 		{eventPolicy, newEventProbe(probeName)},
 	}
 	for _, probe := range probes {
-		probe.request.header = header
-		err := c.do(ctx, probe.request, nil)
+		probe.request.Header = header
+		err := c.Do(ctx, probe.request, nil)
 		if err == nil {
 			return fmt.Errorf("%w: ValidatingAdmissionPolicy %s did not deny a dry run", ErrPolicyNotInForce, probe.policy)
 		}
 		// A denial names its policy (k8s.io/apiserver/pkg/admission/plugin/policy/validating, dispatcher.go).
-		if !isForbiddenWith(err, "ValidatingAdmissionPolicy '"+probe.policy+"'") {
+		if !apiclient.IsForbiddenWith(err, "ValidatingAdmissionPolicy '"+probe.policy+"'") {
 			return fmt.Errorf("test ValidatingAdmissionPolicy %s: %w", probe.policy, err)
 		}
 	}
@@ -93,10 +96,10 @@ func (c *apiClient) probePolicies(ctx context.Context, header http.Header) error
 
 // newForbiddenNodeProbe returns a dry run that annotates another Node. If there is none, it sets an annotation on the
 // agent's own Node that the agent may not set.
-func (c *apiClient) newForbiddenNodeProbe(ctx context.Context) (apiRequest, error) {
+func (c *apiClient) newForbiddenNodeProbe(ctx context.Context) (apiclient.Request, error) {
 	var nodes metav1.PartialObjectMetadataList
-	if err := c.get(ctx, "/api/v1/nodes?limit=2", &nodes); err != nil {
-		return apiRequest{}, err
+	if err := c.Get(ctx, "/api/v1/nodes?limit=2", &nodes); err != nil {
+		return apiclient.Request{}, err
 	}
 	for _, node := range nodes.Items {
 		if node.Name != c.Node {
@@ -104,26 +107,27 @@ func (c *apiClient) newForbiddenNodeProbe(ctx context.Context) (apiRequest, erro
 		}
 	}
 	if len(nodes.Items) == 0 {
-		return apiRequest{}, errors.New("cannot test the admission policy because the cluster has no Node; retry after a kubelet has registered")
+		return apiclient.Request{}, errors.New("cannot test the admission policy because the cluster has no Node; retry after a kubelet has registered")
 	}
 	return newNodeProbe(c.Node, foreignProbeAnnotation), nil
 }
 
-func newNodeProbe(node, annotation string) apiRequest {
+func newNodeProbe(node, annotation string) apiclient.Request {
 	patch := map[string]any{"metadata": map[string]any{"annotations": map[string]string{annotation: "dry-run"}}}
-	return apiRequest{method: http.MethodPatch, path: nodePath(node), body: patch, isDryRun: true}
+	return apiclient.Request{Method: http.MethodPatch, Path: apiclient.NodePath(node), Body: patch, IsDryRun: true}
 }
 
-func (c *apiClient) newLeaseProbe(holder string) apiRequest {
+func (c *apiClient) newLeaseProbe(holder string) apiclient.Request {
 	lease := coordinationv1.Lease{
-		TypeMeta:   leaseType,
-		ObjectMeta: metav1.ObjectMeta{Name: probeName + "-0", Namespace: c.Namespace, Labels: map[string]string{LabelGroup: probeName}},
+		TypeMeta:   metav1.TypeMeta{APIVersion: coordinationv1.SchemeGroupVersion.String(), Kind: "Lease"},
+		ObjectMeta: metav1.ObjectMeta{Name: probeName + "-0", Namespace: c.Namespace, Labels: map[string]string{fleet.LabelGroup: probeName}},
 		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder},
 	}
-	return apiRequest{method: http.MethodPost, path: c.leasesPath(), body: lease, isDryRun: true}
+	return apiclient.Request{Method: http.MethodPost, Path: c.LeasesPath(), Body: lease, IsDryRun: true}
 }
 
-func newEventProbe(node string) apiRequest {
-	event := Config{Node: node}.buildEvent(Event{ID: probeName, Reason: "Probe", Message: "This is a dry run.", Time: time.Now()})
-	return apiRequest{method: http.MethodPost, path: eventsPath, body: event, isDryRun: true}
+func newEventProbe(node string) apiclient.Request {
+	request := fleet.NewEventRequest(node, fleet.Event{ID: probeName, Reason: "Probe", Message: "This is a dry run.", Time: time.Now()})
+	request.IsDryRun = true
+	return request
 }

@@ -1,4 +1,4 @@
-package fleet
+package enroll
 
 import (
 	"bytes"
@@ -9,6 +9,8 @@ import (
 	"sigs.k8s.io/kustomize/api/krusty"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // decodeStream returns the objects of a YAML stream by kind, namespace and name.
@@ -29,7 +31,7 @@ func decodeStream(t *testing.T, stream []byte) map[ObjectChange]map[string]any {
 }
 
 func TestExportSharedObjects_MatchesTheKustomization(t *testing.T) {
-	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), "../../examples/cluster")
+	resources, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), "../../../examples/cluster")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +39,7 @@ func TestExportSharedObjects_MatchesTheKustomization(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := ExportSharedObjects(defaultNamespace)
+	got, err := ExportSharedObjects(apiclient.DefaultNamespace)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +54,7 @@ func TestExportSharedObjects_ReplacesTheNamespace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(string(stream), defaultNamespace) || !strings.Contains(string(stream), `kubernetes.io/metadata.name: "123"`) {
+	if strings.Contains(string(stream), apiclient.DefaultNamespace) || !strings.Contains(string(stream), `kubernetes.io/metadata.name: "123"`) {
 		t.Errorf("the namespace was not replaced everywhere:\n%s", stream)
 	}
 	for _, namespace := range []string{"kube-system", "default", "Fleet", "a: b"} {
