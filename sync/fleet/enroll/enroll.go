@@ -10,14 +10,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/perch-gitops/perch/internal/wait"
@@ -33,6 +31,8 @@ type Options struct {
 	Selector string
 	// Prune deletes the grants of nodes that have no Node and are not in Nodes.
 	Prune bool
+	// Unattended limits the enrollment to what a timer may do; see enrollUnattended. It requires a Selector, and no Nodes.
+	Unattended bool
 	// DryRun reports the changes without making them.
 	DryRun bool
 	// PolicyTimeout is how long to wait for the admission policy to take effect. It defaults to DefaultPolicyTimeout.
@@ -84,6 +84,10 @@ func Enroll(ctx context.Context, c apiclient.Access, o Options) (Result, error) 
 		return Result{}, err
 	}
 	defer e.client.Close()
+	if o.Unattended {
+		err = e.enrollUnattended(ctx)
+		return e.result, err
+	}
 	if len(o.Nodes) > 0 || o.Selector != "" {
 		err = e.enroll(ctx)
 	}
@@ -95,6 +99,9 @@ func Enroll(ctx context.Context, c apiclient.Access, o Options) (Result, error) 
 
 // Validate returns an error if a node name or the selector is malformed.
 func (o Options) Validate() error {
+	if o.Unattended && (o.Selector == "" || len(o.Nodes) > 0) {
+		return errors.New("--unattended requires --selector, and takes no node names")
+	}
 	for _, node := range o.Nodes {
 		if len(validation.IsDNS1123Subdomain(node)) > 0 {
 			return fmt.Errorf("invalid node name %q: must consist of lowercase letters, digits, hyphens and dots, as shown by kubectl get nodes", node)
@@ -158,7 +165,7 @@ func (e *enroller) enroll(ctx context.Context) error {
 		return err
 	}
 	for _, node := range nodes {
-		if err := e.applyGrant(ctx, node); err != nil {
+		if err := e.applyGrant(ctx, node, newGrant(node)); err != nil {
 			return err
 		}
 		e.result.Nodes = append(e.result.Nodes, node)
@@ -242,8 +249,8 @@ func (e *enroller) applySharedObjects(ctx context.Context, objects []*unstructur
 	return nil
 }
 
-func (e *enroller) applyGrant(ctx context.Context, node string) error {
-	for _, object := range newGrant(node) {
+func (e *enroller) applyGrant(ctx context.Context, node string, objects []*unstructured.Unstructured) error {
+	for _, object := range objects {
 		action, err := e.apply(ctx, object)
 		if err != nil {
 			return err
@@ -294,40 +301,6 @@ func (e *enroller) waitForPolicies(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
-}
-
-// prune deletes the grants of deleted Nodes. Each kind of object is listed before the Nodes, so that the grant of a Node
-// that is created in between is kept.
-func (e *enroller) prune(ctx context.Context) error {
-	var objects []*unstructured.Unstructured
-	for _, kind := range []string{"ClusterRoleBinding", "ClusterRole"} {
-		names, err := e.client.listNames(ctx, collectionPath(newGrantObject(kind, "")), LabelGrant)
-		if err != nil {
-			return err
-		}
-		for _, name := range names {
-			objects = append(objects, newGrantObject(kind, name))
-		}
-	}
-	nodes, err := e.client.listNames(ctx, "/api/v1/nodes", "")
-	if err != nil {
-		return err
-	}
-	keep := sets.New(nodes...).Insert(e.options.Nodes...)
-	for _, object := range objects {
-		node, isGrant := strings.CutPrefix(object.GetName(), grantPrefix)
-		if !isGrant || keep.Has(node) {
-			continue
-		}
-		if !e.options.DryRun {
-			err := e.client.DoRequest(ctx, http.MethodDelete, objectPath(object), nil, nil)
-			if err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
-				return err
-			}
-		}
-		e.result.Objects = append(e.result.Objects, newObjectChange(object, ObjectDeleted))
-	}
-	return nil
 }
 
 func (e *enroller) addNote(format string, args ...any) {

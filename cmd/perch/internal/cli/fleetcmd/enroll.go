@@ -29,6 +29,10 @@ It first installs the namespace and the admission policy that restricts each age
 to its own Node. It creates the RBAC rules and the grants only after the API server
 has denied a dry run. Objects that another tool manages are not overwritten.
 
+With --unattended, it is safe to run from a timer on all control-plane nodes. It
+then grants only the selected Nodes that have never had a grant, writes no shared
+object, restores no deleted binding, and prunes only the grants that it created.
+
 With --export, it prints YAML instead of changing the cluster. Without nodes, it
 prints the objects that all nodes share. With nodes, it prints only their grants,
 and only if the admission policy is already in force.
@@ -77,6 +81,7 @@ Exit codes:
 	flags := cmd.Flags()
 	flags.StringVarP(&options.Selector, "selector", "l", "", "also enroll the Nodes that match this label `selector`")
 	flags.BoolVar(&options.Prune, "prune", false, "delete the grants of Nodes that do not exist")
+	flags.BoolVar(&options.Unattended, "unattended", false, "only grant new Nodes, and leave shared objects and revocations alone")
 	flags.BoolVar(&options.DryRun, "dry-run", false, "show the changes without making them")
 	flags.BoolVar(&export, "export", false, "print the objects as YAML instead of applying them")
 	flags.DurationVar(&options.PolicyTimeout, "timeout", enroll.DefaultPolicyTimeout, "maximum `duration` to wait for the admission policy to take effect")
@@ -88,7 +93,7 @@ func selectsNodes(options enroll.Options) bool {
 }
 
 func validateEnrollUsage(cmd *cobra.Command, options enroll.Options, export bool, namespace string) error {
-	for _, name := range []string{"prune", "dry-run", "output", "timeout"} {
+	for _, name := range []string{"prune", "dry-run", "output", "timeout", "unattended"} {
 		if export && cmd.Flags().Changed(name) {
 			return fmt.Errorf("--export cannot be combined with --%s", name)
 		}
