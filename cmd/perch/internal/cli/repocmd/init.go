@@ -40,6 +40,7 @@ type initOptions struct {
 	from           []string
 	stdin          io.Reader
 	convert        bool
+	isEmpty        bool
 	into           bool
 	leaveOut       []string
 	allowedSecrets []string
@@ -96,6 +97,9 @@ secrets stay on the node. Comments in manifests are not preserved.`,
 			if i.repair {
 				return runInitRepair(cmd, o, args[0])
 			}
+			if i.isEmpty {
+				return runInitEmpty(cmd, o, args[0], i.manifestDir)
+			}
 			if i.convert {
 				return runInitConvert(cmd, o, args[0])
 			}
@@ -142,10 +146,13 @@ secrets stay on the node. Comments in manifests are not preserved.`,
 	for _, other := range []string{"repair", "with-files", "node", "manifests", "static-pod-url", "pod"} {
 		cmd.MarkFlagsMutuallyExclusive("from", other)
 	}
+	flags.BoolVar(&i.isEmpty, "empty", false, "create a repository without any Pod, for machines that run none yet")
 	flags.BoolVar(&i.convert, "convert", false, "convert the repository in DIR from the older layout to node variables; no Pod changes")
 	for _, other := range []string{"repair", "into", "from", "with-files", "node", "label", "manifests", "static-pod-url", "leave-out", "allow-secrets", "pod"} {
 		cmd.MarkFlagsMutuallyExclusive("convert", other)
+		cmd.MarkFlagsMutuallyExclusive("empty", other)
 	}
+	cmd.MarkFlagsMutuallyExclusive("empty", "convert")
 	return cmd
 }
 

@@ -187,7 +187,7 @@ func (i *initOptions) scanSources(sources []*nodeSource) error {
 			return err
 		}
 		if len(s.scanned.Manifests) == 0 {
-			return fmt.Errorf("%s contains no static Pods to import%s", s.dir, formatSkippedFiles(s.scanned.SkippedFiles))
+			return fmt.Errorf("%s contains no static Pods to import%s\nto start a repository without any Pod, use --empty", s.dir, formatSkippedFiles(s.scanned.SkippedFiles))
 		}
 		if name := scaffold.FindKubeadmNodeName(s.scanned.Manifests); s.hasGuessedName && name != "" && name != s.node.Name {
 			return fmt.Errorf("--from %s: the file name suggests node %s, but its etcd member is named %q; "+
