@@ -45,6 +45,7 @@ type Agent struct {
 	fleet        *fleetLink
 	barriers     *barrierGate
 	outage       *outageWatch
+	contact      *contactWatch
 	drift        *driftKeeper
 	freshness    *freshness
 	pods         *podWatch
@@ -124,6 +125,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	a.files = &fileWatch{host: d.Host, dir: r.Dir(), stateDir: d.Store.Dir(), log: d.Log, warnings: a.warnings.newSource()}
 	a.endpoint = newEndpointWatch(r, a.warnings)
+	a.contact = &contactWatch{fleet: a.fleet, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	a.faultWarnings = a.warnings.newSource()
 	a.maintenance = &maintenanceKeeper{requests: &a.Requests, rollout: r, fleet: a.fleet, store: d.Store, log: d.Log, onChange: a.PublishProgress,
 		newCaller: func(isAlone bool) rollout.Caller { return caller{agent: a, isAlone: func() bool { return isAlone }} }}

@@ -30,6 +30,7 @@ func (noFleet) AcquireForRestart(context.Context, status.Node, bool, bool) error
 func (noFleet) CheckFix(context.Context, status.Node) error                      { return nil }
 func (noFleet) SyncStatus(context.Context, status.Node) time.Duration            { return 0 }
 func (noFleet) ReportShutdown(context.Context) error                             { return nil }
+func (noFleet) IsReachable(context.Context) bool                                 { return true }
 func (noFleet) MayHoldSlot() bool                                                { return false }
 func (noFleet) HasLostSlot(context.Context) bool                                 { return true }
 func (noFleet) SamplePeers(context.Context, []string) ([]rule.Node, error)       { return nil, nil }

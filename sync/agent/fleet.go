@@ -30,6 +30,7 @@ type Fleet interface {
 	SyncStatus(ctx context.Context, current status.Node) (retryAfter time.Duration)
 	ReportShutdown(ctx context.Context) error
 	MayHoldSlot() bool
+	IsReachable(ctx context.Context) bool
 	HasLostSlot(ctx context.Context) bool
 }
 
@@ -45,26 +46,30 @@ type fleetLink struct {
 	describeControlPlane func(installed render.Manifests) *status.ControlPlane
 	reportedControlPlane *status.ControlPlane
 
-	nextReport time.Time // nextReport is zero if the fleet has the current status.
+	nextReport   time.Time // nextReport is zero if the fleet has the current status.
+	hasPublished bool      // hasPublished is true once a report has succeeded.
 }
 
 func (f *fleetLink) isEnabled() bool { return f.Fleet != NoFleet }
 
 // statusWithDesired returns the node's status with a desired revision that may not be recorded yet.
-func (f *fleetLink) statusWithDesired(desired state.Revision) status.Node {
+func (f *fleetLink) statusWithDesired(ctx context.Context, desired state.Revision) status.Node {
 	current := f.statusWithVersions()
 	current.Desired = &desired.Origin
 	current.Place = &desired.Place
 	current.LaterCommits = desired.LaterCommits
 	current.ReleasedStep = desired.ReleasedStep
 	current.HasOwnRoute = desired.HasOwnRoute
+	if confirmed := current.Confirmed; confirmed != nil && current.ControlPlane != nil {
+		current.HasRun = func(commit string) bool { return f.poller.contains(ctx, confirmed.Commit, commit) }
+	}
 	return current
 }
 
 // checkBlocked returns an error if another node has blocked a revision that is meant to fix this node. A
 // backoff on another node does not count, because this node is already down.
 func (f *fleetLink) checkBlocked(ctx context.Context, desired state.Revision) error {
-	err := f.CheckFix(ctx, f.statusWithDesired(desired))
+	err := f.CheckFix(ctx, f.statusWithDesired(ctx, desired))
 	if !f.nextReport.IsZero() { // The fix takes minutes, and later groups wait only for nodes that have reported.
 		f.report(ctx)
 	}
@@ -84,6 +89,8 @@ func (f *fleetLink) report(ctx context.Context) {
 	f.reportedControlPlane = current.ControlPlane
 	if retryAfter := f.SyncStatus(ctx, current); retryAfter > 0 {
 		f.nextReport = time.Now().Add(retryAfter)
+	} else {
+		f.hasPublished = true
 	}
 }
 

@@ -34,6 +34,8 @@ type others struct {
 
 func (o *others) AcquireForRestart(context.Context, status.Node, bool, bool) error { return nil }
 
+func (o *others) IsReachable(context.Context) bool { return true }
+
 func (o *others) HasLostSlot(context.Context) bool { return false }
 
 func (o *others) MayHoldSlot() bool { return o.holds }

@@ -125,7 +125,7 @@ type maintenanceSlots struct {
 func (maintenanceSlots) HasSlots() bool { return true }
 
 func (s maintenanceSlots) AcquireSlot(ctx context.Context, _ state.Revision, isControlPlane bool) error {
-	current := s.link.status()
+	current := s.link.statusWithVersions()
 	current.Maintenance = s.maintenance
 	return toSlotWait(s.link.AcquireForRestart(ctx, current, isControlPlane, false))
 }

@@ -13,11 +13,12 @@ import (
 
 // rolloutOptions translates a request into the options of a change. checkCurrent may be nil if nothing can supersede it.
 func (a *Agent) rolloutOptions(req *request, checkCurrent func(context.Context, state.Revision) error) rollout.Options {
+	isAlone := func() bool { return (req.skipSlot && !req.isNewWorker) || a.Requests.isSkipSlotPending() }
 	options := rollout.Options{
 		ForceRepair: req.forceRepair,
 		LeaveDrift:  a.drift.shouldLeave(req),
 		Fleet:       rollout.NoFleet{},
-		Caller:      caller{agent: a, checkCurrent: checkCurrent, isAlone: func() bool { return req.skipSlot || a.Requests.isSkipSlotPending() }},
+		Caller:      caller{agent: a, checkCurrent: checkCurrent, isAlone: isAlone},
 	}
 	if a.fleet.isEnabled() && !req.skipSlot {
 		options.Fleet = changeSlots{Neighbors: a.fleet, link: a.fleet}
@@ -64,7 +65,7 @@ type changeSlots struct {
 func (changeSlots) HasSlots() bool { return true }
 
 func (s changeSlots) AcquireSlot(ctx context.Context, next state.Revision, changesEtcd bool) error {
-	current := s.link.statusWithDesired(next)
+	current := s.link.statusWithDesired(ctx, next)
 	current.Wait = &state.Wait{Check: lifecycle.CheckSlot}
 	return toSlotWait(s.link.Acquire(ctx, current, changesEtcd))
 }
@@ -83,7 +84,7 @@ type restartSlots struct {
 func (s restartSlots) HasSlots() bool { return s.hasSlots }
 
 func (s restartSlots) AcquireSlot(ctx context.Context, _ state.Revision, restartsEtcd bool) error {
-	return toSlotWait(s.link.AcquireForRestart(ctx, s.link.status(), restartsEtcd, s.honorsPause))
+	return toSlotWait(s.link.AcquireForRestart(ctx, s.link.statusWithVersions(), restartsEtcd, s.honorsPause))
 }
 
 // toSlotWait turns a request to try again into the wait of a preflight check.

@@ -56,6 +56,9 @@ type Poller struct {
 	cache     renderCache
 	ancestors ancestorCache
 	graphs    graphCache
+	// head is the commit of the last fetch, or nil if that has failed.
+	head     *gitsrc.Commit
+	ancestry ancestryCache
 	// selected is the result of the last poll in which the newest commit could be rendered.
 	selected PollResult
 	// published holds what latest returns, which must not wait for a poll.
@@ -256,6 +259,7 @@ func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error)
 		return nil, fetchResult{}, err
 	}
 	head, err := p.Source.Fetch(ctx, previous)
+	p.head = head
 	if err != nil {
 		// A poll that a shutdown has interrupted is incomplete, because it is no evidence about the server.
 		result := fetchResult{err: err, isComplete: ctx.Err() == nil, isRefused: isRefusedBySource(err)}

@@ -114,7 +114,8 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 		return pinned
 	case targetCommit:
 		stepRequest := *req
-		stepRequest.skipSlot = req.skipSlot || a.outage.canFix(ctx, commit)
+		stepRequest.isNewWorker = !req.skipSlot && a.contact.canSkipSlot(ctx, commit)
+		stepRequest.skipSlot = req.skipSlot || stepRequest.isNewWorker || a.outage.canFix(ctx, commit)
 		result = a.applyStep(ctx, &stepRequest, commit)
 		if result.hasChangedNode() {
 			a.setCommitsAhead(commit) // The change may have blocked the commit.

@@ -13,6 +13,7 @@ type request struct {
 	trigger           Trigger
 	retryImages       bool // retryImages ends the backoff of failed image pulls.
 	skipSlot          bool // skipSlot changes the node without waiting for other nodes.
+	isNewWorker       bool // isNewWorker is true if skipSlot is set only because the node has never reached its cluster.
 	forceRepair       bool // forceRepair repairs all drift, including manual upgrades.
 	isOperatorWaiting bool // isOperatorWaiting is true if an operator has just pinned a revision.
 	isPolling         bool // isPolling is true for a drift repair during a poll, which occupies the Poller.

@@ -56,6 +56,7 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		{run: when(func() bool { return a.warnings.hasNews }), trigger: TriggerRequeue, dueAt: a.warnings.dueAt},
 		{run: do(a.fleet.checkControlPlane)},
 		{run: do(a.fleet.retryReport), dueAt: func() time.Time { return a.fleet.nextReport }, isSlow: true},
+		{run: do(a.contact.check), isSlow: true},
 		// This retries a repair that is held. It comes last, because it may be due in every round.
 		{run: when(func() bool { return !a.settings.ReportDrift && a.drift.isRepairDue() }), trigger: TriggerDrift},
 	}

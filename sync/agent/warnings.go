@@ -101,6 +101,7 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 	a.certificates.warn()
 	a.files.check(ctx)
 	a.endpoint.refresh(ctx)
+	a.contact.check(ctx)
 	a.warnings.isComplete = true
 }
 

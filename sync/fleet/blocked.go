@@ -12,6 +12,15 @@ import (
 // last is published long after the node has moved on, since other nodes may still be pulling its images. Other nodes
 // avoid the commit even if it is not known to be the cause.
 func newestBlock(node status.Node) *rule.Block {
+	block := findNewestBlock(node)
+	if block != nil && node.ControlPlane != nil {
+		block.FailedOnWorker = ""
+	}
+	return block
+}
+
+// findNewestBlock implements newestBlock for a worker.
+func findNewestBlock(node status.Node) *rule.Block {
 	var target *rule.Block
 	if node.Desired != nil {
 		if r := node.FindRejection(node.Desired.Digest); r != nil {
@@ -62,7 +71,7 @@ func blockForTransaction(change state.Transaction) *rule.Block {
 	if change.Kind == state.KindRestart || change.Kind == state.KindDriftRepair {
 		return nil
 	}
-	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started}
+	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started, FailedOnWorker: change.To.Commit}
 	if change.Rollback != nil {
 		block.Time = change.Rollback.Time
 	}
@@ -77,5 +86,5 @@ func blockForTransaction(change state.Transaction) *rule.Block {
 }
 
 func blockForRejection(commit string, r status.Rejection) *rule.Block {
-	return &rule.Block{Commit: commit, Digest: r.Digest, Reason: r.Reason, Time: r.Time, Until: r.Until, Rehearsed: r.Rehearsed}
+	return &rule.Block{Commit: commit, Digest: r.Digest, Reason: r.Reason, Time: r.Time, Until: r.Until, Rehearsed: r.Rehearsed, FailedOnWorker: r.Commit}
 }

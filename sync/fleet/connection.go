@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"context"
 	"math/rand/v2"
 	"time"
 
@@ -81,3 +82,8 @@ func (c *connection) jitter(after time.Duration) time.Duration {
 }
 
 const maxJitter = 5 * time.Second
+
+// IsReachable reports whether an API server responds, even if it rejects the agent.
+func (c *Cluster) IsReachable(ctx context.Context) bool {
+	return apiclient.IsReachable(ctx, c.config.Access)
+}

@@ -43,6 +43,7 @@ func (c *Cluster) checkFix(ctx context.Context, node status.Node) error {
 		return err
 	}
 	want := rule.Request{Node: c.config.Node, Commit: node.Desired.Commit, Digest: node.Desired.Digest, Place: *node.Place, IsRetry: isDesiredBlocked(node, newestBlock(node)), IsFix: true}
+	want.HasRun = node.HasRun
 	decision, err := c.decide(ctx, client, want, nil)
 	if err != nil {
 		return err

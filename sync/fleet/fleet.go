@@ -76,6 +76,7 @@ type Cluster struct {
 	hasScannedSlots bool
 	// rejections counts the consecutive status updates that the API server has rejected.
 	rejections int
+	mark       unenrolledMark
 
 	// unconfirmedWriteAt is the time of a slot write that got no response. It is reset to zero once that write can no
 	// longer be applied.

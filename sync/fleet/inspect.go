@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -34,6 +35,8 @@ type Fleet struct {
 	// Unseen lists the other hosts that Config.ListedNodes or an API server's --etcd-servers names, but that are in no group.
 	// They may not run perch at all.
 	Unseen []string
+	// Unenrolled lists the nodes whose agents lack a grant. Those that are in no group are also Unseen or Uncoordinated.
+	Unenrolled []UnenrolledNode
 	// Kubelets holds the version of every Node's kubelet. Only InspectWithKubelets sets it.
 	Kubelets map[string]string
 }
@@ -88,11 +91,18 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 			}
 		}
 	}
+	if f.Unenrolled, err = client.listUnenrolledNodes(ctx); err != nil {
+		return f, err
+	}
+	expected := slices.Clone(c.ListedNodes)
+	for _, node := range f.Unenrolled {
+		expected = append(expected, nodeselect.Node{Name: node.Name})
+	}
 	uncoordinated, err := client.listUncoordinatedNodes(ctx, f.Members)
 	for _, node := range uncoordinated {
 		f.Uncoordinated = append(f.Uncoordinated, node.Name)
 	}
-	f.Unseen = findUnseenHosts(slices.Concat(f.Members, uncoordinated), c.ListedNodes)
+	f.Unseen = findUnseenHosts(slices.Concat(f.Members, uncoordinated), expected)
 	return f, err
 }
 

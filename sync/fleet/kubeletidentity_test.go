@@ -201,8 +201,10 @@ func TestKubeletIdentity_RepeatsOnlyReads(t *testing.T) {
 
 func TestKubeletIdentity_TakesOneSlotIfTheResponseIsLost(t *testing.T) {
 	api := newCluster(t, "cp-1")
-	// The local server stores the claim, and fails from then on.
 	local := newServer(t)
+	a := agent{New(newKubeletConfig(t, local, "token: t", api.server.URL), t.TempDir())}
+	a.connection.client = openLocalClient(t, a.config, api.server)
+	// The local server stores the claim, and fails from then on.
 	local.answers(func(w http.ResponseWriter, r *http.Request) {
 		requests := local.got()
 		_, body, _ := strings.Cut(requests[len(requests)-1], " {")
@@ -215,8 +217,6 @@ func TestKubeletIdentity_TakesOneSlotIfTheResponseIsLost(t *testing.T) {
 		local.answers(respond(http.StatusServiceUnavailable, "apiserver is shutting down"))
 		panic(http.ErrAbortHandler)
 	})
-	a := agent{New(newKubeletConfig(t, local, "token: t", api.server.URL), t.TempDir())}
-	a.connection.client = openLocalClient(t, a.config, api.server)
 
 	waits(t, a.Acquire(t.Context(), in(cp, c1)), "failed to request a rollout slot")
 	if !a.MayHoldSlot() {

@@ -66,6 +66,8 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	}
 	c.addPodHealth(node, labels, annotations)
 	annotations[AnnotationRefused] = c.trackRefusals(node, block)
+	labels[LabelUnenrolled] = ""
+	annotations[AnnotationUnenrolled] = ""
 	labels[LabelReporter] = c.config.ReporterID
 	if node.Place != nil {
 		group := node.Place.Group
@@ -160,6 +162,7 @@ func (c *Cluster) patchNode(ctx context.Context, client *apiClient, next nodeMet
 		return err
 	}
 	c.published = next
+	c.mark = unenrolledMark{}
 	return nil
 }
 

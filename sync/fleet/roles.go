@@ -131,5 +131,5 @@ func findUnseenHosts(nodes []Member, listed []nodeselect.Node) (unseen []string)
 		}
 	}
 	slices.SortFunc(unseen, rule.CompareNames)
-	return unseen
+	return slices.Compact(unseen)
 }

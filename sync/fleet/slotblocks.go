@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // maxSlotBlocks limits the number of blocks that a slot records.
@@ -82,6 +84,7 @@ func (c *apiClient) findDepartedNodes(ctx context.Context, slots []rule.Slot, is
 			}
 			if !hasRecordOf(node, block.Commit) {
 				block.Until = time.Time{}
+				block.Reason = strings.Replace(block.Reason, lifecycle.OutputHint, "", 1)
 				nodes = append(nodes, rule.Node{Name: block.Node, Blocked: &block.Block})
 			}
 		}

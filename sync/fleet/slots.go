@@ -95,6 +95,7 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 	want.ReleasedStep = node.ReleasedStep
 	want.HasOwnRoute = node.HasOwnRoute
 	want.IsControlPlane = node.ControlPlane != nil
+	want.HasRun = node.HasRun
 	want.HasRegression = node.Regression != nil
 	addMaintenance(&want, node)
 	// A node that requests a rolled-back commit again was only backing off from it.

@@ -36,6 +36,7 @@ func (c *Cluster) SyncStatus(ctx context.Context, node status.Node) (retryDelay 
 		return 0
 	}
 	if wait := c.connection.remainingBackoff(time.Now()); wait > 0 {
+		c.markIfUnenrolled(timeoutCtx, node, c.connection.lastErr)
 		return wait
 	}
 	// Publish again in case the block was removed from the Node.
@@ -49,6 +50,7 @@ func (c *Cluster) SyncStatus(ctx context.Context, node status.Node) (retryDelay 
 		return initialBackoff
 	case err != nil:
 		c.logFailure(err)
+		c.markIfUnenrolled(timeoutCtx, node, err)
 		return c.connection.recordFailure(err, time.Now())
 	}
 	// A node that is waiting for a slot keeps the connection for its next request.

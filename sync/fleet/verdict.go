@@ -48,6 +48,9 @@ type Failure struct {
 	// Suspect is set if the node has confirmed the commit. It is the commit after which a Pod began to fail.
 	Suspect string `json:"suspect,omitempty"`
 
+	// HasLeft is true if the Node was deleted, or is in no group.
+	HasLeft bool `json:"left,omitempty"`
+
 	outcome lifecycle.Outcome
 }
 
@@ -171,7 +174,9 @@ func listFailures(f Fleet, commit string) []Failure {
 		m := Member{Node: node}
 		isBlockKnown = isBlockKnown || m.hasEverBlocked(commit)
 		if block := m.findBlock(commit); block != nil && !f.Control.IsLifted(m.Name, *block) {
-			failures = append(failures, m.newBlockFailure(*block))
+			failure := m.newBlockFailure(*block)
+			failure.HasLeft = true
+			failures = append(failures, failure)
 		}
 	}
 	// The messages of other nodes repeat a block, and lag behind when it is lifted.

@@ -18,3 +18,6 @@ func FormatAdvice(list []Advice) (texts []string) {
 	}
 	return texts
 }
+
+// OutputHint follows the reason of a failure whose output may contain secrets, and therefore stays on the node.
+const OutputHint = " (`perch status` on the node shows its output)"

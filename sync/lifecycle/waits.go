@@ -6,6 +6,7 @@ const (
 	CheckPodHold     = "podHold"     // An operator holds a Pod that would change.
 	CheckVersion     = "version"     // A control-plane version was changed outside of Git.
 	CheckWindow      = "window"      // No maintenance window is open.
+	CheckPause       = "pause"       // The fleet file pauses a node that has no rollout slots.
 	CheckEtcd        = "etcd"        // etcd cannot spare this node's member.
 	CheckPeers       = "peers"       // The API server of another node is not ready.
 	CheckSkew        = "skew"        // The versions or keys on other nodes do not allow the change yet.
@@ -51,6 +52,10 @@ var WaitReasons = map[string]WaitReason{
 		NeedsFix: true,
 	},
 	CheckWindow: {Summary: "waiting for its maintenance window"},
+	CheckPause: {
+		Summary:  "paused by the fleet file",
+		NextStep: "push a commit that removes `pause: true`; to start the change on this node only, run `perch sync --alone`",
+	},
 	CheckEtcd: {
 		Summary:  "waiting until it is safe to change this etcd member; run `perch status` on the node for details",
 		NextStep: "fix the etcd problem shown above; the change then continues automatically",

@@ -95,6 +95,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 	stored.Facts.MarkFound(r.unownedFiles(p))
 	stored.HighestKubernetes = r.skew.highestKubernetes(p)
 	stored.HighestMinCompatibility = r.skew.highestMinCompatibility(p)
+	stored.IsAwaitingCluster = r.isAwaitingCluster(p)
 	stored.InProgress = new(t.Clone())
 	if err := r.store.Save(stored); err != nil {
 		return nil, err

@@ -28,6 +28,8 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 		return err // No override allows a node to run the manifests of another node.
 	case isInitializing && p.hasOnlyAdditions():
 		return nil // No old Pod has to terminate.
+	case isInitializing && pf.store.State().IsAwaitingCluster && p.isForWorker():
+		return nil // See stopOutdatedPods.
 	case isInitializing && p.replaces != nil:
 		return nil // A fix puts no healthy Pod at risk.
 	}

@@ -127,7 +127,7 @@ func (ins *installer) install(ctx context.Context, in installation) error {
 		return err
 	}
 	if in.unobservableErr != nil {
-		if err := ins.restartStuckKubelet(ctx, in.Change, in.unobservableErr); err != nil {
+		if err := ins.restartStuckKubelet(ctx, in); err != nil {
 			ins.log.Error(err)
 		}
 	}
@@ -318,7 +318,7 @@ func (ins *installer) installTarget(ctx context.Context, t *ledger.Change, o Opt
 	if t.Starts > maxAgentCrashes && ins.ledger.CanRollBack(t) {
 		return fmt.Errorf("the agent or the machine went down %d times during the change to this revision", t.Starts)
 	}
-	return ins.installWithStandIns(ctx, installation{
+	in := installation{
 		Change:           t,
 		options:          o,
 		set:              t.Target(),
@@ -327,5 +327,7 @@ func (ins *installer) installTarget(ctx context.Context, t *ledger.Change, o Opt
 		hasTimedOut:      t.StuckReason != "",
 		mayBeTerminating: t.IsResumed || t.ReplacesActiveChange,
 		exemptFiles:      findExemptFiles(t),
-	})
+	}
+	in.unobservableErr = ins.checkNewKubelet(ctx, in)
+	return ins.installWithStandIns(ctx, in)
 }

@@ -77,6 +77,8 @@ type Settings struct {
 	KubeletConfig guard.Node
 	// ReportDrift keeps edited volumes and the manifests of other tools until a new revision is applied.
 	ReportDrift bool
+	// UsesSlots is true if the agent is configured to take rollout slots.
+	UsesSlots bool
 	// SkipRehearsals is true if health.rehearse is false. Rehearse still works.
 	SkipRehearsals bool
 	// KubeletPullsImages is true if runtime.pullImages is false. Node.Pull then only checks the images.

@@ -44,6 +44,8 @@ type Node interface {
 	ObserveKubelet(ctx context.Context, inPlace render.Manifests)
 	// KillContainers kills a Pod's containers, which the kubelet then restarts.
 	KillContainers(ctx context.Context, manifest render.Manifest) error
+	// StopPod stops all sandboxes with the name of a Pod.
+	StopPod(ctx context.Context, manifest render.Manifest) error
 	// MeasureAPIServerDowntime measures the downtime of the API server in the given sets until stop is called. It is
 	// safe to call stop more than once. If wasReady is true and the API server does not respond at first, the downtime
 	// counts from the start.
@@ -97,3 +99,6 @@ func (UncheckedNode) ReadKubeletView(context.Context, render.Manifests) *kubeapi
 func (UncheckedNode) VolumesInUse(context.Context) ([]string, error) {
 	return nil, mounts.ErrUseUnknown
 }
+
+// StopPod implements Node.
+func (UncheckedNode) StopPod(context.Context, render.Manifest) error { return nil }

@@ -144,7 +144,7 @@ func (pf *preflight) preflightChecks() []preflightCheck {
 
 // operatorChecks returns the checks that are repeated just before a change is recorded.
 func (pf *preflight) operatorChecks() []preflightCheck {
-	return []preflightCheck{{run: pf.checkHolds}, {run: pf.checkManualUpgrades}, {run: pf.checkWindow}}
+	return []preflightCheck{{run: pf.checkHolds}, {run: pf.checkManualUpgrades}, {run: pf.checkPause}, {run: pf.checkWindow}}
 }
 
 // runChecks runs the checks in order and returns the first error.

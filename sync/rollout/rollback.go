@@ -6,6 +6,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
@@ -42,7 +43,7 @@ func withOutputHint(reason, output string) string {
 	if output == "" {
 		return reason
 	}
-	return reason + " (`perch status` on the node shows its output)"
+	return reason + lifecycle.OutputHint
 }
 
 // RollBack marks the change in progress for rollback at an operator's request, which does not count against its revision.

@@ -73,11 +73,13 @@ func (ins *installer) checkObservable(ctx context.Context, inPlace render.Manife
 	}
 }
 
-// restartStuckKubelet restarts a kubelet that has started without its API server, at most once per change. Such a kubelet
+// restartStuckKubelet restarts a kubelet that has started without its API server, at most once per rollback. Such a kubelet
 // terminates no Pods (pkg/kubelet/kubelet.go, deletePod), so a broken API server would keep its successor from ever
 // starting. After the restart the kubelet reads the good manifest. Restarting the kubelet does not affect running Pods.
-func (ins *installer) restartStuckKubelet(ctx context.Context, t *ledger.Change, unobservableErr error) error {
-	if !errors.Is(unobservableErr, health.ErrKubeletInitializing) || t.Rollback.KubeletRestarted {
+func (ins *installer) restartStuckKubelet(ctx context.Context, in installation) error {
+	t := in.Change
+	wasRestarted := t.IsRollingBack() && t.Rollback.KubeletRestarted
+	if !errors.Is(in.unobservableErr, health.ErrKubeletInitializing) || wasRestarted {
 		return nil
 	}
 	if len(ins.settings.RestartKubeletCommand) == 0 { // The error of the health check explains the manual steps.
@@ -86,13 +88,15 @@ func (ins *installer) restartStuckKubelet(ctx context.Context, t *ledger.Change,
 	if ctx.Err() != nil {
 		return nil //nolint:nilerr // The next process restarts the kubelet.
 	}
-	t.Rollback.KubeletRestarted = true
-	if err := ins.ledger.SaveChange(t); err != nil {
-		ins.log.WithError(err).Error("failed to record the kubelet restart; restarting it anyway")
+	if t.IsRollingBack() {
+		t.Rollback.KubeletRestarted = true
+		if err := ins.ledger.SaveChange(t); err != nil {
+			ins.log.WithError(err).Error("failed to record the kubelet restart; restarting it anyway")
+		}
 	}
 	ledger.WithOrigin(ins.log, t.From).Warn("restarting the kubelet: it started without its API server and cannot terminate the old Pod")
 	if err := kubelet.Restart(ctx, ins.settings.RestartKubeletCommand); err != nil {
-		return fmt.Errorf("restart the kubelet: %w; restart it manually so that it starts the restored manifests", err)
+		return fmt.Errorf("restart the kubelet: %w; restart it manually so that it starts the installed manifests", err)
 	}
-	return nil
+	return ins.stopOutdatedPods(ctx, in)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -36,6 +37,22 @@ func (pf *preflight) acquireSlot(ctx context.Context, p *plan) error {
 		return nil
 	}
 	return pf.queryFleet(ctx, p, func() error { return p.Fleet.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange)) })
+}
+
+// checkPause delays an update on a node without slots while the fleet file pauses its group. It cannot see whether an earlier group
+// has finished, so a pause of such a group applies too.
+func (pf *preflight) checkPause(_ context.Context, p *plan) error {
+	asksCluster := p.Fleet.HasSlots() || (pf.settings.UsesSlots && !pf.store.State().IsAwaitingCluster)
+	isExempt := p.kind != state.KindUpdate || p.Caller.IsAlone() || p.isHeldAtTarget(pf.store)
+	if asksCluster || isExempt {
+		return nil
+	}
+	for _, group := range append(slices.Clone(p.next.Place.Before), p.next.Place.Group) {
+		if group.Pause {
+			return newWaitError(lifecycle.CheckPause, fmt.Sprintf("commit %s is waiting: its fleet file sets `pause: true` for group %q", p.next.ShortCommit(), group.Name))
+		}
+	}
+	return nil
 }
 
 // checkNotBlockedByFleet refuses a fix that another node has blocked. For an update, acquireSlot makes that check.

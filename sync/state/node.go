@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
@@ -88,8 +89,17 @@ func (s *Store) ResetForJoin() (string, error) {
 	return s.moveAside(append([]string{holdsFile, restoreFile}, nodeFiles...))
 }
 
+// formerPrefix starts the name of a directory with state that was reset.
+const formerPrefix = "former-"
+
+// WasReset reports whether the node may have had other state before.
+func (s *Store) WasReset() bool {
+	entries, err := os.ReadDir(s.dir)
+	return err != nil || slices.ContainsFunc(entries, func(entry fs.DirEntry) bool { return strings.HasPrefix(entry.Name(), formerPrefix) })
+}
+
 func (s *Store) moveAside(names []string) (string, error) {
-	former, err := os.MkdirTemp(s.dir, "former-"+time.Now().UTC().Format("20060102")+"-")
+	former, err := os.MkdirTemp(s.dir, formerPrefix+time.Now().UTC().Format("20060102")+"-")
 	if err != nil {
 		return "", fmt.Errorf("reset the state: %w", err)
 	}

@@ -103,6 +103,8 @@ type State struct {
 	// EarlierUpdates lists the updates before it that a failure may still count against, oldest first. It is replaced and never
 	// modified.
 	EarlierUpdates []Update `json:"earlierUpdates,omitempty"`
+	// IsAwaitingCluster is true from the first installation of a worker until its cluster has responded. Older releases drop it.
+	IsAwaitingCluster bool `json:"awaitingCluster,omitempty"`
 	// Records is the history, oldest first. It is only used for display.
 	Records []Record `json:"records,omitempty"`
 	// Facts holds the information about past changes that decisions depend on.

@@ -79,6 +79,9 @@ func (n *Node) UpdateHealth(checksEnabled bool) {
 	default:
 		n.Health = Unknown
 	}
+	if n.Health == Healthy && n.IsAwaitingCluster { // A proxy with a wrong upstream is ready, too.
+		n.Health = Unknown
+	}
 }
 
 // aggregateHealth returns the combined health of several Pods.

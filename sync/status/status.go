@@ -75,6 +75,8 @@ type Node struct {
 	HasExternalEtcd bool `json:"externalEtcd,omitempty"`
 	// IsRestoring is true while `perch etcd restore` is unfinished, which suspends the agent.
 	IsRestoring bool `json:"restoring,omitempty"`
+	// IsAwaitingCluster is true on a new worker whose cluster has never responded.
+	IsAwaitingCluster bool `json:"awaitingCluster,omitempty"`
 	// Backups is nil until the first attempt to take a backup.
 	Backups *state.Backups `json:"backups,omitempty"`
 
@@ -94,6 +96,8 @@ type Node struct {
 	LaterCommits []string `json:"-"`
 	ReleasedStep string   `json:"-"`
 	HasOwnRoute  bool     `json:"-"`
+	// HasRun is set like them, but not on a worker. It reports whether the confirmed commit is the given one or a descendant.
+	HasRun func(commit string) bool `json:"-"`
 	// Versions is set only in the status for other nodes. It is nil if the node has no control-plane components.
 	Versions *guard.NodeVersions `json:"-"`
 	// ControlPlane is set like Versions.
@@ -135,6 +139,7 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n := Node{State: stored.Phase(), Confirmed: stored.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: stored.InProgress,
 		Rejected: convertRejections(stored.Rejected), Deferred: convertRejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
 	n.Facts = stored.Facts
+	n.IsAwaitingCluster = stored.IsAwaitingCluster
 	n.Maintenance = holds.Maintenance
 	n.Rehearsal = stored.Rehearsal
 	if last != nil {

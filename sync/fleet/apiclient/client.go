@@ -38,6 +38,8 @@ type Access struct {
 	Transport http.RoundTripper
 	// RequiresAdmin is true if the requests need more permissions than the group perch:operators has.
 	RequiresAdmin bool
+
+	actsAsKubelet bool
 }
 
 // Client is a short-lived client of the API server. Each new client rereads the credential, which may have been

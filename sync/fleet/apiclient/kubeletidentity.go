@@ -41,6 +41,12 @@ type KubeletIdentity struct {
 // (cmd/kubeadm/app/phases/kubeconfig). Their credentials are never used.
 var siblingKubeconfigs = []string{"admin.conf", "super-admin.conf", "bootstrap-kubelet.conf"}
 
+// AsKubelet returns the access of a kubelet identity without its impersonation.
+func (c Access) AsKubelet() Access {
+	c.actsAsKubelet = true
+	return c
+}
+
 // readKubeletIdentity returns the configuration that impersonates the agent's user with the kubelet's credential.
 func readKubeletIdentity(c Access) (*rest.Config, error) {
 	config, err := readKubeconfig(c)
@@ -50,7 +56,9 @@ func readKubeletIdentity(c Access) (*rest.Config, error) {
 	if config.CAFile == "" && len(config.CAData) == 0 {
 		return nil, c.newKubeconfigError(errors.New("certificate-authority is not set, so API servers cannot be verified against the cluster's CA"))
 	}
-	config.Impersonate = rest.ImpersonationConfig{UserName: AgentUserPrefix + c.Node, Groups: []string{AgentGroup}}
+	if !c.actsAsKubelet {
+		config.Impersonate = rest.ImpersonationConfig{UserName: AgentUserPrefix + c.Node, Groups: []string{AgentGroup}}
+	}
 	// A kubelet that rotates its certificate ignores the one in its kubeconfig, which may have expired long ago
 	// (k8s.io/client-go/util/certificate, getCurrentCertificateOrBootstrap).
 	if file := c.Kubelet.RotatedCertificate; isRegularFile(file) {

@@ -47,7 +47,7 @@ func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 			isSameRevision := block.Commit == w.Commit || (w.IsFix && block.Digest == w.Digest)
 			mustEvaluate := node.Ready && node.Group != "" && node.DesiredCommit != w.Commit && !block.Replaced
 			switch {
-			case f.Control.isBlockLifted(node.Name, block, w.Commit):
+			case f.Control.isBlockLifted(node.Name, block, w.Commit), node.IsWorker() && w.isPastWorkerFailure(block):
 			case isSameRevision && isBackingOff && (w.IsRetry || hasSucceededSince(blocking, block)):
 			case isSameRevision && (!isBackingOff || block.Replaced):
 				return &RefusedError{Reason: describeCommit(w, block) + " " + block.Verb() + " on node " + node.Name + " at " + block.Time.UTC().Format(time.RFC3339) +
@@ -61,7 +61,7 @@ func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 			case !w.IsFix && mustEvaluate:
 				waitErr = newRetryAfterError(groupRetryInterval, "commit %.12s is waiting to be evaluated by node %s, where commit %.12s failed; run `perch status` on that "+
 					"node for details; to proceed anyway, run %s",
-					w.Commit, node.Name, block.Commit, retryCommand(w.Commit))
+					w.Commit, node.Name, cmp.Or(block.FailedOnWorker, block.Commit), retryCommand(w.Commit))
 			}
 		}
 	}
@@ -79,6 +79,9 @@ func (w Request) backoffInterval() time.Duration {
 
 // describeCommit names the requested commit, and also the blocked commit if they differ.
 func describeCommit(w Request, block Block) string {
+	if failed := block.FailedOnWorker; failed != "" && failed != w.Commit {
+		return fmt.Sprintf("commit %.12s still contains the change of commit %.12s, which", w.Commit, failed)
+	}
 	if block.Commit == w.Commit {
 		return fmt.Sprintf("commit %.12s", w.Commit)
 	}

@@ -27,6 +27,9 @@ type queueKey struct {
 	group, commit  string
 	maxUnavailable int
 	isRanked       bool // isRanked is true if the requesting node has an etcd rank.
+	// skipsWorkers is true unless the requesting node is a worker. Any number of workers may be unable to start, for reasons
+	// that do not apply to the control plane, and each would delay it by PriorityTimeout.
+	skipsWorkers bool
 }
 
 func (f *Fleet) getQueue(q queueKey) *slotQueue {
@@ -56,7 +59,7 @@ func (l *slotQueue) isEligible(node Node) bool {
 	since, wasEligible := l.fleet.EligibleSince[node.Name]
 	hasTimedOut := wasEligible && l.fleet.Now.Sub(since) > PriorityTimeout
 	needsCommit := node.Ready && node.Commit != l.commit
-	isSkipped := (hasOtherWait && !keepsPlace) || isBlocked || hasTimedOut
+	isSkipped := (hasOtherWait && !keepsPlace) || isBlocked || hasTimedOut || (l.skipsWorkers && node.IsWorker())
 	return needsCommit && !isSkipped && FindHeldSlot(node.Name, l.Slots) == nil
 }
 

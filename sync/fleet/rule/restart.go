@@ -21,6 +21,11 @@ func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 	if pause, isPaused := f.Control.findPause(group); isPaused {
 		return Slot{}, w.newRestartWaitError("the rollout was paused %s; run `perch fleet resume` to continue", pause)
 	}
+	members := f.Groups[group].Members
+	self := findNode(w.Node, members)
+	if self == nil {
+		return Slot{}, w.newRestartWaitError("Node %s does not exist, or does not have this agent's status yet", w.Node)
+	}
 	for _, slot := range f.Slots {
 		holder := findNode(slot.Holder, holders)
 		switch {
@@ -28,19 +33,15 @@ func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 		case slot.Maintenance != nil && w.ChangesEtcd && slot.ChangesEtcd:
 			return Slot{}, w.newRestartWaitError("node %s is in maintenance %s", holder.Name, slot.Maintenance)
 		case slot.Maintenance != nil: // Such a node is expected to be down, and counts against its own group.
+		case holder.IsWorker() && !self.IsWorker() && !slot.ChangesEtcd: // The worker counts only against its own group.
 		case slot.IsRestart() && (holder.Outcome == lifecycle.Degraded || !holder.Ready):
 			return Slot{}, w.newRestartWaitError("node %s has not recovered from its own restart; repair it, or see `perch fleet unlock --help`", holder.Name)
 		case w.ChangesEtcd && slot.ChangesEtcd:
 			return Slot{}, w.newRestartWaitError("node %s is changing or restarting its etcd member", holder.Name)
 		}
 	}
-	members := f.Groups[group].Members
-	self := findNode(w.Node, members)
-	if self == nil {
-		return Slot{}, w.newRestartWaitError("Node %s does not exist, or does not have this agent's status yet", w.Node)
-	}
 	queue := &slotQueue{
-		queueKey:         queueKey{group: group, maxUnavailable: w.Place.Group.Most(len(members))},
+		queueKey:         queueKey{group: group, maxUnavailable: w.Place.Group.Most(len(members)), skipsWorkers: !self.IsWorker()},
 		Group:            f.Groups[group],
 		fleet:            f,
 		unavailableCache: map[requester]unavailableNodes{},

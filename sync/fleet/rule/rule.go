@@ -29,6 +29,8 @@ type Request struct {
 	ChangesEtcd bool
 	// IsControlPlane is true if the node runs a component of the control plane.
 	IsControlPlane bool
+	// HasRun reports whether the node runs a commit or one of its descendants. It is nil on a worker.
+	HasRun func(commit string) bool
 	// IsRetry is true if the commit was previously rolled back on this node and may now be retried.
 	IsRetry bool
 	// Since is the time of the first request for this commit. The zero value means long ago or unknown.
@@ -112,6 +114,9 @@ type Block struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Rehearsed is true if the commit failed its rehearsal, and was never applied.
 	Rehearsed bool `json:"rehearsed,omitempty"`
+	// FailedOnWorker is the commit that a worker has tried. Commit differs from it if it only renders the same manifests there.
+	// Other nodes, and releases up to 0.7.0, leave it empty.
+	FailedOnWorker string `json:"failedOnWorker,omitempty"`
 	// Suspect is true if the block repeats a Regression for released agents. The node still runs the commit.
 	Suspect bool `json:"suspect,omitempty"`
 }

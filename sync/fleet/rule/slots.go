@@ -19,7 +19,7 @@ func checkOwnGroup(w Request, f *Fleet, d *Decision) error {
 	if self == nil {
 		return newRetryAfterError(minRetryDelay, "commit %.12s is waiting for a rollout slot: Node %s was deleted or re-registered, and does not have this agent's status yet", w.Commit, w.Node)
 	}
-	q := queueKey{group, w.Commit, w.Place.Group.Most(len(members)), isRanked(*self)}
+	q := queueKey{group, w.Commit, w.Place.Group.Most(len(members)), isRanked(*self), !self.IsWorker()}
 	held := FindHeldSlot(w.Node, slots)
 	if held == nil {
 		return f.getQueue(q).assignSlot(self, d)
@@ -110,7 +110,8 @@ type unavailableNodes struct {
 //
 // A holder whose Node was deleted does not count, because its slot is taken over. An unready node waits only for nodes
 // that are changing, since its own change takes nothing down. Otherwise, two unready nodes would block each other's
-// fix. A degraded node counts only through its slot, so that an operator can unlock it.
+// fix. A degraded node counts only through its slot, so that an operator can unlock it. The same holds for an unready
+// worker, unless another worker asks.
 func (l *slotQueue) findUnavailable(self *Node) unavailableNodes {
 	key := requester{isReady: self.Ready, hasRegression: self.Regression != nil}
 	found, known := l.unavailableCache[key]
@@ -126,7 +127,8 @@ func (l *slotQueue) findUnavailable(self *Node) unavailableNodes {
 	if self.Ready {
 		for _, node := range l.Members {
 			isFailing := !key.hasRegression && l.fleet.Control.holdsBack(node, l.commit)
-			if (!node.Ready || isFailing) && !slices.Contains(found.names, node.Name) {
+			isDown := !node.Ready && (!l.skipsWorkers || !node.IsWorker())
+			if (isDown || isFailing) && !slices.Contains(found.names, node.Name) {
 				found.names = append(found.names, node.Name)
 			}
 		}
@@ -164,6 +166,10 @@ func (l *slotQueue) describeStuckHolder(slot Slot) string {
 		return " for a maintenance " + slot.Maintenance.String()
 	case node == nil:
 		return ""
+	case node.IsWorker() && !node.Ready:
+		return " and is not ready (restore it, or run `" + UnlockCommand(node.Name) + "`)"
+	case node.IsWorker() && node.Outcome == lifecycle.Degraded:
+		return " and is degraded (repair it, or run `" + UnlockCommand(node.Name) + "`)"
 	case !node.Ready:
 		return " and is not ready (restore it, or see `perch fleet unlock --help`)"
 	case node.Outcome == lifecycle.Degraded:

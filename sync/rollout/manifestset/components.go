@@ -67,3 +67,8 @@ func LocateEncryptionConfig(m *render.Manifest) string {
 	}
 	return file
 }
+
+// IsWorker reports whether a set has no component of the control plane.
+func IsWorker(set render.Manifests) bool {
+	return !slices.ContainsFunc(set, func(m render.Manifest) bool { return len(controlplane.Detect(m.Pod)) > 0 })
+}

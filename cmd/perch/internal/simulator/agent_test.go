@@ -231,6 +231,9 @@ func (t clusterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return t.roundTripAsReleased(r)
 	}
 	response, err := t.loop.RoundTrip(r)
+	if pool := t.node.world.begin.workers; err == nil && pool != nil && pool.isReleased[t.node.index] {
+		response.Body, err = hideWorkers(response.Body)
+	}
 	if err == nil && t.node.world.begin.ignoresFailures[t.node.index] {
 		err = hideRegressions(response)
 	}
@@ -291,6 +294,7 @@ func (kubelet) APIServerVersion(context.Context, render.Manifest) (string, error
 func (kubelet) FindURLConflicts(context.Context, render.Manifests) (render.Manifests, error) {
 	return nil, nil
 }
+func (kubelet) StopPod(context.Context, render.Manifest) error   { return nil }
 func (kubelet) ObserveKubelet(context.Context, render.Manifests) {}
 
 func (kubelet) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) { return "", nil }

@@ -3,6 +3,7 @@ package simulator
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
@@ -22,6 +23,7 @@ func (n *simNode) isNext(inProgress state.Transaction) {
 	n.checkRoute(inProgress)
 	n.checkNotSuspect(inProgress)
 	n.holdsSlot(inProgress)
+	n.world.checkNotFailedOnWorker(n.name, inProgress)
 	n.comes(inProgress)
 	n.soaks(inProgress)
 	for _, other := range n.world.nodes {
@@ -199,6 +201,9 @@ func (n *simNode) serve(w http.ResponseWriter, r *http.Request) {
 
 // lost reports whether a node has no Node any more: others may take over what it held.
 func (w *world) lost(node string) bool {
+	if strings.HasPrefix(node, workerPrefix) {
+		return !w.hasWorkerNode(node)
+	}
 	n := w.nodes[slices.IndexFunc(w.nodes, func(n *simNode) bool { return n.name == node })]
 	n.mutex.Lock()
 	defer n.mutex.Unlock()

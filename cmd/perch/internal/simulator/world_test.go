@@ -109,6 +109,7 @@ type start struct {
 
 	maintenance *maintenance // This is nil unless the agents take backups and defragment etcd.
 
+	workers     *workerPool  // This is nil unless the cluster has workers.
 	clientPaths *clientPaths // This is nil unless the cluster has an endpoint and a webhook.
 	// checkHost, if not nil, returns an error if a Pod cannot work on a node.
 	checkHost func(*simNode, render.Manifest) error
@@ -283,6 +284,9 @@ func (w *world) files() map[string]string {
 		files[standInPod+"/kustomization.yaml"] = "resources:\n- pod.yaml\n"
 	}
 	files["perch.yaml"] = fmt.Sprintf(fleetFile, strings.Join(overlays, ", "), w.begin.groups, atOnce)
+	if pool := w.begin.workers; pool != nil {
+		pool.addFiles(files)
+	}
 	overrides := ""
 	if w.letsPod() != "" {
 		overrides = fmt.Sprintf("- {guard: ForeignFile, of: %s.yaml%s}\n", w.letsPod(), fakes.BackupSuffix)
@@ -367,6 +371,11 @@ func watchDisks(root string) {
 		w, _ := worlds.Load(parts[0])
 		if w == nil || len(parts) < 3 {
 			return nil
+		}
+		if pool := w.(*world).begin.workers; pool != nil && strings.HasPrefix(parts[2], "manifests/") {
+			if kubelet, isWorker := pool.kubelets.Load(parts[1]); isWorker {
+				kubelet.(*fakes.Kubelet).NotifyChange()
+			}
 		}
 		for _, n := range w.(*world).nodes {
 			if p := n.processAt(parts[1]); p != nil {

@@ -35,8 +35,9 @@ A node that is Ready and not degraded releases its slot when it is done, so
 unlocking it requires --force. If such a node keeps its slot, check that perch is
 running on it. A restarted agent releases any slots that it does not need.
 
-A node that is not Ready counts as unavailable whether or not it holds a slot. If
-its group has reached maxUnavailable, do one of the following:
+A node that is not Ready counts as unavailable whether or not it holds a slot, but
+a worker does so only for other workers. If its group has reached maxUnavailable,
+do one of the following:
 
   - Bring the node back.
   - Once its slot is free, remove the node from the group until its agent
@@ -149,9 +150,15 @@ func explainGroupStillWaiting(f fleet.Fleet, slot rule.Slot) string {
 	if !unavailable[slot.Holder] || len(unavailable) < limit {
 		return ""
 	}
-	return fmt.Sprintf("Group %[1]s is still waiting: node %[2]s is not Ready, and at most %[3]d of its nodes may be unavailable. "+
+	subject := "Group " + slot.Group
+	isHolder := func(m fleet.Member) bool { return m.Name == slot.Holder && m.IsWorker() }
+	isServer := func(m fleet.Member) bool { return m.Group == slot.Group && !m.IsWorker() }
+	if slices.ContainsFunc(f.Members, isHolder) && slices.ContainsFunc(f.Members, isServer) {
+		subject = "The control plane continues, but the rest of group " + slot.Group
+	}
+	return fmt.Sprintf("%[1]s is still waiting: node %[2]s is not Ready, and at most %[3]d of its nodes may be unavailable. "+
 		"To continue, bring the node back, run `kubectl label node %[2]s perch/group-` to remove it from the group until its agent restarts, "+
-		"or run `kubectl delete node %[2]s` if the machine is gone permanently.", slot.Group, slot.Holder, limit)
+		"or run `kubectl delete node %[2]s` if the machine is gone permanently.", subject, slot.Holder, limit)
 }
 
 // findHeldSlots returns the slots that the named node holds, or the held slot with that name. If a node and a slot have

@@ -149,6 +149,9 @@ func (r *WaitResult) formatLines() []string {
 			lifecycle.Degraded:   " has left node %s degraded: %s",
 		}
 		lines := []string{commit + fmt.Sprintf(verbs[r.Outcome], failure.Node, failure.Reason)}
+		if failure.HasLeft {
+			return append(lines, "that node has left the fleet; push a fix, or run `perch retry --fleet --reason …` if the commit is not the cause")
+		}
 		if !failure.RetryAfter.IsZero() {
 			lines = append(lines, "the commit may not be the cause; unless it is superseded, the node retries it after "+failure.RetryAfter.UTC().Format(time.RFC3339))
 		}

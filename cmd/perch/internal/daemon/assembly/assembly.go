@@ -184,6 +184,7 @@ func newRolloutSettings(c config.AgentConfiguration) rollout.Settings {
 	settings := rollout.Settings{
 		KubeletConfig:       c.KubeletNode(),
 		ReportDrift:         c.Drift == config.DriftReport,
+		UsesSlots:           c.Kubernetes.IsEnabled() && c.Kubernetes.Coordination == config.CoordinationRequired,
 		SkipRehearsals:      !*c.Health.Rehearse,
 		KubeletPullsImages:  !*c.Runtime.PullImages,
 		ForbidEtcdBootstrap: !*c.Etcd.AllowBootstrap,

@@ -131,6 +131,8 @@ func describeWait(v fleet.Verdict) string {
 		return "; held by an operator"
 	case isWaitingFor(lifecycle.CheckWindow):
 		return "; waiting for a maintenance window"
+	case isWaitingFor(lifecycle.CheckPause):
+		return "; paused by the fleet file"
 	case len(v.Steps) == 1:
 		return "; step " + v.Steps[0] + " comes first"
 	case len(v.Steps) > 1:

@@ -27,6 +27,7 @@ func NewReport(f fleet.Fleet) Report {
 		r.Running += g.Running
 		r.Groups = append(r.Groups, g)
 	}
+	r.Unenrolled = f.Unenrolled
 	r.Subjects = mergeSubjects(f.Members)
 	r.Kubernetes = findNewestKubernetes(f.Members)
 	r.Kubelets = groupKubelets(f.Kubelets, r.Kubernetes)

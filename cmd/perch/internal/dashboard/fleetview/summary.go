@@ -37,6 +37,9 @@ func (v *view) summarize(r Report) string {
 	if names := newJudge(r).selectNames(Node.CannotFetch); len(names) > 0 {
 		parts = append(parts, formatCount(len(names), "node")+" cannot fetch from Git, which may have newer commits")
 	}
+	if count := len(r.Unenrolled); count > 0 {
+		parts = append(parts, formatCount(count, "node")+" not enrolled")
+	}
 	parts = append(parts, v.describeSlotHolders()...)
 	if r.Paused != nil {
 		parts = append(parts, "paused")
@@ -108,6 +111,9 @@ func (v *view) listProblems(r Report) []string {
 			problems = append(problems, finding.Reason)
 		}
 	}
+	if names := r.listUnenrolledNames(); len(names) > 0 {
+		problems = append(problems, "no new commit reaches "+formatNodes(names)+" without an enrollment; run `"+r.Unenrolled[0].Command+"`")
+	}
 	for _, name := range v.Uncoordinated {
 		problems = append(problems, "node "+name+" is a control plane node, but no agent on it has registered for rollout slots")
 	}
@@ -127,6 +133,8 @@ func (v *view) listNodeProblems(n Node) []string {
 	case n.Slot != nil && n.Slot.Maintenance != nil: // The node is expected to be down.
 	case !n.Ready && n.Slot != nil:
 		problems = append(problems, fmt.Sprintf("node %s holds slot %s and is not ready", n.Name, n.Slot.Name))
+	case !n.Ready && n.isWorker():
+		problems = append(problems, "node "+n.Name+" is not ready and counts as unavailable for other workers")
 	case !n.Ready:
 		problems = append(problems, "node "+n.Name+" is not ready and counts as unavailable")
 	case n.Slot != nil && (rule.Slot{Since: n.Slot.Since}).IsOverdue(v.Time):

@@ -55,6 +55,8 @@ type Report struct {
 	Blocked []BlockedCommit `json:"condemned,omitempty"`
 	// Problems lists the conditions that need an operator's attention.
 	Problems []string `json:"problems,omitempty"`
+	// Unenrolled lists the nodes whose agents cannot acquire a rollout slot.
+	Unenrolled []fleet.UnenrolledNode `json:"unenrolled,omitempty"`
 	// Unseen lists the hosts that the report does not cover; see fleet.Fleet.
 	Unseen []string `json:"unseen,omitempty"`
 }

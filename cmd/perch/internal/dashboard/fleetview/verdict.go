@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -53,6 +54,7 @@ func (v *view) decideVerdict(r Report) Verdict {
 	j := newJudge(r)
 	isIdle := len(v.listHeldSlots()) == 0 // A change on one node may disturb the Pods of the others for a moment.
 	return cmp.Or(
+		j.findStuckWorker(),
 		j.findNodes("is degraded", "are degraded", func(n Node) bool { return n.Outcome == lifecycle.Degraded }),
 		j.findUnreadyNodes(),
 		j.findWarning(func(kind state.WarningKind) bool { return kind == state.WarningEndpoint }),
@@ -61,6 +63,7 @@ func (v *view) decideVerdict(r Report) Verdict {
 		j.findNodes("has a Pod that is not ready", "have a Pod that is not ready", func(n Node) bool { return isIdle && n.hasUnhealthyPod() }),
 
 		j.findBlockedCommit(),
+		j.findUnenrolledNodes(),
 		j.findStoppedAgents(),
 		j.findNodes("cannot fetch from Git", "cannot fetch from Git", Node.CannotFetch),
 		j.findNodes("cannot apply the latest commit", "cannot apply the latest commit", j.needsFix),
@@ -145,10 +148,15 @@ func (j judge) findWarning(matches func(state.WarningKind) bool) Verdict {
 // findBlockedCommit points to the node, because only its status has the output of the failed program.
 func (j judge) findBlockedCommit() Verdict {
 	for _, c := range j.Blocked {
-		if c.Commit == j.Commit && !c.Retried {
-			reason := fmt.Sprintf("%s %s on node %s", j.DescribeCommit(c.Commit), c.Verb(), c.Node)
-			return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: c.Node}
+		if c.Commit != j.Commit || c.Retried {
+			continue
 		}
+		failed := cmp.Or(c.FailedOnWorker, c.Commit)
+		reason := fmt.Sprintf("%s %s on node %s", j.DescribeCommit(failed), c.Verb(), c.Node)
+		if !slices.ContainsFunc(j.nodes, func(n Node) bool { return n.Name == c.Node }) {
+			return Verdict{State: VerdictNeedsAttention, Reason: reason + ", which has left the fleet", Command: "git revert " + sanitize.ShortHash(failed)}
+		}
+		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: c.Node}
 	}
 	return Verdict{}
 }

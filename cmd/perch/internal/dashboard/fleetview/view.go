@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // view holds a fleet and the derived data that is needed to build its Report.
@@ -130,6 +131,9 @@ func (v *view) buildSlotRequest(m fleet.Member) rule.Request {
 		Place:         nodeselect.Place{Group: parseGroup(m), Index: m.Place.Index},
 		IsRetry:       hasBlockedTarget(m),
 		HasRegression: m.Regression != nil,
+	}
+	if !m.IsWorker() { // Only the node knows the history. If it waits for a slot, it has not been refused.
+		request.HasRun = func(commit string) bool { return commit == m.Commit || m.WaitingFor == lifecycle.CheckSlot }
 	}
 	for _, g := range v.groups {
 		if g.index < m.Place.Index && g.Name != m.Group {

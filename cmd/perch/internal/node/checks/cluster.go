@@ -23,11 +23,11 @@ func checkCoordination(ctx context.Context, n *Node) Result {
 	isStandalone := c.Kubelet.Kubeconfig != nil && *c.Kubelet.Kubeconfig == ""
 	switch {
 	case c.Kubernetes.Coordination == config.CoordinationNone:
-		return skip("kubernetes.coordination is none")
+		return skip("kubernetes.coordination is none" + n.describeIgnoredGroups())
 	case !c.Kubernetes.IsEnabled() && isStandalone:
-		return skip("the kubelet does not belong to a cluster")
+		return skip("the kubelet does not belong to a cluster" + n.describeIgnoredGroups())
 	case !c.Kubernetes.IsEnabled():
-		return warn("this node does not use rollout slots, so a bad commit reaches every node",
+		return warn("this node does not use rollout slots, so a bad commit reaches every node"+n.describeIgnoredGroups(),
 			"run `perch setup` once the node has joined its cluster, or `perch setup --coordination none` for a standalone node")
 	}
 	cluster := assembly.ClusterConfig(c, n.options.Version)
@@ -42,6 +42,18 @@ func checkCoordination(ctx context.Context, n *Node) Result {
 	}
 	problems := append(n.findWarnings(state.WarningPeers), n.checkFallbackServers(ctx, cluster)...)
 	return combine(problems, pass("this node can acquire rollout slots, and can modify only its own Node"))
+}
+
+// describeIgnoredGroups returns a message suffix for a node without slots, if the fleet file has settings that need them.
+func (n *Node) describeIgnoredGroups() string {
+	if n.revision == nil {
+		return ""
+	}
+	place := n.revision.Place
+	if len(place.Before) == 0 && place.Group.MaxUnavailable == nil && place.Group.Soak.Duration == 0 {
+		return ""
+	}
+	return "; only `pause` applies from rollout.groups, because their order, `maxUnavailable` and `soak` need rollout slots"
 }
 
 // checkFallbackServers warns if the agent could not report a rollback of its own API server to the other nodes.

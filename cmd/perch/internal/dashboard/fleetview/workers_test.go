@@ -1,0 +1,57 @@
+package fleetview
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// newMixedFleet returns a fleet that is well, with the node cp-1 and three workers in one group.
+func newMixedFleet() fleet.Fleet {
+	f := fleet.Fleet{Time: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)}
+	for _, name := range []string{"cp-1", "w-1", "w-2", "w-3"} {
+		node := rule.Node{Name: name, Ready: true, Group: "default", Commit: "c1", DesiredCommit: "c1", Outcome: lifecycle.Confirmed, IsControlPlane: name == "cp-1"}
+		f.Members = append(f.Members, fleet.Member{Node: node, WatchesPods: true})
+	}
+	return f
+}
+
+// verdictCase edits such a fleet, and has a pattern for the verdict as "STATE: REASON: COMMAND@NODE".
+type verdictCase struct {
+	edit func(*fleet.Fleet)
+	want string
+}
+
+func checkVerdicts(t *testing.T, cases map[string]verdictCase) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			f := newMixedFleet()
+			c.edit(&f)
+			v := NewReport(f).Verdict
+			if got := fmt.Sprintf("%s: %s: %s@%s", v.State, v.Reason, v.Command, v.Node); !regexp.MustCompile(c.want).MatchString(got) {
+				t.Errorf("the verdict is %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestVerdict_OnWorkers(t *testing.T) {
+	checkVerdicts(t, map[string]verdictCase{
+		"a new worker has missed nothing": {func(f *fleet.Fleet) { f.Unenrolled = []fleet.UnenrolledNode{{Name: "w-4"}} }, "^Well"},
+		"a new worker misses a commit": {func(f *fleet.Fleet) {
+			f.Unenrolled = []fleet.UnenrolledNode{{Name: "w-4", Missed: "c1", Command: "perch fleet enroll w-4"}}
+		}, "^NeedsAttention: node w-4 is not enrolled.*enroll w-4@$"},
+		"a dead worker holds the only slot": {func(f *fleet.Fleet) {
+			f.Members[1].Ready = false
+			f.Slots = []rule.Slot{{Name: "default-0", Group: "default", Holder: "w-1"}}
+		}, "^NeedsAttention.*perch fleet unlock w-1 --reason …@$"},
+		"the worker that has blocked the commit was deleted": {func(f *fleet.Fleet) {
+			f.Departed = []rule.Node{{Name: "w-4", Blocked: &rule.Block{Commit: "c1"}}}
+		}, "^NeedsAttention.*has left the fleet: git revert c1@$"},
+	})
+}

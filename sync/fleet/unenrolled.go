@@ -1,0 +1,91 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/status"
+)
+
+// An agent that is not enrolled says so with the kubelet's own identity, which NodeRestriction lets annotate its Node, and label
+// it outside of kubernetes.io and k8s.io (plugin/pkg/admission/noderestriction). No agent bases a decision on it.
+const (
+	// LabelUnenrolled marks the Node of an agent that is not enrolled.
+	LabelUnenrolled = "perch/unenrolled"
+	// AnnotationUnenrolled holds an unenrolledStatus.
+	AnnotationUnenrolled = "perch/unenrolled"
+	// unenrolledInterval is how often an unchanged status is repeated, because the Node may have been registered again.
+	unenrolledInterval = 10 * time.Minute
+)
+
+type unenrolledStatus struct {
+	Agent  string `json:"agent"`
+	Missed string `json:"missed,omitempty"`
+}
+
+// UnenrolledNode is a Node whose agent is not enrolled.
+type UnenrolledNode struct {
+	Name string `json:"name"`
+	// Missed is a commit that would change the node, or empty.
+	Missed string `json:"missed,omitempty"`
+	// Command enrolls the node.
+	Command string `json:"command"`
+}
+
+// unenrolledMark is the status that an agent has last published in this way.
+type unenrolledMark struct {
+	unenrolledStatus
+	time time.Time
+}
+
+// markIfUnenrolled marks the Node if a request has failed for lack of a grant. The next regular status removes the mark.
+func (c *Cluster) markIfUnenrolled(ctx context.Context, node status.Node, requestErr error) {
+	if !errors.Is(requestErr, apiclient.ErrNotEnrolled) {
+		return
+	}
+	next := unenrolledStatus{Agent: c.config.Version}
+	if !node.IsDesiredConfirmed() {
+		next.Missed = commitOrEmpty(node.Desired)
+	}
+	if c.mark.unenrolledStatus == next && time.Since(c.mark.time) < unenrolledInterval {
+		return
+	}
+	c.published = nil
+	client, err := apiclient.New(c.config.AsKubelet(), c.timeouts.request)
+	if err == nil {
+		defer client.Close()
+		metadata := nodeMetadata{"labels": {LabelUnenrolled: "true"}, "annotations": {AnnotationUnenrolled: toJSON(next)}}
+		err = client.DoRequest(ctx, http.MethodPatch, apiclient.NodePath(client.Node), map[string]any{"metadata": metadata}, nil)
+	}
+	if err != nil {
+		c.patchInFlightUntil = time.Now().Add(defaultInFlightTimeout)
+		c.config.Log.WithError(err).Debug("failed to mark the Node as not enrolled")
+		return
+	}
+	c.mark = unenrolledMark{unenrolledStatus: next, time: time.Now()}
+}
+
+// listUnenrolledNodes returns the marked Nodes, sorted by name.
+func (c *apiClient) listUnenrolledNodes(ctx context.Context) (nodes []UnenrolledNode, err error) {
+	var list metav1.PartialObjectMetadataList
+	err = c.Get(ctx, "/api/v1/nodes?"+url.Values{"labelSelector": {LabelUnenrolled}}.Encode(), &list)
+	for _, item := range list.Items {
+		var mark unenrolledStatus
+		_ = json.Unmarshal([]byte(item.Annotations[AnnotationUnenrolled]), &mark)
+		// After a downgrade, an older agent that is enrolled leaves the mark in place.
+		if item.Labels[LabelGroup] == "" || item.Annotations[AnnotationAgentVersion] == mark.Agent {
+			nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: apiclient.EnrollCommand(item.Name, c.Namespace)})
+		}
+	}
+	slices.SortFunc(nodes, func(a, b UnenrolledNode) int { return rule.CompareNames(a.Name, b.Name) })
+	return nodes, err
+}
