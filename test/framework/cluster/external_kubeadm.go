@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/perch-gitops/perch/test/framework/node"
@@ -47,7 +46,7 @@ kubernetesVersion: ` + node.FormerKubernetes + "\n"
 }
 
 // describeMember returns kubeadm's configuration of an etcd host. The timeouts are doubled, because the members share one machine.
-func (e *External) describeMember(h *node.Host) string {
+func (e *Installation) describeMember(h *node.Host) string {
 	var members []string
 	for _, member := range e.EtcdHosts {
 		members = append(members, member.Name+"=https://"+member.IP+":2380")
@@ -75,7 +74,7 @@ func StartStandaloneKubelet(ctx context.Context, h *node.Host) error {
 }
 
 // issueEtcdCertificates gives an etcd host its certificates. Only the first host keeps the key of the CA.
-func (e *External) issueEtcdCertificates(ctx context.Context, h *node.Host) error {
+func (e *Installation) issueEtcdCertificates(ctx context.Context, h *node.Host) error {
 	const dir = "/etc/kubernetes/pki/etcd"
 	commands := WriteCommand("kubeadm.yaml", e.describeMember(h)) +
 		"for name in etcd-{ca,server,peer,healthcheck-client} apiserver-etcd-client; do kubeadm init phase certs $name --config kubeadm.yaml; done\n"
@@ -86,7 +85,7 @@ func (e *External) issueEtcdCertificates(ctx context.Context, h *node.Host) erro
 	return err
 }
 
-func (e *External) startEtcd(ctx context.Context) error {
+func (e *Installation) startEtcd(ctx context.Context) error {
 	for _, h := range e.EtcdHosts {
 		if err := e.issueEtcdCertificates(ctx, h); err != nil {
 			return err
@@ -106,9 +105,8 @@ systemctl start etcd`)
 	})
 }
 
-func (e *External) startControlPlane(ctx context.Context) error {
-	first, second := e.ControlPlanes[0], e.ControlPlanes[1]
-	config := describeKubeadm(first) + fmt.Sprintf(`controlPlaneEndpoint: %s:6443
+func (e *Installation) startControlPlane(ctx context.Context) error {
+	config := fmt.Sprintf(`controlPlaneEndpoint: %s:6443
 etcd:
   external:
     endpoints: ["https://%s:2379", "https://%s:2379", "https://%s:2379"]
@@ -121,18 +119,8 @@ etcd:
 		config += "apiServer: {extraArgs: [{name: encryption-provider-config, value: " + encryptionConfigPath + "}]}\n"
 		writeKeys = WriteCommand(encryptionConfigPath, encryptionConfig)
 	}
-	e.Kubeconfig = filepath.Join(e.logs, "admin.conf")
-	_, err := first.Shell(ctx, writeKeys+WriteCommand("init.yaml", config+"---\n"+kubeletHeader+node.SharedKubeletSettings())+
-		"(cd "+e.EtcdHosts[0].Path("/etc")+`; cp -p --parents kubernetes/pki/{etcd/ca.crt,apiserver-etcd-client.*} /etc)
-kubeadm init --config init.yaml --upload-certs --skip-phases=preflight,addon | tee init.log
-kubeadm token create --print-join-command --certificate-key "$(grep -xE '[0-9a-f]{64}' init.log)" > /var/lib/join-command
-cp /etc/kubernetes/admin.conf `+e.Kubeconfig)
-	if err != nil {
+	if _, err := e.ControlPlanes[0].Shell(ctx, "cd "+e.EtcdHosts[0].Path("/etc")+"; cp -p --parents kubernetes/pki/{etcd/ca.crt,apiserver-etcd-client.*} /etc"); err != nil {
 		return err
 	}
-	if _, err := second.Shell(ctx, writeKeys+"$(cat "+first.Path("/var/lib/join-command")+") --skip-phases=preflight"); err != nil {
-		return err
-	}
-	e.admin, err = newAdmin(e.URL, e.Kubeconfig)
-	return err
+	return e.initAndJoin(ctx, writeKeys, config)
 }

@@ -104,6 +104,11 @@ func (h *Host) Wipe(ctx context.Context) error {
 	return h.install(ctx)
 }
 
+// PowerOff pulls the cable, and ends all processes at once.
+func (h *Host) PowerOff(ctx context.Context) error {
+	return errors.Join(h.node.Cut(), h.node.PowerOff(ctx))
+}
+
 // Stop ends everything that the host runs, and removes its files.
 func (h *Host) Stop() error { return h.node.Stop() }
 

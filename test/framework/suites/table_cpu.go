@@ -149,6 +149,10 @@ func simulatorShards() []Shard {
 		full:  variant{args: today(0) + "-simulate.failed -simulate.partitions=2000"},
 		smoke: variant{args: "-simulate.partitions=10"},
 	}, Shard{
+		Name: "simulate-workers", tests: []string{"TestFleet_OutlastsItsWorkers"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.workers=2000"},
+		smoke: variant{args: "-simulate.workers=10"},
+	}, Shard{
 		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
 		full:  variant{args: today(0) + "-simulate.late=2000"},
 		smoke: variant{args: "-simulate.late=10"},

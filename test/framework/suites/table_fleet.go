@@ -22,11 +22,11 @@ func fleetShards() []Shard {
 		inUse.setup = []string{buildComponents + " addons"}
 		return inUse
 	}
-	externalShard := func(name, component, smoke string, tests ...string) Shard {
-		external := shard(name, smoke, tests...)
-		external.packages = []string{"e2e/external"}
-		external.setup = []string{buildComponents + " " + component}
-		return external
+	hostsShard := func(name, component, smoke string, tests ...string) Shard {
+		hosts := shard(name, smoke, tests...)
+		hosts.packages = []string{"e2e/hosts"}
+		hosts.setup = []string{buildComponents + " " + component}
+		return hosts
 	}
 	return withDefaults(Shard{module: "test", packages: []string{"e2e/multinode"}, tag: "e2efleet", setup: []string{buildComponents}},
 		Shard{
@@ -54,9 +54,10 @@ func fleetShards() []Shard {
 		inUseShard("fleet-endpoint-runbook", "TestInUse_GetsItsEndpointBack/a_forced_commit_takes_the_address_away", "TestInUse_GetsItsEndpointBack"),
 		inUseShard("fleet-admission", admission+"/a_proxy_is_rolled_back", admission),
 		inUseShard("fleet-webhook-outage", outage+"/the_backend_is_down", outage),
-		externalShard("fleet-etcd-hosts", "kubectl", "TestExternalEtcd_WithJoinedHosts/a_moved_client_port_is_refused",
+		hostsShard("fleet-etcd-hosts", "kubectl", "TestExternalEtcd_WithJoinedHosts/a_moved_client_port_is_refused",
 			"TestExternalEtcd_WithJoinedHosts", "TestExternalEtcd_ReplacesMachines"),
-		externalShard("fleet-external-backup", "minio", "TestExternalEtcd_AsAService/a_backup_passes_its_drill",
+		hostsShard("fleet-workers", "addons", "TestWorkers_ComeAndGo/a_new_worker_joins_and_gets_the_next_commit", "TestWorkers_ComeAndGo"),
+		hostsShard("fleet-external-backup", "minio", "TestExternalEtcd_AsAService/a_backup_passes_its_drill",
 			"TestExternalEtcd_WithStandaloneHosts", "TestExternalEtcd_AsAService"),
 		shard("fleet-repair", "TestRepair_SurvivesOnThreeNodes/the_API_servers_stop", "TestRepair_SurvivesOnThreeNodes", "TestOutage_RollbackKeepsTheQuorum"),
 		shard("fleet-verdict", "TestVerdict_OnThreeNodes/a_new_cluster_is_well", "TestVerdict_OnThreeNodes"),

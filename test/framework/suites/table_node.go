@@ -174,6 +174,7 @@ func serverShards() []Shard {
 			smoke:    variant{nodes: 1, args: "-p=1", tests: []string{"TestTheAgentsKeepToWhatAnOperatorDoes"}},
 			quick: &variant{nodes: 1, args: "-p=1", tests: []string{
 				"TestAClusterIsToldWhatBecomesOfItsNode", "TestWhoMayDoWhat", "TestEnroll_ManagesGrants", "TestEnroll_GrantsNothingWithoutEnforcement",
+				"TestEnroll_Unattended",
 				"TestAPageOfAFleet", "TestPage_ShowsEveryKindOfWarning", "TestTheAgentsKeepToWhatAnOperatorDoes",
 			}},
 		},

@@ -27,12 +27,13 @@ import (
 
 const rbacPath = "/apis/rbac.authorization.k8s.io/v1/"
 
-// auditAdminWrites records the writes of the user that runs `perch fleet enroll`.
+// auditAdminWrites records the writes of the user that runs `perch fleet enroll`, and all requests of a timer.
 const auditAdminWrites = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 rules:
 - {level: Metadata, users: [alice], verbs: [create, update, patch, delete]}
+- {level: Metadata, users: [timer]}
 `
 
 // enrollSite is a cluster with the Nodes a, b and c, and nothing of perch.

@@ -75,7 +75,7 @@ func commands(text string) (blocks []string) { return manual.FindBlocks(text, "s
 // Untested commands in the documentation go stale.
 func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	ci, tests := manual.Read(t, ".ci/run"), ""
-	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/external", "e2e/kubeadm", "e2e/singlenode"} {
+	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/hosts", "e2e/kubeadm", "e2e/singlenode"} {
 		files, _ := filepath.Glob("../../" + folder + "/*_test.go") //nolint:errcheck // the pattern is good
 		for _, file := range files {
 			tests += manual.Read(t, filepath.Join("test/integration/scripts", file))

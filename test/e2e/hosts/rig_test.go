@@ -1,7 +1,7 @@
 //go:build e2efleet
 
-// Package external follows docs/external-etcd.md on five real machines.
-package external
+// Package hosts follows the manual on real machines that kubeadm has set up.
+package hosts
 
 import (
 	"context"
@@ -33,7 +33,7 @@ const (
 
 // rig is a cluster with a fleet repository. The methods fail the test or subtest in t.
 type rig struct {
-	*cluster.External
+	*cluster.Installation
 	t   *testing.T
 	git *gittest.Repo
 	url string
@@ -45,16 +45,33 @@ type rig struct {
 func newRig(t *testing.T, options cluster.ExternalOptions) *rig {
 	t.Helper()
 	options.Perch = agenttest.Perch()
-	r := &rig{t: t, External: cluster.StartExternal(t.Context(), t, options), git: gittest.New(t)}
+	installation := cluster.StartExternal(t.Context(), t, options)
+	if options.IsEtcdAService {
+		return importCluster(t, installation, installation.ControlPlanes)
+	}
+	return importCluster(t, installation, installation.Hosts())
+}
+
+// newStackedRig starts a cluster without etcd hosts, and sets perch up on its nodes.
+func newStackedRig(t *testing.T, nodes int) *rig {
+	t.Helper()
+	installation := cluster.StartStacked(t.Context(), t, agenttest.Perch(), nodes)
+	r := importCluster(t, installation, installation.ControlPlanes)
+	for _, h := range r.managed {
+		r.setUp(h, "")
+	}
+	return r
+}
+
+func importCluster(t *testing.T, installation *cluster.Installation, managed []*node.Host) *rig {
+	t.Helper()
+	r := &rig{t: t, Installation: installation, git: gittest.New(t), managed: managed}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(r.ReadLogs(t.Context(), "perch"))
 		}
 	})
 	r.url, _ = r.git.Serve(r.Switch.IP)
-	if r.managed = r.Hosts(); options.IsEtcdAService {
-		r.managed = r.ControlPlanes
-	}
 	dir, command := t.TempDir(), "perch init ."
 	for _, h := range r.managed {
 		archive := filepath.Join(dir, h.Name+".tar")

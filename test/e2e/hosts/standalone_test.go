@@ -1,6 +1,6 @@
 //go:build e2efleet
 
-package external
+package hosts
 
 import (
 	"fmt"

@@ -1,0 +1,6 @@
+namespace: kube-system
+resources:
+- haproxy.yaml
+configMapGenerator:
+- name: haproxy
+  files: [haproxy.cfg]
