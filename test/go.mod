@@ -16,6 +16,7 @@ require (
 	k8s.io/apimachinery v0.37.3
 	k8s.io/client-go v0.37.3
 	k8s.io/cri-api v0.37.3
+	k8s.io/kms v0.37.3
 	k8s.io/kubelet v0.37.3
 	sigs.k8s.io/yaml v1.6.0
 )

@@ -72,7 +72,7 @@ func FindAmong(pods []*corev1.Pod, name string) (*corev1.Pod, Component, bool) {
 func FindLocalEtcd(pods []*corev1.Pod, server Component) (*corev1.Pod, Component, bool) {
 	for _, pod := range pods {
 		member, found := Find(pod, Etcd)
-		if !found {
+		if !found || IsSecondEtcd(member, server) {
 			continue
 		}
 		for _, listener := range member.List("listen-client-urls") {

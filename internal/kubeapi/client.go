@@ -115,6 +115,10 @@ func (c Client) do(ctx context.Context, method, path string, body []byte, out an
 		return err
 	}
 	defer response.Body.Close() //nolint:errcheck // The body is only read.
+	if raw, isRaw := out.(*rawBody); isRaw {
+		*raw, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+		return err
+	}
 	content := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes))
 	if response.StatusCode/100 != 2 {
 		var status struct {

@@ -89,6 +89,26 @@ func (e Endpoint) Resolve(ctx context.Context) (Endpoint, error) {
 	return e, err
 }
 
+// NotCheckedFromOutside qualifies an answer from an endpoint for which IsOnLoopbackInterface is true.
+const NotCheckedFromOutside = "not checked from outside, because this node has the address on its loopback interface"
+
+// IsOnLoopbackInterface reports whether this machine has a routable address of the endpoint on lo, as with kube-vip in BGP mode.
+// Its requests then succeed even if no other machine can reach that address.
+func (e Endpoint) IsOnLoopbackInterface() bool {
+	if len(e.Addresses) == 0 {
+		return false
+	}
+	loopback, err := net.InterfaceByName("lo")
+	if err != nil {
+		return false
+	}
+	addresses, _ := loopback.Addrs() // The list is empty after an error.
+	return slices.ContainsFunc(addresses, func(address net.Addr) bool {
+		prefix, err := netip.ParsePrefix(address.String())
+		return err == nil && !prefix.Addr().IsLoopback() && slices.Contains(e.Addresses, prefix.Addr())
+	})
+}
+
 // Check sends one request without a credential to each address, and returns nil if a ready API server answers at any of
 // them. A denial is an answer, because anonymous requests may be disabled. The certificate must be valid, since a kubelet or
 // a scheduler behind a wrong port would deny the request too.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // dataLockTimeout is how long to wait for etcd to close its database. A crash-looping etcd holds it open only briefly.
@@ -27,12 +28,10 @@ var errDatabaseInUse = errors.New("is in use")
 // etcd has the database open. The file, bucket and key names are defined by etcd (server/storage/datadir/datadir.go and
 // server/storage/schema/bucket.go).
 func readClusterVersion(pod *corev1.Pod) (*version.Version, error) {
-	member, _ := controlplane.Find(pod, controlplane.Etcd)
-	dataDir, err := controlplane.HostFile(pod, member.Container, member.Get("data-dir"))
+	file, err := locateDatabase(pod)
 	if err != nil {
-		return nil, fmt.Errorf("--data-dir: %w", err)
+		return nil, err
 	}
-	file := path.Join(dataDir, "member", "snap", "db")
 	value, err := readKey(file, "cluster", "clusterVersion")
 	if err != nil {
 		return nil, err
@@ -42,6 +41,34 @@ func readClusterVersion(pod *corev1.Pod) (*version.Version, error) {
 		return nil, fmt.Errorf("%s contains no cluster version", file)
 	}
 	return clusterVersion, nil
+}
+
+func locateDatabase(pod *corev1.Pod) (string, error) {
+	member, _ := controlplane.Find(pod, controlplane.Etcd)
+	dataDir, err := controlplane.HostFile(pod, member.Container, member.Get("data-dir"))
+	if err != nil {
+		return "", fmt.Errorf("--data-dir: %w", err)
+	}
+	return path.Join(dataDir, "member", "snap", "db"), nil
+}
+
+// AdviseOnAccess returns advice if this process is denied the database of a Pod's member, and otherwise nil.
+func AdviseOnAccess(pod *corev1.Pod) *lifecycle.Advice {
+	name, err := locateDatabase(pod)
+	if err != nil {
+		return nil
+	}
+	file, err := os.Open(name) //nolint:gosec // The manifest selects the file.
+	if err == nil {
+		_ = file.Close() // Nothing was read.
+	}
+	if !errors.Is(err, os.ErrPermission) {
+		return nil
+	}
+	return &lifecycle.Advice{
+		Problem: "the agent cannot read etcd's data, so it could not roll back a failed minor upgrade: " + err.Error(),
+		Fix:     "add CapabilityBoundingSet=CAP_DAC_READ_SEARCH with `systemctl edit perch`, and restart perch",
+	}
 }
 
 // readKey returns a value from a bbolt database, or "" if the key does not exist.

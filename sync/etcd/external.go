@@ -32,6 +32,8 @@ func IsExternal(installed render.Manifests) bool {
 func (e *Client) NodeStatus(ctx context.Context, installed render.Manifests, files MountedFiles) (ClusterStatus, error) {
 	if member, err := SelectMember(installed); err == nil {
 		return e.Status(ctx, member.Pod)
+	} else if errors.Is(err, ErrSeveralMembers) {
+		return ClusterStatus{}, err
 	}
 	for _, m := range installed {
 		if server, isServer := controlplane.Find(m.Pod, controlplane.APIServer); isServer {

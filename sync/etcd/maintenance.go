@@ -40,26 +40,6 @@ func (e *Client) callMember(ctx context.Context, pod *corev1.Pod, m *MemberStatu
 	return local.dialer.call(ctx, endpoint, request)
 }
 
-// DisarmAlarms deactivates all alarms, and returns their number. Each needs the ID of the member that has raised it, which
-// after a restore no longer exists.
-func (e *Client) DisarmAlarms(ctx context.Context, pod *corev1.Pod) (count int, err error) {
-	err = e.callMember(ctx, pod, nil, 2*e.config.Timeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		maintenance := etcdserverpb.NewMaintenanceClient(conn)
-		active, err := maintenance.Alarm(ctx, &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_GET})
-		for _, alarm := range active.GetAlarms() {
-			if err == nil {
-				_, err = maintenance.Alarm(ctx, &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_DEACTIVATE, MemberID: alarm.MemberID, Alarm: alarm.Alarm})
-				count++
-			}
-		}
-		return err
-	})
-	if err != nil {
-		return 0, fmt.Errorf("disarm etcd's alarms: %w", err)
-	}
-	return count, nil
-}
-
 // RemoveMember removes a member from the cluster.
 func (e *Client) RemoveMember(ctx context.Context, pod *corev1.Pod, m MemberStatus) error {
 	return e.callMember(ctx, pod, nil, 2*e.config.Timeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {

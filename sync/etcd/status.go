@@ -28,6 +28,8 @@ type ClusterStatus struct {
 	Members   []MemberStatus `json:"members"`
 	// Alarms lists the names of the active alarms, such as NOSPACE.
 	Alarms []string `json:"alarms"`
+	// MemberAlarms lists them again, once for each member that they name.
+	MemberAlarms []Alarm `json:"memberAlarms,omitempty"`
 
 	// source is the member that was asked first, and sourceID its ID.
 	source   localMember
@@ -70,6 +72,7 @@ func (e *Client) statusThrough(ctx context.Context, source localMember) (Cluster
 	}
 	self, _ := c.findLocalMember()
 	status := ClusterStatus{ID: fmt.Sprintf("%x", self.status.GetHeader().GetClusterId()), HasQuorum: c.quorumErr == nil, Alarms: c.listAlarms()}
+	status.MemberAlarms = c.listMemberAlarms()
 	status.source, status.sourceID = source, c.localID
 	for _, m := range c.members {
 		entry := MemberStatus{
@@ -123,25 +126,4 @@ func (e *Client) Usage(ctx context.Context, pod *corev1.Pod) (state.EtcdUsage, e
 
 func newUsage(status *etcdserverpb.StatusResponse) state.EtcdUsage {
 	return state.EtcdUsage{Revision: status.GetHeader().GetRevision(), SizeBytes: status.DbSize, InUseBytes: status.DbSizeInUse, QuotaBytes: max(0, status.DbSizeQuota), Alarms: parseAlarms(status)}
-}
-
-// listAlarms returns the sorted names of the alarms that any member reports.
-func (c cluster) listAlarms() []string {
-	active := []string{}
-	for _, m := range c.members {
-		active = append(active, parseAlarms(m.status)...)
-	}
-	slices.Sort(active)
-	return slices.Compact(active)
-}
-
-// parseAlarms returns the sorted names of the alarms in a status, which may be nil.
-func parseAlarms(status *etcdserverpb.StatusResponse) (names []string) {
-	for _, message := range status.GetErrors() {
-		if match := alarmPattern.FindStringSubmatch(message); match != nil {
-			names = append(names, match[1])
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }

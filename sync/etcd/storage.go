@@ -6,8 +6,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -29,11 +29,10 @@ type Storage struct {
 func ListStorage(pods []*corev1.Pod, server controlplane.Component, readFile func(string) ([]byte, error)) []Storage {
 	member, _, _ := controlplane.FindLocalEtcd(pods, server)
 	all := []Storage{{Member: member, Endpoints: server.EtcdServers(), Server: server.Settings, ReadFile: readFile}}
-	// An override has the form "group/resource#url;url" (k8s.io/apiserver/pkg/server/options/etcd.go).
-	for override := range strings.SplitSeq(strings.Join(server.Values("etcd-servers-overrides"), ","), ",") {
-		_, urls, isValid := strings.Cut(override, "#")
-		endpoints := strings.Split(urls, ";")
-		if isValid && !slices.ContainsFunc(all, func(s Storage) bool { return slices.Equal(s.Endpoints, endpoints) }) {
+	overrides := server.EtcdOverrides()
+	for _, resource := range slices.Sorted(maps.Keys(overrides)) {
+		endpoints := overrides[resource]
+		if !slices.ContainsFunc(all, func(s Storage) bool { return slices.Equal(s.Endpoints, endpoints) }) {
 			all = append(all, Storage{Endpoints: endpoints, Server: server.Settings, ReadFile: readFile})
 		}
 	}

@@ -25,10 +25,8 @@ const (
 
 // visitValues implements VisitStorage for one member. The timeout applies to each page.
 func (k dialer) visitValues(ctx context.Context, endpoint string, timeout time.Duration, dir, after string, visit func(key string, value []byte)) error {
-	request := &etcdserverpb.RangeRequest{Key: []byte(dir), RangeEnd: []byte(dir[:len(dir)-1] + string('/'+1)), Limit: firstPageSize}
-	if after != "" {
-		request.Key = append([]byte(after), 0)
-	}
+	cursor := newRangeCursor(dir, after)
+	request := cursor.request
 	err := k.call(ctx, endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		for {
 			limit := maxPageBytes
@@ -48,13 +46,12 @@ func (k dialer) visitValues(ctx context.Context, endpoint string, timeout time.D
 			var size int
 			for _, entry := range page.Kvs {
 				visit(string(entry.Key), entry.Value)
-				request.Key = append(entry.Key, 0)
 				size += len(entry.Value)
 			}
-			if !page.More {
+			if !cursor.advance(page) {
 				return nil
 			}
-			if size < targetPageBytes {
+			if page.More && size < targetPageBytes {
 				request.Limit = min(2*request.Limit, maxPageSize)
 			}
 		}

@@ -106,25 +106,6 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	return f, err
 }
 
-// InspectWithKubelets is like Inspect, but also lists the Nodes without perch, of which there may be thousands.
-func InspectWithKubelets(ctx context.Context, c Config) (Fleet, error) {
-	f, err := Inspect(ctx, c)
-	if err != nil || !slices.ContainsFunc(f.Members, func(m Member) bool { return m.Kubernetes != nil }) {
-		return f, err
-	}
-	client, err := newAPIClient(c, defaultTimeouts.request)
-	if err != nil {
-		return f, err
-	}
-	defer client.Close()
-	others, err := client.listNodes(ctx, "!"+LabelGroup)
-	f.Kubelets = map[string]string{}
-	for _, node := range slices.Concat(f.Members, others) {
-		f.Kubelets[node.Name] = node.KubeletVersion
-	}
-	return f, err
-}
-
 const labelControlPlane = "node-role.kubernetes.io/control-plane"
 
 // checkNamespace returns an error if the namespace is known not to exist.

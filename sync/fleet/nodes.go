@@ -128,10 +128,25 @@ type Member struct {
 	Hosts controlplane.Hosts
 }
 
+// These are the sizes of an operator's pages. Each has its own timeout, so a slow link only takes longer.
+const (
+	nodePageSize  = 500
+	tablePageSize = 2000
+)
+
 // listNodes returns the Nodes that match a label selector.
-func (c *apiClient) listNodes(ctx context.Context, selector string) ([]Member, error) {
-	members, _, err := c.listNodesPage(ctx, url.Values{"labelSelector": {selector}})
-	return members, err
+func (c *apiClient) listNodes(ctx context.Context, selector string) (members []Member, err error) {
+	query := url.Values{"labelSelector": {selector}}
+	if c.IsOperator {
+		query = newPageQuery(selector, nodePageSize)
+	}
+	for {
+		page, continueToken, err := c.listNodesPage(ctx, query)
+		if members = append(members, page...); err != nil || continueToken == "" {
+			return members, err
+		}
+		query.Set("continue", continueToken)
+	}
 }
 
 // listNodesPage returns one page of Nodes and the continue token for the next page.

@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -41,7 +42,8 @@ func checkAPIServerFlags(c Change) []Objection {
 		}
 		for _, old := range step.removed {
 			change := flagChange{old: old, next: *step.added, isRepair: c.IsDriftRepair}
-			objections = slices.Concat(objections, change.checkIssuers(), change.checkAudiences(), change.checkKeyFiles(), change.checkEncryption(), change.checkEtcdPrefix())
+			objections = slices.Concat(objections, change.checkIssuers(), change.checkAudiences(), change.checkKeyFiles(), change.checkEncryption(), change.checkEtcdPrefix(),
+				change.checkEtcdOverrides())
 		}
 	}
 	return objections
@@ -128,6 +130,34 @@ func (f flagChange) checkEtcdPrefix() []Objection {
 	}
 	return f.newObjections(etcdPrefixFlag, droppedValues([]string{effectiveEtcdPrefix(f.old)}, []string{effectiveEtcdPrefix(f.next)}),
 		"the API server would no longer see the objects that are stored under this prefix, and would serve an empty cluster; keep the prefix")
+}
+
+// transientResources lists the resources that a cluster can lose, in the form of --etcd-servers-overrides.
+var transientResources = []string{"/events", "events.k8s.io/events", "coordination.k8s.io/leases"}
+
+// checkEtcdOverrides objects to an override that is added, changed or dropped, if that leaves a resource none of its servers.
+func (f flagChange) checkEtcdOverrides() (objections []Objection) {
+	if f.isRepair || f.old.settings.IncompleteReason != "" {
+		return nil
+	}
+	overridden := f.old.settings.EtcdOverrides()
+	maps.Copy(overridden, f.next.settings.EtcdOverrides())
+	for _, resource := range slices.Sorted(maps.Keys(overridden)) {
+		old, next := listServersOf(resource, f.old), listServersOf(resource, f.next)
+		if len(droppedValues(old, next)) == len(old) && !slices.Contains(transientResources, resource) {
+			// The Of text is a released identifier. Do not change it.
+			objections = append(objections, f.newObjection("the etcd servers of "+resource,
+				"the change of --etcd-servers-overrides moves this resource to other servers, so the API server would no longer see its objects; keep one of its servers"))
+		}
+	}
+	return objections
+}
+
+func listServersOf(resource string, server instance) []string {
+	if endpoints, isOverridden := server.settings.EtcdOverrides()[resource]; isOverridden {
+		return endpoints
+	}
+	return splitValues(server.settings.Values("etcd-servers"))
 }
 
 func effectiveEtcdPrefix(server instance) string {

@@ -92,3 +92,22 @@ func TestObjections_APIServerFlags(t *testing.T) {
 			"kube-system/other 1.37.2 without --encryption-provider-config")
 	})
 }
+
+func TestCheck_RefusesToMoveAResourceToAnotherEtcd(t *testing.T) {
+	const main, override = "--etcd-servers=https://a:2379", " --etcd-servers-overrides="
+	for _, c := range []struct {
+		before, after string
+		objections    int
+	}{
+		{"", override + "/pods#https://b:2379", 1},
+		{override + "/pods#https://b:2379", "", 1},
+		{override + "/pods#https://b:2379", override + "/pods#https://c:2379", 1},
+		{override + "/pods#https://b:2379", override + "/pods#https://c:2379;https://b:2379", 0},
+		{"", override + "/pods#https://a:2379", 0},
+		{"", override + "/events#https://b:2379,coordination.k8s.io/leases#https://c:2379", 0},
+	} {
+		if got := Check(Change{Before: apiServerWithFlags(t, main+c.before), After: apiServerWithFlags(t, main+c.after)}); len(got) != c.objections {
+			t.Errorf("from %q to %q: %v", c.before, c.after, got)
+		}
+	}
+}

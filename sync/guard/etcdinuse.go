@@ -2,6 +2,7 @@ package guard
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -55,13 +56,12 @@ func dependsOn(server, member instance, remaining []instance) bool {
 	})
 }
 
-// etcdEndpoints returns the URLs of --etcd-servers, and those of --etcd-servers-overrides, whose entries have the form
-// "group/resource#URL;URL". Both flags may be repeated (k8s.io/apiserver/pkg/server/options/etcd.go).
+// etcdEndpoints returns the URLs of --etcd-servers and of --etcd-servers-overrides.
 func etcdEndpoints(server controlplane.Settings) []string {
 	endpoints := splitValues(server.Values("etcd-servers"))
-	for _, override := range splitValues(server.Values("etcd-servers-overrides")) {
-		_, urls, _ := strings.Cut(override, "#")
-		endpoints = append(endpoints, strings.Split(urls, ";")...)
+	overrides := server.EtcdOverrides()
+	for _, resource := range slices.Sorted(maps.Keys(overrides)) {
+		endpoints = append(endpoints, overrides[resource]...)
 	}
 	return endpoints
 }

@@ -43,6 +43,8 @@ type Change struct {
 	// RunningVersions maps images to the versions that their running components have reported. It is used for images
 	// without a version tag.
 	RunningVersions map[string]string
+	// ReadFile reads the files of the Pods. It is nil outside a node.
+	ReadFile FileReader
 	// Baseline is Before without the manifests of an unfinished change that this one replaces. It is nil if there is no
 	// such change.
 	Baseline *render.Manifests
@@ -97,7 +99,7 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
 	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c), checkMinCompatibility(c),
-		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c), checkProbeTargets(c))
+		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c), checkProbeTargets(c), checkKMSPlugins(c))
 }
 
 // KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.

@@ -28,6 +28,8 @@ func isCondition(guard nodeselect.Guard, of string) bool {
 		return of == kubelet
 	case nodeselect.LastControlPlanePod:
 		return of == endpointSubject
+	case nodeselect.VersionSkew:
+		return strings.HasPrefix(of, kmsSubject)
 	case nodeselect.EtcdQuorum:
 		// These texts are released identifiers. Do not change them.
 		return of == "2 members" || of == "alarm NOSPACE" || of == etcdAddressSubject || strings.HasPrefix(of, "a new cluster of ")

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net/netip"
 	"net/url"
@@ -107,6 +108,16 @@ func (p *ClusterProber) CheckPeerAdmission(ctx context.Context, installed render
 		return nil
 	}
 	return ErrAdmissionUnknown
+}
+
+// CheckKMS asks the API server among the installed Pods about its KMS providers; see kubeapi.Client.CheckKMS.
+func (p *ClusterProber) CheckKMS(ctx context.Context, installed render.Manifests) error {
+	p.config.Heartbeat()
+	client, isUsable := p.newLocalKubeletClient(installed)
+	if !isUsable {
+		client = kubeapi.Client{URL: locateAPIServerURL(installed).String(), TLS: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // The request is local, and has no credential.
+	}
+	return client.CheckKMS(ctx)
 }
 
 func (p *ClusterProber) askOtherServer(ctx context.Context, server string) error {

@@ -27,6 +27,8 @@ type evaluator struct {
 	soak time.Duration
 	// unhealthyTimeout limits observedFor while the node is unhealthy.
 	unhealthyTimeout time.Duration
+	// timeoutHint names the setting from which that timeout results, if there is one.
+	timeoutHint string
 	// unobservedTimeout limits unobservedFor.
 	unobservedTimeout time.Duration
 	// relistTimeout is how long the kubelet may take to detect a new file without inotify.
@@ -54,6 +56,7 @@ func newEvaluator(config Config, desired DesiredState, now time.Time) *evaluator
 		soak:              max(config.Soak, desired.MinSoak),
 		unhealthyTimeout:  config.Deadline + desired.TerminationTimeout,
 		unobservedTimeout: defaultUnobservedTimeout,
+		timeoutHint:       " (see health.deadline)",
 		missingSince:      -1,
 		lastObservation:   now,
 	}
@@ -61,6 +64,7 @@ func newEvaluator(config Config, desired DesiredState, now time.Time) *evaluator
 		e.soak = 0
 	}
 	if desired.Timeout > 0 {
+		e.timeoutHint = ""
 		e.unhealthyTimeout = desired.Timeout + desired.TerminationTimeout
 		e.unobservedTimeout = e.unhealthyTimeout
 	}
@@ -122,7 +126,7 @@ func (e *evaluator) evaluateUnhealthy(problem error) (done bool, result error) {
 	case e.observedFor >= e.unhealthyTimeout:
 		var waiting *waitingError
 		return true, &UnhealthyError{
-			Reason:     fmt.Sprintf("not healthy after %s: %v", e.unhealthyTimeout, problem),
+			Reason:     fmt.Sprintf("not healthy after %s%s: %v", e.unhealthyTimeout, e.timeoutHint, problem),
 			Output:     privateOutput(problem),
 			IsExternal: errors.As(problem, &waiting) && waiting.isExternal,
 		}

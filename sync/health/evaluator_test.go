@@ -23,7 +23,7 @@ func TestTheHealthCheckResult(t *testing.T) {
 		{"unhealthy at first delays it", "iiiwwwwww", 8, ""},
 		{"a relapse begins the soak anew", "wwwiwwwwww", 9, ""},
 		{"a restart within the soak begins it anew", "wwwrwwwwww", 9, ""},
-		{"unhealthy until the deadline", strings.Repeat("i", 21), 20, "not healthy after 20s: unhealthy"},
+		{"unhealthy until the deadline", strings.Repeat("i", 21), 20, "not healthy after 20s (see health.deadline): unhealthy"},
 		{"what cannot heal ends it at once", "ih", 1, "hopeless"},
 		{"a Pod that the kubelet does not take is given up after two relists", strings.Repeat("m", 14), 13, "two relist periods (13s)"},
 		{"a Pod that is missing late, after its predecessor took long, is not given up early", strings.Repeat("i", 16) + "mwwwwww", 22, ""},

@@ -41,6 +41,8 @@ type DesiredState struct {
 	TerminationTimeout time.Duration
 	// Timeout is how long to wait for the Pods to become healthy. It defaults to Config.Deadline.
 	Timeout time.Duration
+	// AwaitsStartup lets the startup probes of the control plane extend Timeout, as they always extend Config.Deadline.
+	AwaitsStartup bool
 
 	// OnAPIServerReady, if not nil, is called whenever the API server among Running is observed to be ready, even if other
 	// Pods are not.
@@ -249,6 +251,7 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 		if err != nil {
 			return err
 		}
+		evaluator.allowStartup(o.startupAllowance, desired)
 		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done && (err != nil || isClusterWorking) {
 			return n.addExitLog(ctx, err, problem)
 		}

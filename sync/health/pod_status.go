@@ -80,6 +80,7 @@ func (n *Node) checkPodViaKubelet(ctx context.Context, o *observer, manifest ren
 			}
 		}
 		if err := n.checkKubeletPod(ctx, o.tracker, manifest, pod); err != nil {
+			o.noteStartingContainers(manifest, pod)
 			return runningPod{}, err
 		}
 		return runningPod{manifest: manifest, uid: pod.UID, restarts: totalRestarts(pod)}, nil

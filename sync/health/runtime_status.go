@@ -68,7 +68,11 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 			err = fmt.Errorf("%w%s", err, n.describeMissingImage(ctx, manifest))
 		}
 		if err == nil {
-			err = o.prober.CheckReady(n.newProbeTarget(manifest, sandbox.Id, container, &spec))
+			target := n.newProbeTarget(manifest, sandbox.Id, container, &spec)
+			err = o.prober.CheckReady(target)
+			if restarts == 0 && o.prober.IsStarting(target) {
+				o.noteStarting(manifest, spec.Name)
+			}
 			if err != nil {
 				err = withProbeOutput(fmt.Errorf("pod %s, container %s is not ready: %w", manifest, spec.Name, err), manifest.Pod)
 			}

@@ -36,6 +36,8 @@ type Change struct {
 	UID string
 
 	wave int
+	// advance is the number of waves by which the Pod is ahead of its own; see WithPrerequisites.
+	advance int
 }
 
 // Pod returns the namespace/name of the affected Pod.
@@ -58,7 +60,7 @@ func (c Change) ownWave() int {
 	if c.Action == Remove {
 		return removalWave
 	}
-	return c.New.Wave()
+	return c.New.Wave() - c.advance
 }
 
 // startsNewPod reports whether a change starts a Pod that was not running before.
@@ -87,6 +89,15 @@ func (s Scan) Plan(desired, owned render.Manifests) []Change {
 	return s.orderChanges(s.findChanges(desired, owned))
 }
 
+// WithPrerequisites returns a scan whose plans write some Pods before one that needs them, unless they set their own wave.
+func (s Scan) WithPrerequisites(dependent *render.Manifest, needed render.Manifests) Scan {
+	s.latestWaves = map[string]int{}
+	for _, manifest := range needed {
+		s.latestWaves[manifest.File] = dependent.Wave() - 1
+	}
+	return s
+}
+
 // findChanges returns one change for each file that differs, sorted by wave.
 func (s Scan) findChanges(desired, owned render.Manifests) []Change {
 	var changes []Change
@@ -101,6 +112,11 @@ func (s Scan) findChanges(desired, owned render.Manifests) []Change {
 			changes = append(changes, Change{Action: Replace, File: manifest.File, New: &manifest})
 		default:
 			changes = append(changes, Change{Action: Add, File: manifest.File, New: &manifest})
+		}
+	}
+	for i, change := range changes {
+		if wave, isNeeded := s.latestWaves[change.File]; isNeeded && change.New.Pod.Annotations[render.WaveAnnotation] == "" {
+			changes[i].advance = max(0, change.New.Wave()-wave)
 		}
 	}
 	for _, manifest := range owned {

@@ -28,6 +28,8 @@ type Scan struct {
 	outdated []string
 	// edited lists the files that Plan does not rewrite for an outdated stamp alone.
 	edited []string
+	// latestWaves holds, by file, the wave by which Plan writes a Pod that another one needs.
+	latestWaves map[string]int
 }
 
 // WithEdits returns a copy of the scan in which the given manifests count as installed although they were edited by hand, and so

@@ -34,6 +34,12 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 	stored.InProgress = nil
 	stored.Evidence = r.node.Evidence()
 	stored.Unblock(t.To.Digest)
+	if t.Endpoint != nil {
+		stored.UncheckedEndpoint = ""
+		if t.Endpoint.IsOnLoopbackInterface() {
+			stored.UncheckedEndpoint = t.Endpoint.URL
+		}
+	}
 	if t.NeedsAdmission {
 		stored.AdmissionFailure = nil
 	}

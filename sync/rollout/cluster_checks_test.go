@@ -348,3 +348,20 @@ func TestRollout_ChecksTheClusterOnlyForReversibleUpdates(t *testing.T) {
 		}
 	})
 }
+
+func (c *usedCluster) CheckKMS(context.Context, render.Manifests) error { return errors.ErrUnsupported }
+
+func TestAdmission_FollowsAChangeOfATunnel(t *testing.T) {
+	runUsedCluster(t, "another Pod cuts the API server off from its webhooks", func(t *testing.T, c *usedCluster) {
+		withTunnel := func(commit, argument string) state.Revision {
+			return newUsedRevision(t, commit, map[string]string{"kube-apiserver": "--egress-selector-config-file=/egress.yaml", "vip": argument})
+		}
+		c.mustApply(withTunnel("c2", ""), lifecycle.Confirmed)
+		c.mustApply(withTunnel("c3", "--verbose"), lifecycle.Confirmed)
+		started := time.Now()
+		c.mustApply(withTunnel("c4", losesWebhook), lifecycle.RolledBack)
+		if waited := time.Since(started); waited < 2*time.Minute {
+			t.Errorf("the tunnel has had only %s", waited)
+		}
+	})
+}

@@ -104,7 +104,7 @@ func (k *encryptionKeeper) separateEncryption(old, server render.Manifest, set r
 		merged = server
 		merged.File = old.File
 	}
-	return merged, findKMSPlugins(set, server, sockets)
+	return merged, findPossiblePlugins(set, server, sockets)
 }
 
 // isAPIServerReady reports whether an installed API server is ready now. It does not wait for the soak.
@@ -162,8 +162,9 @@ func (k *encryptionKeeper) findKMSSockets(old, next render.Manifest) []string {
 	return paths
 }
 
-// findKMSPlugins returns the Pods that can listen on one of an API server's sockets.
-func findKMSPlugins(set render.Manifests, server render.Manifest, sockets []string) render.Manifests {
+// findPossiblePlugins returns the Pods that can listen on one of an API server's sockets. Unlike guard.FindKMSPlugins,
+// it includes those that mount a directory further up, since a rollback that drops a plugin leaves the API server down.
+func findPossiblePlugins(set render.Manifests, server render.Manifest, sockets []string) render.Manifests {
 	component, _ := controlplane.Find(server.Pod, controlplane.APIServer)
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
 		isPlugin := slices.ContainsFunc(sockets, func(socket string) bool {

@@ -50,6 +50,24 @@ func (pf *preflight) checkEtcdBootstrap(ctx context.Context, p *plan) error {
 	return nil
 }
 
+// checkEtcdDataIsReadable delays a minor upgrade of etcd whose rollback could not tell whether the data has been migrated, and would
+// therefore leave a crashing member in place.
+func (pf *preflight) checkEtcdDataIsReadable(_ context.Context, p *plan) error {
+	if p.kind != state.KindUpdate || p.Caller.IsAlone() {
+		return nil
+	}
+	planned := &ledger.Change{FromManifests: p.inPlace}
+	for _, change := range p.changes {
+		if !isEtcdChange(change) || change.Old == nil || change.New == nil {
+			continue
+		}
+		if advice := etcd.AdviseOnAccess(change.Old.Pod); advice != nil && planned.IsIrreversible(*change.New) {
+			return newEtcdWaitError(fmt.Sprintf("%s is waiting because %s", p.subject(), advice))
+		}
+	}
+	return nil
+}
+
 // checkSnapshotSpace delays an ordinary update whose snapshot could make the kubelet evict Pods just before etcd restarts. Any
 // other change may be a repair, so it needs only the space that the snapshot itself insists on.
 func (pf *preflight) checkSnapshotSpace(ctx context.Context, p *plan) error {

@@ -68,6 +68,7 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 		Before:          pf.etcd.WithVolumes(manifestset.Union(p.inPlace, manifestset.StandIns(p.from.Manifests))),
 		Stopped:         pf.etcd.WithVolumes(manifestset.WithoutFilesOf(p.from.Manifests, p.inPlace)),
 		After:           pf.etcd.WithVolumes(p.resultingManifests()),
+		ReadFile:        newFileReader(pf.store, pf.volumeDir),
 		KubeletVersion:  kubeletVersion,
 		HighestVersion:  pf.skew.highestKubernetes(p),
 		Node:            pf.settings.KubeletConfig,
@@ -82,7 +83,7 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	}
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
-	objections := guard.Check(change)
+	objections := pf.clusterChecks.AllowKMSRepair(ctx, p.clusterPlan(), guard.Check(change))
 	if isCommit := p.next.Source == state.SourceGit && !p.kind.IsRestore(); isCommit {
 		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
 		if isRemedy := p.replaces != nil || p.isHeldAtTarget(pf.store); !isRemedy {

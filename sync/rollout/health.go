@@ -81,6 +81,7 @@ func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error 
 	want := health.DesiredState{Running: set, Removed: findDisplacedPods(pending), SkipsSoak: check.skipsSoak}
 	if c.in.IsRollingBack() {
 		want.Timeout = rollbackStepTimeout
+		want.AwaitsStartup = !c.in.hasTimedOut
 	}
 	err := c.checkWithExemptions(ctx, want)
 	if ctx.Err() == nil && c.in.IsRollingBack() {
@@ -192,6 +193,7 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	reduced := want
 	reduced.Running = required
 	reduced.Timeout = recheckTimeout
+	reduced.AwaitsStartup = false
 	// A check of the whole set includes the configured API server endpoint, so it must be skipped for an exempt API server.
 	reduced.IsComplete = want.IsComplete && manifestset.FindAPIServerFile(want.Running) == manifestset.FindAPIServerFile(required)
 	if reducedErr := c.checkHealth(ctx, reduced); reducedErr != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
@@ -42,6 +43,7 @@ type installer struct {
 	log      logrus.FieldLogger
 	node     Node
 	leases   Leases
+	readFile guard.FileReader
 
 	waiter     *waiter
 	gate       stopgate.Gate
@@ -89,7 +91,7 @@ func (ins *installer) install(ctx context.Context, in installation) error {
 		return err
 	}
 	preserved := ins.edits.findPreserved(scan, in.set, in.IsRollingBack())
-	scan = scan.WithEdits(preserved)
+	scan = withPluginsFirst(scan.WithEdits(preserved), in.set, ins.readFile)
 	in.set = manifestset.Active(scan, manifestset.Union(preserved, in.set), in.IsRollingBack())
 	in.exemptFiles = slices.Concat(in.exemptFiles, startedStandIns(in.Change, scan.Installed(in.set)))
 	if edited := ins.findEditedHeldPods(scan, in); len(edited) > 0 {
@@ -187,9 +189,13 @@ func (ins *installer) prepareWrite(ctx context.Context, in installation, change 
 		if err := ins.etcd.RecordCluster(ctx, t, change); err != nil {
 			return err
 		}
+		if err := ins.recordServingPlugins(ctx, t); err != nil {
+			return err
+		}
 		return ins.waitToWrite(ctx, in, change)
 	}
-	if ins.encryption.pinServedEncryption(ctx, t, change) || (isEtcdChange(change) && ins.etcd.PinUpgradedEtcd(ctx, t)) {
+	keepsEncryption := ins.encryption.pinServedEncryption(ctx, t, change) || ins.pinServingPlugin(ctx, t, change)
+	if keepsEncryption || (isEtcdChange(change) && ins.etcd.PinUpgradedEtcd(ctx, t)) {
 		return ledger.ErrPodPinned
 	}
 	return context.Cause(ctx) // The result of a canceled check is meaningless.

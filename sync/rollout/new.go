@@ -128,6 +128,7 @@ func New(d Dependencies, s Settings) *Rollout {
 	r.installer = &installer{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks,
 		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater, edits: r.edits,
+		readFile:   r.planner.readFile,
 		encryption: &encryptionKeeper{dir: d.Dir, volumeDir: d.Volumes, ledger: r.ledger, waiter: r.waiter, log: d.Log},
 	}
 	return r
@@ -136,7 +137,7 @@ func New(d Dependencies, s Settings) *Rollout {
 // buildComponents builds the components that the preflight checks and the installation share. Each depends only on earlier ones.
 func (r *Rollout) buildComponents(d Dependencies, s Settings) {
 	r.edits = keptEdits{Keeper: edits.NewKeeper(d.Store, d.Volumes, d.Log), dir: d.Dir, ledger: r.ledger}
-	r.planner = &planner{dir: d.Dir, store: d.Store, ledger: r.ledger, edits: r.edits}
+	r.planner = &planner{dir: d.Dir, store: d.Store, ledger: r.ledger, edits: r.edits, readFile: newFileReader(d.Store, d.Volumes)}
 	r.repairer = upgraderepair.New(d.Dir, d.Store, r.ledger, r.edits.Keeper, d.Log, s.ReportDrift)
 	r.volumes = mounts.NewManager(mounts.Config{
 		Dir: d.Volumes, ManifestDir: d.Dir, Store: d.Store, Ledger: r.ledger, Edits: r.edits.Keeper, Runtime: d.Node, Log: d.Log,

@@ -21,20 +21,20 @@ func TestNewWorker_GetsAFixDespiteItsKubelet(t *testing.T) {
 		m.RestartKubeletCommand = []string{"touch", restarted}
 		prepare(m)
 		m.rebuild()
-		_, _ = m.Apply(t.Context(), revision("c1", "proxy=1"))
+		_, _ = m.Apply(t.Context(), revision("c1", "proxy=v1"))
 		m.answers = func(context.Context) error { return health.ErrKubeletInitializing }
 		return m, restarted
 	}
 	t.Run("the kubelet is restarted after the write", func(t *testing.T) {
 		m, restarted := install(t, func(*machine) {})
-		_ = m.apply(revision("c2", "proxy=2"), lifecycle.Confirmed)
+		_ = m.apply(revision("c2", "proxy=v2"), lifecycle.Confirmed)
 		if _, err := os.Stat(restarted); err != nil {
 			t.Error(err)
 		}
 	})
 	t.Run("the pause of the fleet file applies", func(t *testing.T) {
 		m, _ := install(t, func(*machine) {})
-		next := revision("c2", "proxy=2")
+		next := revision("c2", "proxy=v2")
 		next.Place.Group.Pause = true
 		_ = m.apply(next, lifecycle.Held)
 	})
@@ -49,7 +49,7 @@ func TestNewWorker_GetsAFixDespiteItsKubelet(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, _ := install(t, prepare)
-			_ = m.apply(revision("c2", "proxy=2"), lifecycle.Refused)
+			_ = m.apply(revision("c2", "proxy=v2"), lifecycle.Refused)
 		})
 	}
 }
@@ -60,17 +60,17 @@ func TestPause_AppliesWithoutSlots(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			pause := func(version string) state.Revision {
-				next := revision("c"+version, "web="+version)
+				next := revision("c"+version, "web=v"+version)
 				next.Place = place
 				return next
 			}
-			m.judge = unhealthyWith("0")
+			m.judge = unhealthyWith("v0")
 			_ = m.apply(pause("0"), lifecycle.Degraded) // A first installation is exempt, and so is its fix.
 			_ = m.apply(pause("1"), lifecycle.Confirmed)
 			if err := m.apply(pause("2"), lifecycle.Held); !strings.Contains(err.Error(), `group "stores"`) {
 				t.Error(err)
 			}
-			_ = m.apply(revision("c3", "web=2"), lifecycle.Confirmed)
+			_ = m.apply(revision("c3", "web=v2"), lifecycle.Confirmed)
 
 			rollback := pause("1")
 			rollback.Source = state.SourceOperator

@@ -90,10 +90,11 @@ func (p *plan) incomingManifests() render.Manifests {
 
 // planner compares the manifest directory with a revision.
 type planner struct {
-	dir    *manifestdir.Dir
-	store  *state.Store
-	ledger *ledger.Ledger
-	edits  keptEdits
+	dir      *manifestdir.Dir
+	store    *state.Store
+	ledger   *ledger.Ledger
+	edits    keptEdits
+	readFile guard.FileReader
 }
 
 // planChange inspects the node and returns the plan for a revision. It modifies nothing.
@@ -148,6 +149,7 @@ func (pl *planner) computeChanges(p *plan) error {
 	p.inPlace = scan.Pods()
 	p.set = manifestset.Union(p.next.Manifests, manifestset.SelectFiles(p.from.Manifests, p.adopted))
 	pl.planKeptEdits(p, scan)
+	scan = withPluginsFirst(scan, p.set, pl.readFile)
 	p.changes = scan.WithEdits(p.preservedEdits).PlanClientsFirst(manifestset.Active(scan, p.set, false), manifestset.WithoutFiles(manifestset.Union(managed), p.adopted))
 	found := scan.Installed(manifestset.WithoutFilesOf(p.next.Manifests, managed))
 	if p.from.Digest != "" && len(found) == 0 {

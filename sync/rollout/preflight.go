@@ -111,6 +111,7 @@ func (pf *preflight) preflightChecks() []preflightCheck {
 			{run: pf.checkGuards},
 			{run: pf.checkEndpointIsBack, hasSideEffects: true},
 			{run: pf.checkEtcdData},
+			{run: pf.checkEtcdDataIsReadable},
 			{run: pf.checkSecrets},
 			{run: pf.standInChecker.checkStandIns},
 			{run: pf.checkEtcdBootstrapAllowed},

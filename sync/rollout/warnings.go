@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -11,7 +12,7 @@ import (
 // newest revision that the node has rendered, and has an empty digest if there is none. Warnings modifies nothing. It is called
 // after every poll, so each source of warnings must be cheap.
 func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.Warning {
-	warnings := r.peerWarnings(ctx)
+	warnings := r.podWarnings(ctx)
 	warnings = append(warnings, r.volumes.Warnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
 	warnings = append(warnings, r.rehearsals.rehearsalWarnings()...)
@@ -23,13 +24,19 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	return warnings
 }
 
-func (r *Rollout) peerWarnings(ctx context.Context) []state.Warning {
-	if r.cluster.Peers == nil {
-		return nil
-	}
+// podWarnings returns the warnings that depend on the installed Pods.
+func (r *Rollout) podWarnings(ctx context.Context) (warnings []state.Warning) {
 	scan, err := r.dir.Scan()
 	if err != nil {
 		return nil // The sync reports this error.
 	}
-	return r.cluster.Peers.Warnings(ctx, scan.Pods().ListPods())
+	if r.cluster.Peers != nil {
+		warnings = r.cluster.Peers.Warnings(ctx, scan.Pods().ListPods())
+	}
+	for _, pod := range scan.Pods().ListPods() {
+		if advice := etcd.AdviseOnAccess(pod); advice != nil {
+			warnings = append(warnings, state.NewWarnings(state.WarningFiles, *advice)...)
+		}
+	}
+	return warnings
 }

@@ -93,6 +93,8 @@ type State struct {
 	// AdmissionFailure is set if the last change that checked admission was confirmed without a verdict. It is replaced and
 	// never modified.
 	AdmissionFailure *AdmissionFailure `json:"admissionFailure,omitempty"`
+	// UncheckedEndpoint is the URL of the endpoint if the last change that could affect it has seen it answer only on lo.
+	UncheckedEndpoint string `json:"uncheckedEndpoint,omitempty"`
 	// HighestKubernetes is the highest effective minor version of an API server from which a change has started.
 	HighestKubernetes string `json:"highestKubernetes,omitempty"`
 	// HighestMinCompatibility is the highest --min-compatibility-version of such an API server.
@@ -191,6 +193,8 @@ type Transaction struct {
 	EtcdCluster *EtcdCluster `json:"etcdCluster,omitempty"`
 	// ServedDigest is the revision whose API server has been ready with another encryption configuration than that of From.
 	ServedDigest string `json:"servedDigest,omitempty"`
+	// ServedPlugins lists the files of the changed KMS plugins that an API server has used. It is never modified.
+	ServedPlugins []string `json:"servedPlugins,omitempty"`
 	// KubeletView is what the kubelet got from this node's API server before the change, and must still get afterward.
 	KubeletView *kubeapi.KubeletView `json:"kubeletView,omitempty"`
 	// LeaderFiles lists the files of the controller managers and schedulers that had a working leader before the change, and

@@ -54,6 +54,8 @@ type Node struct {
 	Regression *state.Regression `json:"regression,omitempty"`
 	// Evidence describes the basis of the last successful health check.
 	Evidence string `json:"evidence,omitempty"`
+	// UncheckedEndpoint is set if the endpoint could not be checked from outside; see state.State.
+	UncheckedEndpoint string `json:"uncheckedEndpoint,omitempty"`
 	// Progress is the current step of a change in progress.
 	Progress *state.Progress `json:"progress,omitempty"`
 	// Live is the current state of the Pods. It is nil if health.mode is none.
@@ -139,6 +141,7 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n := Node{State: stored.Phase(), Confirmed: stored.Confirmed, Held: holds.Node, HeldPods: holds.Pods, InProgress: stored.InProgress,
 		Rejected: convertRejections(stored.Rejected), Deferred: convertRejections(stored.Deferred), LastSync: last, Evidence: stored.Evidence, Records: stored.Records}
 	n.Facts = stored.Facts
+	n.UncheckedEndpoint = stored.UncheckedEndpoint
 	n.IsAwaitingCluster = stored.IsAwaitingCluster
 	n.Maintenance = holds.Maintenance
 	n.Rehearsal = stored.Rehearsal

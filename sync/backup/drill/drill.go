@@ -27,7 +27,8 @@ const (
 	// SnapshotFile is the name of the snapshot in Request.Dir, and DataDir that of the data that a drill restores there.
 	SnapshotFile = "snapshot.db"
 	DataDir      = "data"
-	// drillTimeout is below LongLockTimeout, so that a change that waits for a drill is still rehearsed.
+	// drillTimeout is how long a drill may make no progress. It is below LongLockTimeout, so that a change that waits for a
+	// stalled drill is still rehearsed.
 	drillTimeout = 5 * time.Minute
 	pingInterval = 200 * time.Millisecond
 	// exitDelay is how long the container runtime may take to report an exit.
@@ -92,8 +93,8 @@ func (r *Runner) run(ctx context.Context, d Request) (string, error) {
 		return "", err
 	}
 	defer r.Release(lock)
-	ctx, cancel := context.WithTimeoutCause(ctx, drillTimeout, fmt.Errorf("no result after %s", drillTimeout))
-	defer cancel()
+	ctx, progress, stop := watchProgress(ctx, drillTimeout)
+	defer stop()
 	if err := r.Node.CheckReachable(ctx, d.Installed); err != nil && !d.IsInOutage {
 		return "", err
 	}
@@ -102,7 +103,7 @@ func (r *Runner) run(ctx context.Context, d Request) (string, error) {
 	if hasServer {
 		prefix = temppod.EtcdPrefix(server.Component)
 	}
-	data, err := r.readRestoredData(ctx, lock, d, prefix)
+	data, err := r.readRestoredData(ctx, lock, d, prefix, progress)
 	if err != nil {
 		return "", cmp.Or(context.Cause(ctx), err)
 	}
@@ -148,7 +149,7 @@ func (d *restoredData) add(path string, value []byte) {
 }
 
 // readRestoredData restores the snapshot, and reads every object below the prefix.
-func (r *Runner) readRestoredData(ctx context.Context, lock *manifestdir.RehearsalLock, d Request, prefix string) (*restoredData, error) {
+func (r *Runner) readRestoredData(ctx context.Context, lock *manifestdir.RehearsalLock, d Request, prefix string, progress *progressWatch) (*restoredData, error) {
 	pod, err := r.newRestorePod(d)
 	if err != nil {
 		return nil, temppod.NewVerdictError(temppod.Skipped, "%v", err)
@@ -170,12 +171,16 @@ func (r *Runner) readRestoredData(ctx context.Context, lock *manifestdir.Rehears
 		if err := start.check(ctx); err != nil {
 			return nil, err
 		}
+		progress.observeDatabase(filepath.Join(d.Dir, DataDir))
 		if !wait.Sleep(ctx, pingInterval) {
 			return nil, context.Cause(ctx)
 		}
 	}
 	data := &restoredData{}
-	err = socket.VisitValues(ctx, prefix, func(key string, value []byte) { data.add(strings.TrimPrefix(key, prefix), value) })
+	err = socket.VisitValues(ctx, prefix, func(key string, value []byte) {
+		progress.note()
+		data.add(strings.TrimPrefix(key, prefix), value)
+	})
 	if err != nil {
 		wait.Sleep(ctx, exitDelay) // The runtime reports an exit only after the connection has closed.
 		return nil, cmp.Or(r.checkExits(ctx, pod), err)

@@ -42,7 +42,7 @@ func (r *Runner) newRestorePod(d Request) (*temppod.Pod, error) {
 	server.Command = append(server.Command, "--quota-backend-bytes=-1")
 	server.Resources = temppod.LimitMemory(restoredEtcdBytes + d.SizeBytes/databaseBytesPerIndex)
 
-	pod := r.newToolPod(d.Member, drillTimeout)
+	pod := r.newToolPod(d, drillTimeout)
 	server.VolumeMounts = []corev1.VolumeMount{addHostPath(pod, "drill", d.Dir, drillDir, corev1.HostPathDirectory)}
 	restore, err := newRestoreContainer(pod, server, d.Etcdutl, path.Join(drillDir, SnapshotFile), "--data-dir="+path.Join(drillDir, DataDir),
 		"--name=default", "--initial-advertise-peer-urls=unix://peer:0", "--initial-cluster=default=unix://peer:0")
@@ -56,9 +56,9 @@ func (r *Runner) newRestorePod(d Request) (*temppod.Pod, error) {
 }
 
 // newToolPod returns a Pod without containers that runs programs from a member's image on perch's own files.
-func (r *Runner) newToolPod(member render.Manifest, timeout time.Duration) *temppod.Pod {
-	pod := r.NewPod(member)
-	pod.Object.Spec.ActiveDeadlineSeconds = new(int64(timeout / time.Second))
+func (r *Runner) newToolPod(d Request, timeout time.Duration) *temppod.Pod {
+	pod := r.NewPod(d.Member)
+	pod.Object.Spec.ActiveDeadlineSeconds = new(int64(timeout/time.Second) + d.SizeBytes/slowestBytesPerSecond)
 	pod.Object.Spec.HostNetwork = true // The Pod network may be down.
 	shareFilesWithAgent(pod.Object)
 	return pod
@@ -105,7 +105,7 @@ func (r *Runner) newSamplePod(d Request, server temppod.Component) (*temppod.Pod
 	return pod, pod.Encode()
 }
 
-// shareFilesWithAgent lets a Pod use a directory that only root can enter. The agent has no capability to access the files
+// shareFilesWithAgent lets a Pod use a directory that only root can enter. The agent has no capability to change the files
 // of another user, and its state directory has no SELinux label for containers.
 func shareFilesWithAgent(pod *corev1.Pod) {
 	pod.Spec.HostUsers = nil

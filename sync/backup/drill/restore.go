@@ -3,8 +3,8 @@ package drill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path"
+	"path/filepath"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,7 +14,7 @@ import (
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
-// restoreTimeout covers a pull of the image and a database of several gigabytes on a slow disk.
+// restoreTimeout is how long a restore may make no visible progress. It covers the check of several gigabytes on a slow disk.
 const restoreTimeout = 30 * time.Minute
 
 // RestoredDir is the subdirectory of Request.Dir in which RestoreSnapshot creates a data directory.
@@ -28,7 +28,7 @@ func (r *Runner) RestoreSnapshot(ctx context.Context, d Request, arguments []str
 		return err
 	}
 	defer r.Release(lock)
-	pod := r.newToolPod(d.Member, restoreTimeout)
+	pod := r.newToolPod(d, restoreTimeout)
 	base, _ := temppod.NewEtcdContainer(render.Manifests{d.Member})
 	base.WorkingDir = drillDir
 	base.VolumeMounts = []corev1.VolumeMount{addHostPath(pod, "drill", d.Dir, drillDir, corev1.HostPathDirectory)}
@@ -46,7 +46,9 @@ func (r *Runner) RestoreSnapshot(ctx context.Context, d Request, arguments []str
 	}
 	defer r.Kill(ctx, []*temppod.Pod{pod})
 	start := r.newStartWatcher(d, pod)
-	for started := time.Now(); wait.Sleep(ctx, temppod.PollInterval); {
+	ctx, progress, stop := watchProgress(ctx, restoreTimeout)
+	defer stop()
+	for wait.Sleep(ctx, temppod.PollInterval) {
 		exits, _ := r.Node.ExitedContainers(ctx, pod.Manifest) // The next round asks again.
 		if exit, hasExited := exits[restoreContainer]; hasExited && exit.Code == 0 {
 			return nil
@@ -56,9 +58,7 @@ func (r *Runner) RestoreSnapshot(ctx context.Context, d Request, arguments []str
 		if err := start.check(ctx); err != nil {
 			return err
 		}
-		if time.Since(started) > restoreTimeout {
-			return fmt.Errorf("the temporary Pod did not finish within %s", restoreTimeout)
-		}
+		progress.observeDatabase(filepath.Join(d.Dir, RestoredDir))
 	}
 	return context.Cause(ctx)
 }

@@ -63,7 +63,7 @@ func AdviseOnUsage(usage state.EtcdUsage) (advice []lifecycle.Advice) {
 		if alarm == etcd.AlarmNoSpace {
 			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm NOSPACE, and rejects all writes", Fix: spaceFix})
 		} else {
-			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm " + alarm, Fix: "replace the damaged member or restore a backup, as docs/disaster.md describes"})
+			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm " + alarm, Fix: "run `perch etcd remove-member` for the member that `perch etcd status` names, or restore a backup as docs/disaster.md describes"})
 		}
 	}
 	if usage.QuotaBytes > 0 && usage.SizeBytes >= usage.QuotaBytes/100*quotaWarningPercent {

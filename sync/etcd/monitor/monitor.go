@@ -76,7 +76,7 @@ func (m *Monitor) observe(ctx context.Context) {
 		m.observeExternal(ctx, scan.Pods(), previous)
 		return
 	}
-	if errors.Is(err, etcd.ErrNoMember) {
+	if err != nil {
 		m.store(nil)
 		return
 	}

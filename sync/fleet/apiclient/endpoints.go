@@ -53,7 +53,9 @@ func newEndpoint(c Access, config *rest.Config, timeout time.Duration) (*endpoin
 		return nil, c.newKubeconfigError(err)
 	}
 	transport := &http.Transport{Proxy: config.Proxy, DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSClientConfig: tlsConfig,
-		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * IdleTimeout, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
+		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * IdleTimeout, MaxResponseHeaderBytes: 64 << 10}
+	// An operator may have a slow link. For a thousand agents, compression would only cost the API server CPU time.
+	transport.DisableCompression = !c.IsOperator
 	if transport.Proxy == nil {
 		proxyForURL, err := access.ProxyFromEnvironment()
 		if err != nil {

@@ -87,6 +87,19 @@ func (p *Prober) CheckReady(target Target) error {
 	return w.results.result()
 }
 
+// IsStarting reports whether a container that CheckReady has been asked about has yet to pass its startup probe.
+func (p *Prober) IsStarting(target Target) bool {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	w := p.workers[target.Key]
+	if w == nil {
+		return false
+	}
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	return w.results.name == "startup" && !w.results.passed
+}
+
 // Stop stops all workers and waits for them to exit. CheckReady must not be called afterward.
 func (p *Prober) Stop() {
 	p.cancel()

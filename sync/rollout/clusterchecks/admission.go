@@ -26,14 +26,18 @@ const (
 	// soleServerTimeout is how long admission may fail if no other API server can be asked. A webhook that exits when it loses
 	// its leader election restarts with the only API server.
 	soleServerTimeout = 2 * time.Minute
+	// tunnelTimeout is how long admission may fail while the agents of a tunnel connect again.
+	tunnelTimeout = 2 * time.Minute
 	// admissionWarningDuration is how long a change that was confirmed without a verdict is a warning. Only another dry run
 	// could end it sooner.
 	admissionWarningDuration = 30 * time.Minute
 )
 
-// NeedsAdmission reports whether a plan replaces an API server that gives a verdict on a Pod now.
+// NeedsAdmission reports whether an API server gives a verdict on a Pod now, and a plan replaces it or may change its tunnel.
 func (c *Checker) NeedsAdmission(ctx context.Context, p Plan) bool {
-	if !slices.ContainsFunc(p.Changes, replacesAPIServer) {
+	changesOtherPod := func(change manifestdir.Change) bool { return isOtherPod(change.Old) || isOtherPod(change.New) }
+	mayChangeTunnel := usesTunnel(p.Installed) && slices.ContainsFunc(p.Changes, changesOtherPod)
+	if !mayChangeTunnel && !slices.ContainsFunc(p.Changes, replacesAPIServer) {
 		return false
 	}
 	var err error
@@ -42,6 +46,12 @@ func (c *Checker) NeedsAdmission(ctx context.Context, p Plan) bool {
 		c.log.WithError(err).Debug("not checking admission, because it gives no verdict before the change")
 	}
 	return err == nil
+}
+
+// usesTunnel reports whether an API server may reach its webhooks through another Pod, such as a Konnectivity server.
+func usesTunnel(set render.Manifests) bool {
+	_, server, _ := controlplane.FindAmong(set.ListPods(), controlplane.APIServer)
+	return server.Get("egress-selector-config-file") != ""
 }
 
 func replacesAPIServer(change manifestdir.Change) bool {
@@ -71,7 +81,11 @@ func (c *admissionChecker) check(ctx context.Context, running render.Manifests, 
 		c.firstTry = time.Now()
 	}
 	err := c.askLocalServer(ctx, running)
-	if err == nil || time.Since(c.firstTry) < kubeapi.AdmissionTimeout {
+	timeout := kubeapi.AdmissionTimeout
+	if usesTunnel(running) {
+		timeout = tunnelTimeout
+	}
+	if err == nil || time.Since(c.firstTry) < timeout {
 		return false, context.Cause(ctx)
 	}
 	comparison := "no other API server could be asked"

@@ -35,11 +35,14 @@ type Checker struct {
 	digestDroppingEndpoint string
 	// digestCuttingOffEtcd is the same for a client URL of etcd.
 	digestCuttingOffEtcd string
+	// digestChangingKMS is the same for the settings of a KMS plugin that works.
+	digestChangingKMS string
 }
 
 // New returns a Checker.
 func New(prober Prober, store *state.Store, waiter Waiter, log logrus.FieldLogger) *Checker {
-	return &Checker{prober: prober, store: store, waiter: waiter, log: log, digestCuttingOffEtcd: findRefusedDigest(store)}
+	refused := findRefusedDigest(store)
+	return &Checker{prober: prober, store: store, waiter: waiter, log: log, digestCuttingOffEtcd: refused, digestChangingKMS: refused}
 }
 
 // Plan describes a change that has not begun.

@@ -124,10 +124,11 @@ func (c *Checker) FindDroppedEndpoint(ctx context.Context, p Plan, change guard.
 	return objections
 }
 
-// ForgetRefusal makes FindDroppedEndpoint and FindEtcdCutoffs send their requests again.
+// ForgetRefusal makes FindDroppedEndpoint, FindEtcdCutoffs and AllowKMSRepair send their requests again.
 func (c *Checker) ForgetRefusal() {
 	c.digestDroppingEndpoint = ""
 	c.digestCuttingOffEtcd = ""
+	c.digestChangingKMS = ""
 }
 
 func (c *Checker) withVolumes(set render.Manifests) render.Manifests {

@@ -2,6 +2,7 @@ package clusterchecks
 
 import (
 	"context"
+	"errors"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
@@ -15,6 +16,7 @@ type Prober interface {
 	CheckEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error
 	CheckAdmission(ctx context.Context, installed render.Manifests) error
 	CheckPeerAdmission(ctx context.Context, installed render.Manifests) error
+	CheckKMS(ctx context.Context, installed render.Manifests) error
 	IsListening(ctx context.Context, endpoint controlplane.Endpoint) bool
 }
 
@@ -41,3 +43,6 @@ func (NoProber) CheckPeerAdmission(context.Context, render.Manifests) error {
 
 // IsListening implements Prober.
 func (NoProber) IsListening(context.Context, controlplane.Endpoint) bool { return false }
+
+// CheckKMS implements Prober.
+func (NoProber) CheckKMS(context.Context, render.Manifests) error { return errors.ErrUnsupported }

@@ -40,7 +40,7 @@ spec:
   hostNetwork: true
   containers:
   - name: etcd
-    image: ` + node.Etcd37 + `
+    image: ` + node.Etcd36 + `
     imagePullPolicy: IfNotPresent
     command: [etcd, --data-dir=/var/lib/etcd, "--listen-client-urls=http://127.0.0.1:2379", "--advertise-client-urls=http://127.0.0.1:2379"]
     readinessProbe: {httpGet: {host: 127.0.0.1, port: 2379, path: /readyz}, periodSeconds: 1}
@@ -53,6 +53,8 @@ spec:
 type backupStory struct {
 	store *minio.Server
 	proxy *minio.Proxy
+	// manifest is that of etcd in the first commit.
+	manifest string
 
 	mutex         sync.Mutex
 	notifications strings.Builder
@@ -72,6 +74,7 @@ func TestUnit_BacksUpOnSchedule(t *testing.T) {
 	r.scene("an unreachable store is reported", s.losesTheStore)
 	r.scene("a kill during the upload is reported", s.isKilled)
 	r.scene("a full disk is reported", s.fillsTheDisk)
+	r.scene("the data may belong to the user etcd", s.survivesAnotherOwner)
 }
 
 func (s *backupStory) configure(r *rig) {
@@ -112,7 +115,8 @@ func (s *backupStory) configure(r *rig) {
 	}
 	r.git.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays:\n- path: node\n  nodeNames: [perch-1]\n")
 	r.git.Write("node/kustomization.yaml", "resources: [etcd.yaml]\n")
-	r.git.Write("node/etcd.yaml", fmt.Sprintf(backupEtcdPod, padding.String()))
+	s.manifest = fmt.Sprintf(backupEtcdPod, padding.String())
+	r.git.Write("node/etcd.yaml", s.manifest)
 	r.git.CommitAll("Add etcd")
 }
 

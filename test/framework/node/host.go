@@ -104,6 +104,14 @@ func (h *Host) Wipe(ctx context.Context) error {
 	return h.install(ctx)
 }
 
+// ImportImages adds images to the host's runtime.
+func (h *Host) ImportImages(ctx context.Context, images ...Image) error {
+	return h.node.ImportImages(ctx, images...)
+}
+
+// Namespace returns the link in /proc/PID/ns/net of the host's processes.
+func (h *Host) Namespace() (string, error) { return h.node.Namespace() }
+
 // PowerOff pulls the cable, and ends all processes at once.
 func (h *Host) PowerOff(ctx context.Context) error {
 	return errors.Join(h.node.Cut(), h.node.PowerOff(ctx))

@@ -125,3 +125,5 @@ func (p prober) askAPIServer(ctx context.Context, n *simNode) error {
 	wait.Sleep(ctx, p.node.takes(p.failureDuration))
 	return errors.New("failed calling webhook")
 }
+
+func (prober) CheckKMS(context.Context, render.Manifests) error { return errors.ErrUnsupported }

@@ -45,6 +45,13 @@ Exit codes:
 	})
 	parent.AddCommand(newStatusCommand(o), newBackupCommand(o), newBackupsCommand(o), newVerifyCommand(o),
 		newRestoreCommand(o), newRemoveMemberCommand(o), newDefragCommand(o))
+	for _, cmd := range parent.Commands() {
+		run := cmd.RunE
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			printSkipped(o, cmd)
+			return run(cmd, args)
+		}
+	}
 	return parent
 }
 
@@ -88,7 +95,7 @@ func toExitError(err error) error {
 	switch {
 	case errors.Is(err, backup.ErrChanging):
 		return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("%w; try again when `perch status` shows that the change has ended", err))
-	case errors.Is(err, etcd.ErrNoMember), errors.As(err, new(*control.ConflictError)):
+	case errors.Is(err, etcd.ErrNoMember), errors.Is(err, etcd.ErrSeveralMembers), errors.As(err, new(*control.ConflictError)):
 		return cli.WithExitCode(cli.ExitRefused, err)
 	case errors.As(err, new(*assembly.ConfigError)):
 		return cli.WithExitCode(cli.ExitUsage, err)

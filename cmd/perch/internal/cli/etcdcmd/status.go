@@ -55,7 +55,11 @@ func printStatus(out io.Writer, status etcd.ClusterStatus, width int) error {
 	if !status.HasQuorum {
 		w.PrintColoredField("Quorum", "lost, or this member cannot reach it", colors.Red)
 	}
-	w.PrintField("Alarms", cmp.Or(strings.Join(status.Alarms, ", "), "none"))
+	var alarms []string
+	for _, alarm := range status.MemberAlarms {
+		alarms = append(alarms, sanitize.Text(alarm.String(), maxCellBytes))
+	}
+	w.PrintField("Alarms", cmp.Or(strings.Join(alarms, ", "), "none"))
 	rows := [][]string{{" ", "MEMBER", "ID", "ROLE", "VERSION", "REVISION", "SIZE", "IN USE", "QUOTA"}}
 	fullest := state.EtcdUsage{}
 	for _, m := range status.Members {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/health"
@@ -48,6 +49,9 @@ func printStatus(out io.Writer, node status.Node, now time.Time, width int) erro
 	v.PrintField("Node", v.Name)
 	v.printPhase()
 	v.PrintColoredField("Health", v.describeHealth(), v.healthColor())
+	if v.UncheckedEndpoint != "" {
+		v.PrintField("Endpoint", v.UncheckedEndpoint+" was "+kubeapi.NotCheckedFromOutside)
+	}
 	v.printRevisions()
 	if v.Kubernetes != nil {
 		v.PrintField("Kubernetes", v.Kubernetes.String())

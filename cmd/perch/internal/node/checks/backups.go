@@ -26,6 +26,8 @@ func checkBackups(ctx context.Context, n *Node) Result {
 		if described := temppod.DescribeEtcdImage(n.Config.Etcd.Image); described != nil { // checkEtcd reports a missing image.
 			member = described[0]
 		}
+	} else if errors.Is(err, etcd.ErrSeveralMembers) {
+		return warn(err.Error(), "rename the Pod in the repository")
 	} else if err != nil {
 		return skip(err.Error())
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 )
@@ -25,6 +26,9 @@ func checkEndpoint(ctx context.Context, n *Node) Result {
 	if err != nil {
 		advice := clusterchecks.AdviseOnEndpoint(endpoint.Endpoint, err)
 		return warn(advice.Problem, advice.Fix)
+	}
+	if endpoint.IsOnLoopbackInterface() {
+		return skip(endpoint.URL + " answers, but is " + kubeapi.NotCheckedFromOutside)
 	}
 	return pass("%s answers", endpoint.URL)
 }

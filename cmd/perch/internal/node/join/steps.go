@@ -47,7 +47,8 @@ func (s Steps) String() string {
   %[2]s# kubeadm join … --patches %[4]s
   %[2]s# perch setup --start
 
-%[6]s`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend)
+%[6]s
+KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend)
 }
 
 // quote makes one shell word of a text. etcd does not restrict the names of its members.

@@ -22,6 +22,12 @@ const removalTimeout = 15 * time.Second
 // RemoveMember removes the member with the given name or ID, unless that would cost the quorum.
 func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 	target, remaining, err := c.planRemoval(ctx, name)
+	if err != nil && c.hasLeftAlarm(ctx, name) {
+		if isConfirmed, err := c.Operator.Approve("The member has already been removed. Disarm its alarms?"); !isConfirmed {
+			return err
+		}
+		return c.disarmAlarms(ctx, name)
+	}
 	if err != nil {
 		return err
 	}
@@ -79,7 +85,7 @@ func (c Cluster) removeMember(ctx context.Context, target etcd.MemberStatus) err
 	if err != nil {
 		return fmt.Errorf("remove member %s: %w; see `perch etcd status` for whether it is still listed", target.Name, err)
 	}
-	return nil
+	return c.disarmAlarms(ctx, target.ID)
 }
 
 func (c Cluster) planRemoval(ctx context.Context, name string) (target etcd.MemberStatus, remaining []string, err error) {

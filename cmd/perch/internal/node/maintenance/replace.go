@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
@@ -140,14 +141,21 @@ func (c Cluster) printJoinSteps(ctx context.Context, name string, peerURLs []str
 		steps.Commit = c.Node.Confirmed.Commit
 	}
 	for _, m := range status.Members {
+		// A member publishes its client URLs when it starts. After a restore, it has a name before that.
+		if m.Name == "" || len(m.ClientURLs) == 0 {
+			c.Operator.PrintField("Warning", fmt.Sprintf("the member at %s has never started, and keeps others from joining; start it, or run `perch etcd remove-member %s`",
+				strings.Join(m.PeerURLs, ","), m.ID))
+			continue
+		}
 		for _, peerURL := range m.PeerURLs {
-			if m.Name != "" && m.Name != name { // One without a name is left from a failed join.
+			if m.Name != name {
 				steps.Members = append(steps.Members, m.Name+"="+peerURL)
 			}
 		}
 	}
 	slices.Sort(steps.Members)
 	c.Operator.Reportf("\nTo replace it under the same name and address, install kubeadm and perch on a clean machine, and run:\n\n%s", steps)
+	c.Operator.Reportf("The members and the commit may change, so repeat `perch etcd remove-member %s --delete-node` just before each join.", name)
 	c.Operator.Reportf(otherEditsAdvice, name)
 	hasDrift := c.Node.LastSync != nil && len(c.Node.LastSync.Drift) > 0
 	if hasDrift || c.Node.Held != nil || c.Node.InProgress != nil {

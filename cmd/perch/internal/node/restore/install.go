@@ -181,6 +181,8 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 	case errors.Is(err, etcd.ErrExternal) && r.request.IsFilesOnly:
 	case errors.Is(err, etcd.ErrExternal):
 		return plan, operator.Refuse("this node has an external etcd; restore the snapshot on the etcd hosts, and then add --files-only here, as docs/external-etcd.md describes")
+	case errors.Is(err, etcd.ErrSeveralMembers):
+		return plan, err
 	case err != nil:
 		return plan, operator.Refuse("the backup has no manifest of etcd")
 	}

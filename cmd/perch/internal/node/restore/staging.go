@@ -23,7 +23,8 @@ import (
 // owner is the user and the group of a file.
 type owner struct{ uid, gid int }
 
-// findOwner returns the user as which etcd runs. An image may set one that the manifest does not show.
+// findOwner returns the user as which etcd runs, or else the owner of its data. An image may set a user that the manifest does not
+// show, and the CIS benchmark gives the data to the user etcd even if the member runs as root.
 func findOwner(p *plan) owner {
 	o := owner{os.Getuid(), os.Getgid()}
 	for _, dir := range []string{p.journal.DataDir, filepath.Join(p.journal.DataDir, memberDir)} {
@@ -36,10 +37,10 @@ func findOwner(p *plan) owner {
 	component, _ := controlplane.Find(p.member.Pod, controlplane.Etcd)
 	ofPod := cmp.Or(p.member.Pod.Spec.SecurityContext, &corev1.PodSecurityContext{})
 	ofContainer := cmp.Or(component.Container.SecurityContext, &corev1.SecurityContext{})
-	if uid := cmp.Or(ofContainer.RunAsUser, ofPod.RunAsUser); uid != nil {
+	if uid := cmp.Or(ofContainer.RunAsUser, ofPod.RunAsUser); uid != nil && *uid != 0 {
 		o.uid = int(*uid)
 	}
-	if gid := cmp.Or(ofContainer.RunAsGroup, ofPod.RunAsGroup); gid != nil {
+	if gid := cmp.Or(ofContainer.RunAsGroup, ofPod.RunAsGroup); gid != nil && *gid != 0 {
 		o.gid = int(*gid)
 	}
 	return o
