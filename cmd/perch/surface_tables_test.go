@@ -149,6 +149,7 @@ var taken = map[string]any{
 	"perch/hosts":               controlplane.Hosts{},
 	"perch/kubernetes":          guard.Kubernetes{},
 	"perch/overview":            fleet.Overview{},
+	"perch/progress":            fleet.Progress{},
 	"perch/paused":              rule.OperatorAction{},
 	"perch/place":               fleet.Place{},
 	"perch/refused":             []fleet.Refusal{},

@@ -55,3 +55,25 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: perch-operators}
 subjects:
 - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "perch:operators"}
+
+---
+# The verdict checks that a controller manager and a scheduler lead. Without this permission, it says "not checked".
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: perch-operators
+  namespace: kube-system
+rules:
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [kube-controller-manager, kube-scheduler]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: perch-operators
+  namespace: kube-system
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: perch-operators}
+subjects:
+- {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "perch:operators"}

@@ -14,22 +14,21 @@ import (
 // describeControlPlane summarizes what the observers have last seen. It returns nil on a worker, which must not write to the
 // cluster while it is idle.
 func (a *Agent) describeControlPlane(installed render.Manifests) *status.ControlPlane {
-	summary := &status.ControlPlane{Certificate: a.certificates.nextExpiry}
+	summary := &status.ControlPlane{Certificate: a.certificates.nextExpiry, BackupDue: a.data.BackupDue}
 	isControlPlane := false
 	missing := manifestset.FindMissing(a.drift.missing, installed)
 	pods := slices.Concat(installed, missing).ListPods()
 	summary.IsEtcdHost = controlplane.IsEtcdHost(pods)
 	summary.Hosts = controlplane.DescribeHosts(pods)
 	for _, manifest := range slices.Concat(installed, missing) {
-		pod := status.StaticPod{Name: manifest.Name, Health: a.pods.describeHealth(manifest)}
+		pod := status.NewStaticPod(manifest, a.pods.describeHealth(manifest))
 		if missing.Of(manifest.File) != nil {
 			pod.Health = status.Unhealthy
 		}
-		if components := controlplane.Detect(manifest.Pod); len(components) > 0 {
-			isControlPlane = true
-			pod.Version = controlplane.ImageTag(components[0].Container.Image)
-		} else if containers := manifest.Pod.Spec.Containers; len(containers) > 0 {
-			pod.Version = controlplane.ImageTag(containers[0].Image)
+		isControlPlane = isControlPlane || len(controlplane.Detect(manifest.Pod)) > 0
+		if election, err := controlplane.ReadElection(manifest.Pod); err == nil {
+			component, _ := controlplane.FindElectingComponent(manifest.Pod)
+			summary.Leases = append(summary.Leases, status.Lease{Component: component.Name, Namespace: election.Namespace, Name: election.Name})
 		}
 		summary.Pods = append(summary.Pods, pod)
 	}

@@ -12,6 +12,8 @@ type DataStatus struct {
 	Backups  *state.Backups
 	Etcd     *state.EtcdObservation
 	Warnings []state.Warning
+	// BackupDue is when the next backup is scheduled, or zero.
+	BackupDue time.Time
 	// PodToDefragment is the etcd Pod that should be restarted so that it defragments its database, or empty.
 	PodToDefragment string
 }

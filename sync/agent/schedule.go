@@ -52,3 +52,18 @@ func (s *PollSchedule) next(now time.Time, isUnreachable bool) time.Time {
 }
 
 func (s *PollSchedule) jitter() time.Duration { return wait.Jitter(s.Random, s.Jitter) }
+
+// LongestGap returns the longest time between two polls while Git is reachable.
+func (s *PollSchedule) LongestGap() time.Duration {
+	if constant, ok := s.Schedule.(cron.ConstantDelaySchedule); ok {
+		return constant.Delay + s.Jitter
+	}
+	first := s.Schedule.Next(time.Date(2024, time.January, 1, 0, 0, 0, 0, time.Local)) // A fixed year gives a stable result.
+	var longest time.Duration
+	for poll, end := first, first.AddDate(1, 0, 0); !poll.IsZero() && poll.Before(end); {
+		next := s.Schedule.Next(poll)
+		longest = max(longest, next.Sub(poll))
+		poll = next
+	}
+	return longest + s.Jitter
+}

@@ -194,3 +194,13 @@ func (s *Scheduler) InterruptDrill() {
 		s.cancelDrill(ErrChanging)
 	}
 }
+
+// NextDue returns the scheduled time after the last backup. It is zero if there is none, or if the schedule is not running.
+func (s *Scheduler) NextDue(record *state.Backups) time.Time {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if s.activeSince.IsZero() || record == nil || record.Local.Last == nil {
+		return time.Time{}
+	}
+	return nextBackup(s.Schedule, record.Local.Last.Time, 0).UTC()
+}

@@ -84,7 +84,7 @@ func TestScheduler_ReportsAnOverdueBackup(t *testing.T) {
 		s := newScheduler(t, RecommendedSchedule)
 		s.setActiveSince(time.Now())
 		record := &state.Backups{Local: state.BackupTarget{Last: &state.StoredBackup{Time: time.Now()}}}
-		time.Sleep(6*time.Hour + overdueDelay)
+		time.Sleep(6*time.Hour + state.BackupOverdueDelay)
 		if advice := s.Advise(record); len(advice) > 0 {
 			t.Errorf("advice = %v, want none yet", advice)
 		}

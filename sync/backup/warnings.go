@@ -10,9 +10,6 @@ import (
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
-// overdueDelay is how long a scheduled backup may wait, for example for a change.
-const overdueDelay = 2 * time.Hour
-
 // Advise returns the problems in the results of a node's backups, which may be nil.
 func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 	if record == nil {
@@ -25,7 +22,7 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 	if len(record.Omitted) > 0 {
 		advice = append(advice, lifecycle.Advice{
 			Problem: "the last backup lacks " + strings.Join(record.Omitted, ", "),
-			Fix:     "mount only the files that the Pods need, or let root own them; or back them up in another way, and list them in backup.exclude",
+			Fix:     "mount only the files that the Pods need, or let the service read them; or back them up in another way, and list them in backup.exclude",
 		})
 	}
 	for _, destination := range c.Destinations {
@@ -83,7 +80,7 @@ func (s *Scheduler) Advise(record *state.Backups) []lifecycle.Advice {
 	if record != nil {
 		local = record.Local
 	}
-	if !since.IsZero() && local.Failure == nil && time.Since(s.nextAttempt(local, since, 0)) > overdueDelay {
+	if !since.IsZero() && local.Failure == nil && time.Since(s.nextAttempt(local, since, 0)) > state.BackupOverdueDelay {
 		advice = append(advice, lifecycle.Advice{
 			Problem: "a scheduled backup is overdue",
 			Fix:     "check `perch status` for a change that does not end, and the destinations for a share that hangs",

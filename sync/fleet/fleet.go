@@ -35,6 +35,8 @@ type Config struct {
 	ListedNodes []nodeselect.Node
 	// Path is the directory of the fleet file in the repository. It is empty for the root.
 	Path string
+	// Follows is the value for Polling.Follows.
+	Follows string
 	// ReporterID is the value of LabelReporter. It is empty if this node posts no commit statuses.
 	ReporterID string
 	// Faults learns of a cluster that keeps rejecting the status. It may be nil.
@@ -60,10 +62,12 @@ type Cluster struct {
 	// wake signals Serve that there is something to report. It has a capacity of one.
 	wake chan struct{}
 
-	// mutex guards standing and events.
+	// mutex guards the fields up to the semaphore.
 	mutex    sync.Mutex
 	standing status.Summary
 	events   []Event
+	polls    pollTracker
+	progress progressQueue
 
 	// semaphore is a cancelable lock that guards the remaining fields.
 	semaphore chan struct{}
@@ -98,7 +102,7 @@ type Cluster struct {
 // New returns an agent's Cluster, restoring any state that an earlier process left in stateDir. If stateDir is empty,
 // the node only publishes its status and does not use rollout slots.
 func New(c Config, stateDir string) *Cluster {
-	cluster := &Cluster{config: c, stateDir: stateDir, timeouts: defaultTimeouts, wake: make(chan struct{}, 1), semaphore: make(chan struct{}, 1), inFlightTimeout: defaultInFlightTimeout}
+	cluster := &Cluster{config: c, stateDir: stateDir, timeouts: defaultTimeouts, wake: make(chan struct{}, 1), progress: progressQueue{wake: make(chan struct{}, 1)}, semaphore: make(chan struct{}, 1), inFlightTimeout: defaultInFlightTimeout}
 	// Goroutines must not share a random source.
 	if c.Random != nil {
 		cluster.connection.random = rand.New(rand.NewPCG(c.Random.Uint64(), 1)) //nolint:gosec // The jitter only needs to differ between nodes.

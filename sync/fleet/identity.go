@@ -68,3 +68,8 @@ func (c Config) identify(members []Member) (identity Identity, err error) {
 	}
 	return identity, err
 }
+
+// Summarize is like String, but omits the path of a repository that holds only one cluster.
+func (i Identity) Summarize() string {
+	return strings.TrimPrefix(i.String(), "path "+rootPath+", ")
+}

@@ -37,6 +37,8 @@ type Fleet struct {
 	Unseen []string
 	// Unenrolled lists the nodes whose agents lack a grant. Those that are in no group are also Unseen or Uncoordinated.
 	Unenrolled []UnenrolledNode
+	// Leaders describes the elections that the agents have published. Inspect does not set it.
+	Leaders []Leader
 	// Kubelets holds the version of every Node's kubelet. Only InspectWithKubelets sets it.
 	Kubelets map[string]string
 }

@@ -124,6 +124,8 @@ type Member struct {
 	FailingPods    []FailingPod
 	// Overview is empty for releases up to 0.6.0.
 	Overview Overview
+	// Progress may be left over from an earlier change.
+	Progress *Progress
 	// Hosts is empty unless the node has either etcd or an API server, and for releases up to 0.7.0.
 	Hosts controlplane.Hosts
 }
@@ -220,6 +222,7 @@ func parseMember(n *corev1.Node) Member {
 		m.Blocked.Commit = n.Labels[LabelBlocked]
 	}
 	m.parsePodHealth(annotations)
+	m.Progress = parseProgress(annotations[AnnotationProgress])
 	m.parseOverview(annotations[AnnotationOverview])
 	m.parseRole(n)
 	m.parseWarnings(annotations[AnnotationWarnings])

@@ -29,12 +29,13 @@ type Overview struct {
 	IsHeld bool `json:"held,omitempty"`
 	// FetchFailingSince is zero unless the last fetch from source.url has failed.
 	FetchFailingSince time.Time `json:"fetchFailingSince,omitzero"`
+	Polling
 	// ControlPlane is nil on a worker.
 	ControlPlane *status.ControlPlane `json:"controlPlane,omitempty"`
 }
 
-func encodeOverview(node status.Node, agentVersion string) string {
-	overview := Overview{Agent: agentVersion, Subjects: listSubjects(node), IsHeld: node.Held != nil || len(node.HeldPods) > 0}
+func encodeOverview(node status.Node, agentVersion string, polling Polling) string {
+	overview := Overview{Agent: agentVersion, Polling: polling, Subjects: listSubjects(node), IsHeld: node.Held != nil || len(node.HeldPods) > 0}
 	if failure := node.FetchFailure(); failure != nil {
 		overview.FetchFailingSince = failure.Since
 	}

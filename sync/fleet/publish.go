@@ -27,6 +27,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	running := commitOrEmpty(node.Confirmed)
 	c.mutex.Lock()
 	annotations := statusAnnotations(c.standing)
+	c.progress.isEnabled = node.ControlPlane != nil
 	c.mutex.Unlock()
 	labels := map[string]string{LabelCommit: running, LabelBlocked: "", LabelRolledBack: ""}
 	maps.Copy(annotations, map[string]string{AnnotationWaitingFor: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
@@ -36,7 +37,8 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationBackups] = encodeBackups(node)
 	annotations[AnnotationUpgradeWarnings] = encodeUpgradeWarnings(node)
 	annotations[AnnotationWarnings] = encodeWarnings(node, c.config.Version)
-	annotations[AnnotationOverview] = encodeOverview(node, c.config.Version)
+	annotations[AnnotationOverview] = encodeOverview(node, c.config.Version, c.trackPolling(commitOrEmpty(node.Desired)))
+	annotations[AnnotationProgress] = ""
 	annotations[AnnotationAgentVersion] = c.config.Version
 	annotations[AnnotationPath] = cmp.Or(c.config.Path, rootPath)
 	addStep(node, labels, annotations)
@@ -162,6 +164,7 @@ func (c *Cluster) patchNode(ctx context.Context, client *apiClient, next nodeMet
 		return err
 	}
 	c.published = next
+	c.forgetProgress()
 	c.mark = unenrolledMark{}
 	return nil
 }

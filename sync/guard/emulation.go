@@ -46,7 +46,7 @@ func DescribeKubernetes(set render.Manifests) *Kubernetes {
 // String returns a description such as "1.37.2 emulating 1.36 (reversible)".
 func (k Kubernetes) String() string {
 	if k.EmulatedVersion == "" {
-		return fmt.Sprintf("%s (%s)", k.Version, k.Upgrade)
+		return k.Version
 	}
 	return fmt.Sprintf("%s emulating %s (%s)", k.Version, k.EmulatedVersion, k.Upgrade)
 }

@@ -89,7 +89,7 @@ func TestCheck_ReleasedOverridesOmitTheEmulatedVersion(t *testing.T) {
 }
 
 func TestDescribeKubernetes_FlagForms(t *testing.T) {
-	const reversible, final = "1.37.2 emulating 1.36 (reversible)", "1.37.2 (final)"
+	const reversible, final = "1.37.2 emulating 1.36 (reversible)", "1.37.2"
 	for flags, want := range map[string]string{
 		"":                             final,
 		"--emulated-version=1.36":      reversible,

@@ -51,6 +51,8 @@ type DesiredState struct {
 	KubeletView *kubeapi.KubeletView
 	// CheckCluster, if not nil, is called after each observation.
 	CheckCluster ClusterCheck
+	// OnObserved, if not nil, is called after each observation with the healthy Pods, and with whether nothing else is amiss.
+	OnObserved func(healthy render.Manifests, isHealthy bool)
 	// OnUnhealthy, if not nil, is called after each observation that finds a problem. Its error ends the health check.
 	OnUnhealthy func(context.Context) error
 }
@@ -247,6 +249,9 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+		if desired.OnObserved != nil {
+			desired.OnObserved(o.healthy, problem == nil)
+		}
 		isClusterWorking, err := n.checkCluster(ctx, desired, o, problem == nil)
 		if err != nil {
 			return err
@@ -281,6 +286,7 @@ func (n *Node) checkCluster(ctx context.Context, desired DesiredState, o *observ
 func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (int32, error) {
 	o.heartbeat()
 	if err := n.client.CheckHealthz(ctx); err != nil {
+		o.healthy = nil
 		return 0, err
 	}
 	healthy, problem := n.checkPods(ctx, o, desired.Running)

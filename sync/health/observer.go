@@ -22,6 +22,8 @@ type observer struct {
 
 	// weakestSource is the least reliable source used in the current observation.
 	weakestSource kubelet.Source
+	// healthy holds the healthy Pods of the current observation.
+	healthy render.Manifests
 	// startupAllowance is the longest time that a startup probe gives a component that is starting in the current observation.
 	startupAllowance time.Duration
 	// checkAPIServer returns an error if the node's API server is known and not ready. The result is cached for the
@@ -54,6 +56,7 @@ func (o *observer) stop() {
 
 // beginObservation resets the state that applies to a single observation.
 func (o *observer) beginObservation(ctx context.Context, n *Node, manifests render.Manifests) {
+	o.healthy = nil
 	o.startupAllowance = 0
 	o.weakestSource = o.watch.Source()
 	o.checkAPIServer = sync.OnceValue(func() error { return checkAPIServerReady(ctx, n.apiServerURL(manifests)) })

@@ -45,6 +45,7 @@ func (n *Node) checkPods(ctx context.Context, o *observer, manifests render.Mani
 			firstUnhealthyWave = manifest.Wave()
 		case err == nil:
 			healthy = append(healthy, pod)
+			o.healthy = append(o.healthy, manifest)
 		}
 	}
 	return healthy, firstErr

@@ -39,6 +39,9 @@ type waiter struct {
 	caller Caller
 	// cancelInstall ends the most recent installation. Calling it after that installation is harmless.
 	cancelInstall context.CancelCauseFunc
+
+	// lastWrite describes the write whose Pod has yet to become healthy.
+	lastWrite string
 }
 
 func newWaiter(d Dependencies, standIns *standins.Manager, volumes *mounts.Manager) *waiter {
@@ -114,6 +117,7 @@ func (w *waiter) Sleep(ctx context.Context, duration time.Duration) {
 
 // waitForHealth calls Node.Wait as a blocking step.
 func (w *waiter) waitForHealth(ctx context.Context, want health.DesiredState) (err error) {
+	want.OnObserved = func(healthy render.Manifests, isHealthy bool) { w.reportObservation(want, healthy, isHealthy) }
 	w.RunBlocking(ctx, func() { err = w.node.Wait(ctx, want) })
 	return err
 }

@@ -235,6 +235,7 @@ func (ins *installer) applyChange(ctx context.Context, t *ledger.Change, change 
 			ins.interruptAPIServerForEtcd(ctx, change)
 			ins.log.WithField("pod", change.Pod()).Info(actionMessages[change.Action])
 		}
+		ins.waiter.reportWrite(change, t.IsRollingBack())
 		ins.waiter.ReportProgress(actionMessages[change.Action] + " of " + change.Pod() + "; waiting until the node is healthy" + ins.timeoutSuffix())
 		return nil
 	}

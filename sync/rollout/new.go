@@ -19,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/standins"
 	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/sync/stopgate"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
@@ -98,6 +99,8 @@ type Settings struct {
 // Progress receives a description of each step of a change, for display.
 type Progress interface {
 	ReportStep(step string)
+	// ReportActivity receives the steps that the whole fleet may see. It must not block.
+	ReportActivity(status.Activity)
 }
 
 // NoProgress discards the steps.
@@ -105,6 +108,9 @@ type NoProgress struct{}
 
 // ReportStep implements Progress.
 func (NoProgress) ReportStep(string) {}
+
+// ReportActivity implements Progress.
+func (NoProgress) ReportActivity(status.Activity) {}
 
 // New returns a Rollout. It panics if a dependency is missing, because that would turn a safeguard off.
 func New(d Dependencies, s Settings) *Rollout {

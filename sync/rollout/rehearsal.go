@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -63,6 +64,7 @@ func (pf *preflight) rehearse(ctx context.Context, p *plan) error {
 	}
 	started := ledger.Now()
 	pf.waiter.ReportProgress("rehearsing the new Pods")
+	pf.waiter.progress.ReportActivity(status.Activity{Step: "rehearsing"})
 	var results rehearsal.Results
 	var err error
 	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.runRehearsal(ctx, p.rehearsalChange()) })

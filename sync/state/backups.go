@@ -31,6 +31,9 @@ type Backups struct {
 	Running *BackupStep `json:"running,omitempty"`
 }
 
+// BackupOverdueDelay is how long a scheduled backup may wait, for example for a change.
+const BackupOverdueDelay = 2 * time.Hour
+
 // BackupTarget describes the backups in one place.
 type BackupTarget struct {
 	// Last is the newest backup that has been stored there.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
 )
 
 // ControlPlane summarizes a control-plane node for anyone who can read Nodes. It has times instead of ages, and rounded figures, so
@@ -14,6 +15,10 @@ type ControlPlane struct {
 	Etcd *EtcdMember `json:"etcd,omitempty"`
 	// Certificate is the next one to expire, or nil if the agent has found none.
 	Certificate *CertificateExpiry `json:"certificate,omitempty"`
+	// Leases lists the Leases with which the node's controller manager and scheduler elect their leaders.
+	Leases []Lease `json:"leases,omitempty"`
+	// BackupDue is when the next backup is scheduled. It is zero without a schedule, and before the first backup.
+	BackupDue time.Time `json:"backupDue,omitzero"`
 
 	// IsEtcdHost and Hosts are published separately, because other agents base decisions on them.
 	IsEtcdHost bool                `json:"-"`
@@ -26,6 +31,31 @@ type StaticPod struct {
 	// Version is the tag of the Pod's main image. It is empty if there is none.
 	Version string `json:"version,omitempty"`
 	Health  Health `json:"health"`
+}
+
+// NewStaticPod describes the Pod of a manifest.
+func NewStaticPod(manifest render.Manifest, health Health) StaticPod {
+	pod := StaticPod{Name: manifest.Name, Health: health}
+	if components := controlplane.Detect(manifest.Pod); len(components) > 0 {
+		pod.Version = controlplane.ImageTag(components[0].Container.Image)
+	} else if containers := manifest.Pod.Spec.Containers; len(containers) > 0 {
+		pod.Version = controlplane.ImageTag(containers[0].Image)
+	}
+	return pod
+}
+
+// Lease names the Lease of a component's leader election.
+type Lease struct {
+	Component string `json:"component"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+}
+
+// Activity is a step of a change. It never quotes an error, because anyone who can read Nodes sees it.
+type Activity struct {
+	Step string `json:"step"`
+	// Pods lists the Pods that the step has observed.
+	Pods []StaticPod `json:"pods,omitempty"`
 }
 
 // EtcdMember is the etcd member of a node.

@@ -20,9 +20,9 @@ import (
 
 // These are the states of the upgrade, as perch status describes them.
 const (
-	beforeUpgrade = "1.36.3 (final)"
+	beforeUpgrade = "1.36.3"
 	whileEmulated = "1.37.2 emulating 1.36 (reversible)"
-	afterUpgrade  = "1.37.2 (final)"
+	afterUpgrade  = "1.37.2"
 )
 
 // upgradeWorld is a cluster that starts with the real binaries of Kubernetes 1.36.
@@ -163,7 +163,7 @@ func (u *upgradeWorld) wantVersion(ctx context.Context, status, binary, emulatio
 	u.t.Helper()
 	for _, m := range u.Nodes {
 		u.wantServedVersion(ctx, m, binary, emulationMinor)
-		if out, err := m.Do(ctx, m.Agent().Command("status")...); err != nil || !strings.Contains(out, status) {
+		if out, err := m.Do(ctx, m.Agent().Command("status")...); err != nil || !strings.Contains(out, "Kubernetes:  "+status+"\n") {
 			u.t.Errorf("perch status on %s does not show %q: %v\n%s", m.Name, status, err, out)
 		}
 		u.checkAllObjects(ctx, m)
@@ -171,7 +171,7 @@ func (u *upgradeWorld) wantVersion(ctx context.Context, status, binary, emulatio
 	// Nodes publish their version after they have confirmed a commit.
 	u.await(2*time.Minute, "perch fleet status shows "+status, func() bool {
 		out, _ := exec.CommandContext(ctx, perch, "fleet", "status", "--kubeconfig", u.Kubeconfig).Output()
-		return strings.Contains(string(out), status)
+		return strings.Contains(string(out), "Kubernetes:  "+status+"\n")
 	})
 }
 

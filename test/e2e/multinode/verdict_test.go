@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 )
 
 // TestVerdict_OnThreeNodes reads the fleet page and `perch fleet status` in each state that an operator must tell apart.
@@ -60,12 +62,12 @@ func TestVerdict_OnThreeNodes(t *testing.T) {
 		if err := os.Rename(c.repository.Dir, c.repository.Dir+".away"); err != nil {
 			t.Fatal(err)
 		}
-		look("without-git", "Needs attention", "3 nodes cannot fetch from Git", "0 of 3 up to date")
+		look("without-git", "Well", "the last fetch has failed on nodes cp-1, cp-2, cp-3", "3 nodes cannot fetch from Git", "0 of 3 up to date")
 		c.runOnNode(ctx, c.Nodes[0], "perch status | cat", "has failed to fetch from Git")
 		if err := os.Rename(c.repository.Dir+".away", c.repository.Dir); err != nil {
 			t.Fatal(err)
 		}
-		c.checkFleetPage(tab, "Well")
+		c.checkFleetPage(tab, "Well", "3 of 3 up to date")
 	})
 	c.run("a dead node is named", func(t *testing.T) {
 		if err := c.Nodes[2].CutPower(ctx); err != nil {
@@ -79,5 +81,59 @@ func TestVerdict_OnThreeNodes(t *testing.T) {
 		})
 		c.Say("the status has named the lost member after %s", time.Since(diedAt).Round(time.Second))
 		look("dead", "Needs attention", "kubectl describe node cp-3", "2 of 3 up to date")
+	})
+}
+
+// TestVerdict_AsksTheCluster causes the outages that no agent can report, after a rollout that must raise no alarm.
+func TestVerdict_AsksTheCluster(t *testing.T) {
+	ctx := limit(t, 25*time.Minute)
+	a := newAdoption(ctx, t)
+	c := adoptWithKey(ctx, t, a, a.Nodes[:])
+	tab := c.openFleetPage(ctx)
+	awaitVerdict := func(text string) {
+		started := time.Now()
+		c.await(2*time.Minute, "the verdict says: "+text, func() bool { return strings.Contains(c.runInClone(ctx, "sleep 2; perch fleet status"), text) })
+		c.Say("the verdict says %q after %s", text, time.Since(started).Round(time.Second))
+	}
+
+	c.run("a good rollout shows its steps", func(t *testing.T) {
+		c.runOnNode(ctx, c.Nodes[0], "perch etcd backup; perch etcd verify; perch sync --wait")
+		awaitVerdict("reports no problem\n")
+		c.runInClone(ctx, `sed -i -E 's/^    - kube-(apiserver|scheduler)$/&\n    - --profiling=false/' base/kube-*.yaml; git commit -qam 'Turn profiling off'; git push -q`)
+		seen := map[string]bool{}
+		c.await(15*time.Minute, "the rollout ends", func() bool {
+			status := c.runInClone(ctx, "sleep 1; perch fleet status || true") // An API server may be restarting.
+			if strings.Contains(status, "Needs attention") {
+				t.Fatalf("a good rollout needs attention:\n%s", status)
+			}
+			page, _ := chromedp.Run(tab, chromedp.Evaluate[string]("document.body.innerText")) // The next try may succeed.
+			for _, step := range []string{"rehearsing", "restarting", "soaking"} {
+				if !seen[step] && strings.Contains(page, "1 of 3 nodes updated") && strings.Contains(page, " is "+step) {
+					seen[step] = true
+					c.checkLayouts(tab, step)
+				}
+			}
+			return strings.Contains(status, "Well:") && strings.Contains(status, "(Turn profiling off): 3 of 3")
+		})
+		if !seen["rehearsing"] || !seen["restarting"] || !seen["soaking"] {
+			t.Errorf("the page has shown only the steps %v", seen)
+		}
+	})
+	c.run("the last scheduler ends while all agents are killed", func(*testing.T) {
+		for _, m := range c.Nodes {
+			c.runOnNode(ctx, m, `kill -KILL "$(cat "$(dirname "$(command -v systemctl)")/pid")"; mv /etc/kubernetes/manifests/kube-scheduler.yaml /etc/kubernetes`)
+		}
+		awaitVerdict("Needs attention: no kube-scheduler has renewed")
+		for _, m := range c.Nodes {
+			c.runOnNode(ctx, m, "mv /etc/kubernetes/kube-scheduler.yaml /etc/kubernetes/manifests; systemctl restart perch")
+		}
+		awaitVerdict("Well:")
+	})
+	c.run("etcd is full", func(t *testing.T) {
+		if err := c.Nodes[0].RaiseNoSpace(ctx); err != nil {
+			t.Fatal(err)
+		}
+		awaitVerdict("or etcd rejects writes")
+		c.runOnNode(ctx, c.Nodes[0], "perch status | cat; perch etcd status | cat", "NOSPACE")
 	})
 }

@@ -22,7 +22,7 @@ type EtcdStatus struct {
 func (c *Cluster) EtcdLeader(ctx context.Context) (*Member, EtcdStatus, error) {
 	for _, m := range c.Nodes {
 		var status EtcdStatus
-		if err := m.callEtcd(ctx, "/v3/maintenance/status", &status); err != nil {
+		if err := m.callEtcd(ctx, "/v3/maintenance/status", struct{}{}, &status); err != nil {
 			return nil, status, err
 		}
 		if status.Leader == status.Header.MemberID {
@@ -33,7 +33,7 @@ func (c *Cluster) EtcdLeader(ctx context.Context) (*Member, EtcdStatus, error) {
 }
 
 // callEtcd sends an empty request to the JSON gateway of the node's etcd member.
-func (m *Member) callEtcd(ctx context.Context, path string, response any) error {
+func (m *Member) callEtcd(ctx context.Context, path string, request, response any) error {
 	pair := filepath.Join(m.PKI, "etcd", "healthcheck-client")
 	certificate, err := tls.LoadX509KeyPair(pair+".crt", pair+".key")
 	if err != nil {
@@ -41,5 +41,18 @@ func (m *Member) callEtcd(ctx context.Context, path string, response any) error 
 	}
 	gateway := admin{url: "https://" + m.IP + ":2379", client: patientClient(certificate)}
 	defer gateway.client.CloseIdleConnections()
-	return gateway.do(ctx, http.MethodPost, path, struct{}{}, response)
+	return gateway.do(ctx, http.MethodPost, path, request, response)
+}
+
+// RaiseNoSpace raises the alarm with which a full etcd rejects all writes.
+func (m *Member) RaiseNoSpace(ctx context.Context) error {
+	var status struct {
+		Header struct {
+			MemberID string `json:"member_id"`
+		}
+	}
+	if err := m.callEtcd(ctx, "/v3/maintenance/status", struct{}{}, &status); err != nil {
+		return err
+	}
+	return m.callEtcd(ctx, "/v3/maintenance/alarm", map[string]string{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": status.Header.MemberID}, &struct{}{})
 }

@@ -61,7 +61,7 @@ func fleetShards() []Shard {
 		hostsShard("fleet-external-backup", "minio", "TestExternalEtcd_AsAService/a_backup_passes_its_drill",
 			"TestExternalEtcd_WithStandaloneHosts", "TestExternalEtcd_AsAService"),
 		shard("fleet-repair", "TestRepair_SurvivesOnThreeNodes/the_API_servers_stop", "TestRepair_SurvivesOnThreeNodes", "TestOutage_RollbackKeepsTheQuorum"),
-		shard("fleet-verdict", "TestVerdict_OnThreeNodes/a_new_cluster_is_well", "TestVerdict_OnThreeNodes"),
+		shard("fleet-verdict", "TestVerdict_OnThreeNodes/a_new_cluster_is_well", "TestVerdict_OnThreeNodes", "TestVerdict_AsksTheCluster"),
 		shard("fleet-replace", "TestNodes_ReplacesTheFirstNode/a_running_node_is_not_deleted", "TestNodes_ReplacesTheFirstNode"),
 		shard("fleet-grow", "TestNodes_GrowsFromOneToThree/one_push_adds_both_nodes", "TestNodes_GrowsFromOneToThree"),
 		shard("fleet-single", "TestSingleNode_ChangesItsAddress", "TestSingleNode_ChangesItsAddress", "TestSingleNode_RestoresABackupWithARetiredKey"),

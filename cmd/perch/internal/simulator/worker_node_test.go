@@ -147,8 +147,10 @@ func (k *simWorker) runAgent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stopNotifications := assembled.StartNotifications(ctx, func(string) {}) // They also publish the outcome.
 	assembled.Agent.Subscribe(k.checkStatus)
 	assembled.Run(ctx, nil)
+	stopNotifications()
 	return assembled.Close()
 }
 

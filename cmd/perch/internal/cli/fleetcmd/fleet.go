@@ -223,7 +223,7 @@ func modifyFleet(cmd *cobra.Command, o *cli.Options, cluster *ClusterFlags, modi
 
 func (r Result) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	for _, line := range slices.Concat([]string{r.Message}, r.Notes, []string{"cluster: " + r.Cluster.String()}) {
+	for _, line := range slices.Concat([]string{r.Message}, r.Notes, []string{"cluster: " + r.Cluster.Summarize()}) {
 		w.Printf("%s\n", sanitize.Text(line, maxMessageBytes))
 	}
 	return w.Err

@@ -71,7 +71,7 @@ This command only reads Nodes and Leases.`,
 			if err != nil {
 				return wrapClusterError(c, err)
 			}
-			status := Status{fleetview.NewReport(f)}
+			status := newStatus(cmd.Context(), f)
 			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
 				return status.printText(out, terminal.NewColorizer(out), width)
 			})))
@@ -116,7 +116,7 @@ func renderFrame(ctx context.Context, o *cli.Options, c fleet.Config, out io.Wri
 	if err != nil {
 		return "", err
 	}
-	status := Status{fleetview.NewReport(f)}
+	status := newStatus(ctx, f)
 	var frame strings.Builder
 	width, height := terminal.GetSize(out)
 	err = o.Print(&frame, status, func(w io.Writer) error { return status.printText(w, terminal.NewColorizer(out), width) })
@@ -133,8 +133,11 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		w.PrintColoredField(label, sanitize.Message(value, maxMessageBytes), color)
 	}
 	s.printVerdict(printField, colors)
-	printField("Cluster", s.Cluster.String(), terminal.NoColor)
+	printField("Cluster", s.Cluster.Summarize(), terminal.NoColor)
 	printField("Fleet", s.Summary, terminal.NoColor)
+	if s.Unfetched != "" {
+		printField("Pushed", s.DescribeCommit(s.Unfetched)+", which no node has fetched yet; `perch fleet wait` waits for it", colors.Yellow)
+	}
 	if len(s.Unseen) > 0 {
 		printField("Not seen", describeUnseenHosts(s.Unseen, "perch status"), terminal.NoColor)
 	}
@@ -191,7 +194,7 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	}
 	for _, problem := range s.Problems {
 		if problem != s.Verdict.Reason {
-			printField("Problem", problem, colors.Red)
+			printField("Problem", s.omitShownCauses(problem), colors.Red)
 		}
 	}
 	if s.Nodes == 0 {
@@ -321,10 +324,20 @@ func (s Status) listWaitReasons() []string {
 	var reasons []terminal.Reason
 	for _, g := range s.Groups {
 		for _, n := range g.Nodes {
-			reasons = append(reasons, terminal.Reason{Subject: n.Name, Message: n.Reason})
+			reasons = append(reasons, terminal.Reason{Subject: n.Name, Message: s.omitShownCauses(n.Reason)})
 		}
 	}
 	return terminal.SummarizeReasons(reasons)
+}
+
+// omitShownCauses shortens a text that repeats the error of a blocked commit.
+func (s Status) omitShownCauses(text string) string {
+	for _, c := range s.Blocked {
+		if before, isRepeated := strings.CutSuffix(text, ": "+c.Reason); isRepeated {
+			return strings.TrimSuffix(strings.TrimSuffix(before, ". Cause"), ". Reason")
+		}
+	}
+	return text
 }
 
 // formatAge returns the time elapsed since t in the format that kubectl uses, or "-" if t is zero.

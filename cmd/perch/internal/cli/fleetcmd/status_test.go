@@ -18,7 +18,7 @@ import (
 // about.
 func aFleet(change func(*fleet.Fleet)) fleet.Fleet {
 	node := func(name, group string, index int) fleet.Member {
-		return fleet.Member{Node: rule.Node{Name: name, Ready: true, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.TimeAgo(30 * time.Hour), DesiredCommit: golden.NewRevision.Commit,
+		return fleet.Member{Node: rule.Node{Name: name, Ready: true, IsControlPlane: index == 0, Group: group, Commit: golden.OldRevision.Commit, RunningSince: golden.TimeAgo(30 * time.Hour), DesiredCommit: golden.NewRevision.Commit,
 			WaitingFor: lifecycle.CheckSlot, Outcome: "Confirmed"}, Place: fleet.Place{Index: index, MaxUnavailable: "1"}, Since: golden.TimeAgo(30 * time.Hour), AgentVersion: "v0.1.0"}
 	}
 	f := fleet.Fleet{Time: golden.Now, Members: []fleet.Member{node("w-1", "workers", 1), node("w-2", "workers", 1), node("cp-1", "control-plane", 0), node("cp-2", "control-plane", 0), node("cp-3", "control-plane", 0)},

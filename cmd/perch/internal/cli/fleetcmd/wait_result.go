@@ -127,7 +127,7 @@ func (r *WaitResult) describeProgress() string {
 
 func (r *WaitResult) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	for _, line := range append(r.formatLines(), "cluster: "+r.Cluster.String()) {
+	for _, line := range append(r.formatLines(), "cluster: "+r.Cluster.Summarize()) {
 		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
 		w.Printf("%s%s\n", indent, sanitize.Text(line, maxMessageBytes))
 	}

@@ -47,9 +47,16 @@ func (v statusView) nameLag() string {
 		return "Refused"
 	case rejection != nil, v.isHeldAtOtherRevision() && !v.isRollbackPending():
 		return "Rolled back"
+	case v.isRefusingTarget():
+		return "Refused"
 	default:
 		return "Behind"
 	}
+}
+
+// isRefusingTarget reports whether the last sync has refused a commit that the node has not tried. The fleet's status says "Refused" then.
+func (v statusView) isRefusingTarget() bool {
+	return v.LastSync != nil && v.LastSync.Refusal != nil && v.LastSync.Refusal.Reason != state.ReasonRolledBack
 }
 
 // describePhase explains the phase of the node.
@@ -199,6 +206,8 @@ func (v statusView) suggestNextStep() string {
 		return v.findUpgradeFix()
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:
 		return keepOrRepairAdvice + "; `perch plan` shows the diff"
+	case v.isRefusingTarget():
+		return "follow the advice in the last error, or push a fix or a revert"
 	case !v.AgentRunning:
 		return "run `systemctl enable --now perch` or `perch once`"
 	case v.Health == status.Unhealthy && !v.IsChanging():

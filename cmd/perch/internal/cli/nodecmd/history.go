@@ -74,9 +74,12 @@ func printHistory(history state.History, width int, out io.Writer) error {
 		rows = append(rows, e.formatRow())
 	}
 	if width > 0 && width < minWideHistoryColumns {
-		// Drop the commit, duration, downtime and author to leave room for the subject.
+		// Drop the digest, duration, downtime and author to leave room for the subject.
 		for i, row := range rows {
-			rows[i] = slices.Concat(row[:2], row[3:6], row[9:])
+			rows[i] = slices.Concat(row[:1], row[2:6], row[9:])
+			if i > 0 && entries[i-1].Commit == "" { // Manifests that were found on the node have only a digest.
+				rows[i][1] = row[1]
+			}
 		}
 	}
 	for i, row := range terminal.AlignColumns(rows) {
@@ -91,7 +94,7 @@ func printHistory(history state.History, width int, out io.Writer) error {
 			}
 		}
 	}
-	w.Printf("\n* confirmed revision; x not retained on this node\nTo restore a revision, run: perch rollback DIGEST\n")
+	w.Printf("\n* confirmed revision; x not retained on this node\nTo restore a revision, run: perch rollback COMMIT (or DIGEST)\n")
 	return w.Err
 }
 

@@ -148,7 +148,7 @@ func formatRevision(o state.Origin) string {
 	if o.Commit == "" {
 		return o.Short() + "  " + cmp.Or(o.Subject, "found on the node")
 	}
-	return o.Short() + "  commit " + o.ShortCommit() + "  " + o.Subject
+	return "commit " + o.ShortCommit() + "  " + o.Subject
 }
 
 func (v statusView) printHolds() {

@@ -150,7 +150,7 @@ func (n *Node) assemble() (err error) {
 func (n *Node) wire(r *rollout.Dependencies, a *agent.Dependencies) error {
 	if !n.options.ReadOnly {
 		r.Progress = stepReporter{n}
-		a.Fleet = n.openCluster(r.Cluster.Peers)
+		a.Fleet = n.openCluster(r.Cluster.Peers, a.Poller.Source.Follows())
 	}
 	r.Storage = n.newStorageReader()
 	if n.config.Health.Mode == config.HealthNone {
@@ -201,6 +201,9 @@ func newRolloutSettings(c config.AgentConfiguration) rollout.Settings {
 func (n *Node) Run(ctx context.Context, syncRequests <-chan struct{}) {
 	n.Agent.RollbackPollInterval = rollbackPollInterval
 	schedule := agent.PollSchedule{Schedule: n.schedule, Jitter: n.config.Source.Jitter.Duration, Random: n.options.Dependencies.PollRandom}
+	if n.cluster != nil {
+		n.cluster.SetPollGap(schedule.LongestGap())
+	}
 	n.Agent.Run(ctx, schedule, syncRequests)
 }
 

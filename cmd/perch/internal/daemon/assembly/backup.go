@@ -99,6 +99,7 @@ func (d *etcdData) ReadDataStatus() agent.DataStatus {
 		Backups:         record,
 		Etcd:            d.monitor.Observation(),
 		Warnings:        slices.Concat(state.NewWarnings(state.WarningEtcd, d.monitor.Advise()...), state.NewWarnings(state.WarningBackup, d.backups.Advise(record)...)),
+		BackupDue:       d.backups.NextDue(record),
 		PodToDefragment: d.monitor.PodToDefragment(),
 	}
 }

@@ -29,7 +29,7 @@ func ClusterConfig(c config.AgentConfiguration, version string) fleet.Config {
 
 // openCluster connects the agent to the cluster if it has an identity. It returns agent.NoFleet unless the agent configuration
 // requires coordination.
-func (n *Node) openCluster(tracker *peers.Tracker) agent.Fleet {
+func (n *Node) openCluster(tracker *peers.Tracker, follows string) agent.Fleet {
 	if !n.config.Kubernetes.IsEnabled() {
 		return agent.NoFleet
 	}
@@ -38,6 +38,7 @@ func (n *Node) openCluster(tracker *peers.Tracker) agent.Fleet {
 		n.cluster = fleet.New(fleetConfig, "")
 		return agent.NoFleet
 	}
+	fleetConfig.Follows = follows
 	fleetConfig.EtcdRank = tracker.EtcdRank
 	n.cluster = fleet.New(fleetConfig, n.config.State.Dir)
 	return n.cluster

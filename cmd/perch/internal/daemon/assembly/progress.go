@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 const (
@@ -78,4 +79,10 @@ type stepReporter struct{ node *Node }
 func (s stepReporter) ReportStep(step string) {
 	s.node.progress.recordStep(step)
 	s.node.Agent.PublishProgress()
+}
+
+func (s stepReporter) ReportActivity(activity status.Activity) {
+	if s.node.cluster != nil {
+		s.node.cluster.ReportActivity(activity)
+	}
 }

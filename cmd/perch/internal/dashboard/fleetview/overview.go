@@ -3,9 +3,11 @@ package fleetview
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -32,9 +34,10 @@ func mergeSubjects(members []fleet.Member) map[string]string {
 // CannotFetch reports whether the node's last fetch from its Git server is known to have failed.
 func (n Node) CannotFetch() bool { return !n.FetchFailingSince.IsZero() }
 
-func (n *Node) addOverview(m fleet.Member) {
+func (n *Node) addOverview(m fleet.Member, now time.Time) {
 	// Releases up to 0.6.0 publish a hold only while a commit waits for it.
 	n.IsHeld = m.Overview.IsHeld || m.WaitingFor == lifecycle.CheckHold || m.WaitingFor == lifecycle.CheckPodHold
+	n.polling = m.Overview.Polling
 	n.IsAgentStopped = m.IsAgentStopped
 	n.FetchFailingSince = m.Overview.FetchFailingSince
 	if m.Overview.ControlPlane == nil {
@@ -44,11 +47,32 @@ func (n *Node) addOverview(m fleet.Member) {
 		return
 	}
 	n.ControlPlane = new(*m.Overview.ControlPlane)
-	// A node publishes nothing while it is down or changing, so its last report may be wrong by now.
-	if isCurrent := m.Ready && m.WatchesPods && !m.IsAgentStopped && n.Slot == nil; !isCurrent {
-		n.ControlPlane.Pods = slices.Clone(n.ControlPlane.Pods)
+	n.ControlPlane.Pods = slices.Clone(n.ControlPlane.Pods)
+	isReporting := m.Ready && m.WatchesPods && !m.IsAgentStopped
+	switch {
+	case isReporting && n.Slot == nil:
+	case isReporting && n.isChanging(now) && m.Progress != nil && !m.Progress.Time.Before(n.Slot.Since):
+		n.addActivity(m.Progress.Activity)
+	default: // The last report may be wrong by now.
 		for i := range n.ControlPlane.Pods {
 			n.ControlPlane.Pods[i].Health = status.Unknown
+		}
+	}
+}
+
+// isChanging reports whether a node holds a slot for a change that takes its usual course.
+func (n Node) isChanging(now time.Time) bool {
+	return n.Slot != nil && !n.isInMaintenance() && n.Outcome != lifecycle.Degraded && !(rule.Slot{Since: n.Slot.Since}).IsOverdue(now)
+}
+
+// addActivity shows a step. The Pods that it has not observed stay as they were when the change began.
+func (n *Node) addActivity(activity status.Activity) {
+	n.Step = activity.Step
+	for _, pod := range activity.Pods {
+		if i := slices.IndexFunc(n.ControlPlane.Pods, func(p status.StaticPod) bool { return p.Name == pod.Name }); i >= 0 {
+			n.ControlPlane.Pods[i] = pod
+		} else {
+			n.ControlPlane.Pods = append(n.ControlPlane.Pods, pod)
 		}
 	}
 }

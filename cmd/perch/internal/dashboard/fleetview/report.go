@@ -21,6 +21,7 @@ func NewReport(f fleet.Fleet) Report {
 		Retry:   f.Control.Retry,
 		Groups:  []Group{},
 		Unseen:  f.Unseen,
+		Leaders: f.Leaders,
 	}
 	for _, spec := range v.groups {
 		g := v.buildGroup(spec)
@@ -109,7 +110,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 	if !v.isUpdated(m) && !hasAcquiredSlot {
 		n.Reason = v.explainWait(m)
 	}
-	n.addOverview(m)
+	n.addOverview(m, v.Time)
 	n.State = v.computeState(n, isRefusing(m))
 	return n
 }

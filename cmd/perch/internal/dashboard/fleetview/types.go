@@ -27,6 +27,8 @@ type Report struct {
 	Commit string `json:"commit,omitempty"`
 	// Newest is the newest commit in Git if a barrier separates it from Commit, and otherwise empty.
 	Newest string `json:"newest,omitempty"`
+	// Unfetched is a newer commit on the followed branch that no node has. Only `perch fleet status` in a clone sets it.
+	Unfetched string `json:"unfetched,omitempty"`
 	// Subjects holds the subjects of the commits in the report, by abbreviated hash, as far as the nodes have published them.
 	Subjects map[string]string `json:"subjects,omitempty"`
 	// Nodes is the number of nodes in all groups.
@@ -39,6 +41,8 @@ type Report struct {
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
 	// Kubelets is set by `perch fleet status` if a kubelet has another version than the control plane.
 	Kubelets []Kubelets `json:"kubelets,omitempty"`
+	// Leaders describes the elections of the controller managers and schedulers.
+	Leaders []fleet.Leader `json:"leaders,omitempty"`
 	// Warnings lists the warnings of all nodes.
 	Warnings []Warning `json:"warnings,omitempty"`
 	// UpgradeWarnings lists the nodes' warnings about upgrades by other tools, and about kubeadm's recorded version.
@@ -124,6 +128,8 @@ type Node struct {
 	Message string `json:"message,omitempty"`
 	// Slot is the rollout slot that the node holds, if any.
 	Slot *HeldSlot `json:"turn,omitempty"`
+	// Step is what a control-plane node is doing with its slot, such as "rehearsing". It is meant for people.
+	Step string `json:"step,omitempty"`
 	// WaitingFor identifies the condition that the node is waiting for, such as "turn", "etcd", "window" or "fix".
 	WaitingFor string `json:"waits,omitempty"`
 	// Reason explains why the node is not running Report.Commit.
@@ -149,6 +155,8 @@ type Node struct {
 	ControlPlane *status.ControlPlane `json:"controlPlane,omitempty"`
 	// History lists the node's recent changes, oldest first.
 	History []fleet.Change `json:"history,omitempty"`
+
+	polling fleet.Polling
 }
 
 // HeldSlot is a rollout slot that a node holds.

@@ -35,49 +35,95 @@ type judge struct {
 	Report
 	// nodes is in rollout order.
 	nodes []Node
+	// groups holds the groups of those nodes.
+	groups []Group
 }
 
 func newJudge(r Report) judge {
-	j := judge{Report: r}
+	j := judge{Report: r, groups: r.Groups}
 	for _, g := range r.Groups {
 		j.nodes = append(j.nodes, g.Nodes...)
 	}
 	return j
 }
 
-// decideVerdict returns the first finding. Faults of the control plane come first, then whatever keeps commits from arriving, and
-// then a rollout. The remaining warnings can wait for its end.
+// decideVerdict returns the first finding. The control plane comes before the workers, and a rollout hides nothing.
 func (v *view) decideVerdict(r Report) Verdict {
 	if r.Nodes == 0 {
 		return Verdict{State: VerdictNeedsAttention, Reason: r.Summary, Command: "perch setup"}
 	}
-	j := newJudge(r)
+	all := newJudge(r)
+	present := all.narrow(func(n Node) bool { return !n.isAbsentWorker() })
+	return cmp.Or(
+		v.findControlPlaneTrouble(all),
+		all.findStuckWorker(),
+		v.findAbsentWorkers(all),
+		v.findTrouble(present),
+		present.findStalledRollout(),
+		present.findChange(),
+		v.describeWellFleet(all),
+	)
+}
+
+// findTrouble reports faults first, then whatever keeps commits from arriving, and then the remaining warnings.
+func (v *view) findTrouble(j judge) Verdict {
 	isIdle := len(v.listHeldSlots()) == 0 // A change on one node may disturb the Pods of the others for a moment.
 	return cmp.Or(
-		j.findStuckWorker(),
 		j.findNodes("is degraded", "are degraded", func(n Node) bool { return n.Outcome == lifecycle.Degraded }),
 		j.findUnreadyNodes(),
 		j.findWarning(func(kind state.WarningKind) bool { return kind == state.WarningEndpoint }),
+		j.findNodes("has an expired certificate", "have an expired certificate", j.hasExpiredCertificate),
 		j.findNodes("has a failing Pod", "have a failing Pod", func(n Node) bool { return len(n.Failing) > 0 }),
 		j.findWarning(func(kind state.WarningKind) bool { return kind == state.WarningEtcd }),
+		j.findMissingLeader(),
 		j.findNodes("has a Pod that is not ready", "have a Pod that is not ready", func(n Node) bool { return isIdle && n.hasUnhealthyPod() }),
-
+		j.findStuckWorker(),
 		j.findBlockedCommit(),
 		j.findUnenrolledNodes(),
 		j.findStoppedAgents(),
-		j.findNodes("cannot fetch from Git", "cannot fetch from Git", Node.CannotFetch),
+		j.findNodes("cannot fetch from Git", "cannot fetch from Git", j.keepsFailingToFetch),
 		j.findNodes("cannot apply the latest commit", "cannot apply the latest commit", j.needsFix),
 		j.findNodes("has held its rollout slot for too long", "have held their rollout slots for too long", j.hasOverdueSlot),
 		j.findHeldNodes(),
 		j.findPause(),
 		newNodeFinding(v.Uncoordinated, "has no agent that takes part in rollouts", "have no agent that takes part in rollouts", "perch check"),
 		j.findNodes("has not fetched any commit yet", "have not fetched any commit yet", func(n Node) bool { return n.Target == "" }),
-
-		j.findChange(),
+		v.findSilentNodes(j),
 		// An inconclusive rehearsal is over, and its change has been judged by the health checks.
 		j.findWarning(func(kind state.WarningKind) bool { return kind != state.WarningRehearsal }),
-		v.describeWellFleet(),
+		j.findNodes("has an overdue backup", "have an overdue backup", j.hasOverdueBackup),
 	)
+}
+
+// narrow returns a judge of some nodes and their warnings.
+func (j judge) narrow(matches func(Node) bool) judge {
+	j.nodes = filter(j.nodes, matches)
+	j.groups = filter(j.groups, func(g Group) bool { return slices.ContainsFunc(g.Nodes, matches) })
+	isKept := map[string]bool{}
+	for _, n := range j.nodes {
+		isKept[n.Name] = true
+	}
+	var warnings []Warning
+	for _, w := range j.Warnings {
+		if w.Nodes = filter(w.Nodes, func(name string) bool { return isKept[name] }); len(w.Nodes) > 0 {
+			warnings = append(warnings, w)
+		}
+	}
+	j.Warnings = warnings
+	return j
+}
+
+func filter[T any](items []T, matches func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !matches(item) })
+}
+
+func (j judge) hasNode(name string) bool {
+	return slices.ContainsFunc(j.nodes, func(n Node) bool { return n.Name == name })
+}
+
+// keepsFailingToFetch leaves it to the node to tell an outage from a single failed poll.
+func (j judge) keepsFailingToFetch(n Node) bool {
+	return n.CannotFetch() && slices.ContainsFunc(j.Warnings, func(w Warning) bool { return w.Kind == state.WarningSource && slices.Contains(w.Nodes, n.Name) })
 }
 
 func (j judge) selectNames(matches func(Node) bool) (names []string) {
@@ -127,7 +173,8 @@ func (j judge) findHeldNodes() Verdict {
 // needsFix reports whether a node waits for something that no other node will bring about. One that has refused an earlier commit
 // may only have yet to fetch the fix.
 func (j judge) needsFix(n Node) bool {
-	isStuck := lifecycle.WaitReasons[n.WaitingFor].NeedsFix
+	hasOnlyMissedPoll := n.CannotFetch() && n.WaitingFor == lifecycle.WaitingForFix && n.State != StateRefused
+	isStuck := lifecycle.WaitReasons[n.WaitingFor].NeedsFix && !hasOnlyMissedPoll
 	isAtBlockedCommit := slices.ContainsFunc(j.Blocked, func(c BlockedCommit) bool { return c.Commit == n.Target && c.Commit != j.Commit })
 	return isStuck && n.Slot == nil && !isAtBlockedCommit
 }
@@ -153,7 +200,7 @@ func (j judge) findBlockedCommit() Verdict {
 		}
 		failed := cmp.Or(c.FailedOnWorker, c.Commit)
 		reason := fmt.Sprintf("%s %s on node %s", j.DescribeCommit(failed), c.Verb(), c.Node)
-		if !slices.ContainsFunc(j.nodes, func(n Node) bool { return n.Name == c.Node }) {
+		if !newJudge(j.Report).hasNode(c.Node) {
 			return Verdict{State: VerdictNeedsAttention, Reason: reason + ", which has left the fleet", Command: "git revert " + sanitize.ShortHash(failed)}
 		}
 		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: c.Node}
@@ -165,7 +212,7 @@ func (j judge) findPause() Verdict {
 	if j.Paused != nil {
 		return Verdict{State: VerdictNeedsAttention, Reason: "rollouts were paused " + j.Paused.String(), Command: "perch fleet resume"}
 	}
-	for _, g := range j.Groups {
+	for _, g := range j.groups {
 		switch {
 		case g.Paused != nil:
 			return Verdict{State: VerdictNeedsAttention, Reason: "group " + g.Name + " was paused " + g.Paused.String(), Command: "perch fleet resume --group " + g.Name}
@@ -185,12 +232,30 @@ func (j judge) findChange() Verdict {
 		j.findNodes("is changing", "are changing", func(n Node) bool { return n.Slot != nil }),
 		j.findNodes("has yet to apply the latest commit", "have yet to apply the latest commit", func(n Node) bool { return n.State != StateDone || n.Newest != "" }),
 	)
+	if finding.Reason == "" && len(j.nodes) < j.Nodes {
+		return Verdict{} // Only workers that are not ready lack the commit.
+	}
+	if changing := filter(j.nodes, func(n Node) bool { return n.Slot != nil }); len(changing) == 1 && changing[0].Step != "" {
+		finding.Reason = "node " + changing[0].Name + " is " + changing[0].Step
+	}
 	return Verdict{State: VerdictChanging, Reason: cmp.Or(finding.Reason, j.Summary), Command: "perch fleet status --watch"}
 }
 
 // describeWellFleet names the nodes whose silence proves nothing.
-func (v *view) describeWellFleet() Verdict {
-	reason := "every node is ready, runs the latest commit, and reports no problem"
+func (v *view) describeWellFleet(j judge) Verdict {
+	reason := "every node"
+	if absent := j.findUnreadyNodes(); absent.Reason != "" {
+		reason = absent.Reason + "; every other node"
+	}
+	reason += " is ready, runs the latest fetched commit, and reports no problem"
+	if names := j.selectNames(Node.CannotFetch); len(names) > 0 {
+		reason += "; the last fetch has failed on " + formatNodes(names)
+	}
+	for _, leader := range j.Leaders {
+		if leader.RenewedAt.IsZero() {
+			reason += "; the Lease " + leader.Name + " was not checked"
+		}
+	}
 	var unwatched []string
 	for _, m := range v.Members {
 		if !m.WatchesPods {

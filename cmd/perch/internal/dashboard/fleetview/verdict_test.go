@@ -57,7 +57,7 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 		// want is part of the verdict's fields, joined by bars.
 		want string
 	}{
-		"nothing":                           {nil, "Well|every node is ready, runs the latest commit, and reports no problem||"},
+		"nothing":                           {nil, "Well|every node is ready, runs the latest fetched commit, and reports no problem||"},
 		"Pods that are not watched":         {[]fleetChange{stopWatching}, "no agent watches the Pods of node cp-2||"},
 		"an inconclusive rehearsal":         {[]fleetChange{warn(state.WarningRehearsal)}, "Well|"},
 		"another warning":                   {[]fleetChange{warn(state.WarningBackup)}, "NeedsAttention|on node cp-2, a warning|perch status|cp-2"},

@@ -55,3 +55,21 @@ func TestVerdict_OnWorkers(t *testing.T) {
 		}, "^NeedsAttention.*has left the fleet: git revert c1@$"},
 	})
 }
+
+func TestVerdict_PutsTheControlPlaneFirst(t *testing.T) {
+	stop := func(i int) fleetEdit {
+		return func(f *fleet.Fleet) {
+			f.Members[i].Ready, f.Members[i].IsAgentStopped, f.Members[i].Commit = false, true, "c0"
+		}
+	}
+	checkVerdicts(t, map[string]verdictCase{
+		"one worker is down":    {stop(1), "^Well: node w-1 is not ready; every other node"},
+		"most workers are down": {combine(stop(1), stop(2)), "^NeedsAttention: nodes w-1, w-2 are not ready"},
+		"it delays a commit":    {combine(stop(1), leaveBehind(0, lifecycle.CheckSlot)), "^NeedsAttention: node w-1 is not ready, which delays"},
+		"a window delays it":    {combine(stop(1), leaveBehind(0, lifecycle.CheckWindow)), "^Changing: node w-3 has yet"},
+		"one poll has failed": {func(f *fleet.Fleet) {
+			f.Members[1].Overview.FetchFailingSince, f.Members[1].WaitingFor = f.Time, lifecycle.WaitingForFix
+		}, "^Well.*failed on node w-1"},
+		"both have trouble": {func(f *fleet.Fleet) { f.Members[0].IsAgentStopped, f.Members[1].Outcome = true, lifecycle.Degraded }, "cp-1 has a stopped agent"},
+	})
+}

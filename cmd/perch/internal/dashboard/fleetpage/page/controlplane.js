@@ -23,7 +23,7 @@ export function showControlPlane(section, list, report) {
 function renderCard(node) {
   const { kind, mark, label } = getKind(classifyNode(node));
   return el('li', { class: 'card', 'data-card': node.name },
-    el('h3', {}, node.name, el('span', { class: 'card-state' }, renderSwatch(kind, mark), kind === 'idle' ? describeIdleness(node) : label)),
+    el('h3', {}, node.name, el('span', { class: 'card-state' }, renderSwatch(kind, mark), kind === 'idle' ? describeIdleness(node) : node.step || label)),
     el('p', { class: 'faint' }, renderCommit(node.running)),
     renderControlPlane(node));
 }
@@ -40,13 +40,14 @@ export function renderControlPlane(node) {
   ];
   if (!pods) rows.unshift(['Pods', undefined]);
   return [
-    el('ul', { class: 'pods' }, (pods ?? []).map(renderPod)),
+    el('ul', { class: 'pods' }, (pods ?? []).map((pod) => renderPod(pod, node))),
     el('dl', {}, rows.map(([label, value]) => [el('dt', {}, label), el('dd', {}, value || renderFaint('unknown'))])),
   ];
 }
 
-function renderPod(pod) {
-  const [kind, mark, label] = podStates.get(pod.health) ?? ['behind', '?', 'unknown'];
+function renderPod(pod, node) {
+  const isAwaited = node.step && pod.health === 'Unhealthy';
+  const [kind, mark, label] = isAwaited ? ['turn', '▸', 'not ready'] : podStates.get(pod.health) ?? ['behind', '?', 'unknown'];
   return el('li', {}, renderSwatch(kind, mark), el('span', {}, pod.name), el('code', {}, pod.version), renderFaint(label));
 }
 

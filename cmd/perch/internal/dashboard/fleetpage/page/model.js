@@ -52,8 +52,8 @@ export function describeNode(node) {
 // describeKubernetes returns the version of an API server and whether its upgrade is reversible, or '' if it is unknown.
 export function describeKubernetes(kubernetes) {
   if (!kubernetes) return '';
-  const emulation = kubernetes.emulatedVersion ? ` emulating ${kubernetes.emulatedVersion}` : '';
-  return `${kubernetes.version}${emulation} (${kubernetes.upgrade})`;
+  const { version, emulatedVersion, upgrade } = kubernetes;
+  return emulatedVersion ? `${version} emulating ${emulatedVersion} (${upgrade})` : version;
 }
 
 // describePause returns who paused a rollout, when and why.
