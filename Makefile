@@ -16,7 +16,7 @@ export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
 export PERCH ?= $(CURDIR)/bin/perch
 
 .DEFAULT_GOAL := help
-.PHONY: help release repositories release-check suites shard-names vulncheck build test test-product test-program test-servers test-long simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
+.PHONY: help sandbox release repositories release-check suites shard-names vulncheck build test test-product test-program test-servers test-long simulate race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -115,9 +115,11 @@ fuzz: ## Run each fuzz target in turn for FUZZTIME
 	test/fuzz.sh $(FUZZTIME)
 
 demo: needs-demo ## Run a short demo that needs neither root nor a kubelet
+sandbox: needs-demo ## Open a shell with the demo's simulated fleet and its web page
+demo sandbox:
 	@[ -x bin/perch ] || echo 'Compiling perch for the first time. This takes a few minutes.'
 	@$(MAKE) --no-print-directory build
-	@test/demo.sh
+	@test/$@.sh
 
 lint: needs-lint ## Run go vet, staticcheck, actionlint and ansible-lint, and golangci-lint and shellcheck on new code
 	$(GO) vet -tags man ./...
@@ -139,7 +141,7 @@ verify: lint ## Run lint and check formatting, module tidiness and shell syntax
 	cd test/conformance/parity && $(GO) mod tidy -diff
 	$(GO) mod verify
 	$(GO) list -m all >/dev/null
-	for script in test/*.sh test/*/*/*.sh packaging/*.sh packaging/maintainer/* .ci/run; do bash -n $$script || exit; done
+	for script in test/*.sh test/demo/*.sh test/*/*/*.sh packaging/*.sh packaging/maintainer/* .ci/run; do bash -n $$script || exit; done
 
 components: ## Build the components for end-to-end tests into the user's cache directory (once per machine)
 	test/framework/components/build.sh

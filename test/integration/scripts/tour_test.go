@@ -1,7 +1,6 @@
 package scripts
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,13 +24,8 @@ var toured = map[string]map[string]string{
 	"docs/external-etcd.md":    {"Control-plane nodes": "TestExternalEtcd_AsAService", "Restore a backup": "TestExternalEtcd_WithStandaloneHosts"},
 	"docs/secrets.md":          {"Encryption at rest": "TestEncryption_OnThreeNodes"},
 	"README.md":                {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
-	"docs/getting-started.md": {
-		"Create a fleet repository": "TestGettingStartedAsItIsWritten",
-		"Apply it":                  "TestGettingStartedAsItIsWritten",
-		"Make a change":             "TestGettingStartedAsItIsWritten",
-		"Make a mistake":            "TestGettingStartedAsItIsWritten",
-	},
-	"docs/pull-requests.md": {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/getting-started.md":  {"Make a change": "TestGettingStarted_RunsInTheSandbox", "Make a mistake": "TestGettingStarted_RunsInTheSandbox"},
+	"docs/pull-requests.md":    {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/several-clusters.md": {
 		"Add a cluster":       "TestMonorepo_AdoptsAndUpgradesOneCluster",
 		"Upgrade one cluster": "TestMonorepo_AdoptsAndUpgradesOneCluster",
@@ -135,42 +129,6 @@ func says(t *testing.T, out string, texts ...string) {
 	for _, text := range texts {
 		if !strings.Contains(out, text) {
 			t.Errorf("%q is missing from\n%s", text, out)
-		}
-	}
-}
-
-// The tutorial runs verbatim in one shell, and must print the output that the page shows. Only "make demo" is skipped:
-// the test provides the binary that it builds.
-func TestGettingStartedAsItIsWritten(t *testing.T) {
-	_, tutorial, found := strings.Cut(manual.Read(t, "docs/getting-started.md"), "```sh\nmake demo\n```")
-	if !found {
-		t.Fatal("the tutorial does not start with make demo")
-	}
-	examples := filepath.Join(testutil.FindRoot(), "examples")
-	checkout := t.TempDir()
-	for name, target := range map[string]string{"bin": buildPerch(t), "examples": examples} {
-		if err := os.Symlink(target, filepath.Join(checkout, name)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	// Like an interactive shell, the script continues after a failure.
-	script := "trap 'echo \"[exit code $?]\"' ERR\n" + strings.Join(commands(tutorial), "")
-	output := testutil.Isolated(t, checkout, testutil.Path(), "HOME="+t.TempDir(), "TMPDIR="+t.TempDir()).Run("bash", "-c", script).Want(0)
-	failures := regexp.MustCompile(`\[exit code \d+\]`).FindAllString(output, -1)
-	if want := []string{"[exit code 6]", "[exit code 1]"}; !slices.Equal(failures, want) {
-		t.Errorf("got failures %q, want %q for the plan and the typo\n%s", failures, want, output)
-	}
-	samples := manual.FindBlocks(tutorial, "text")
-	if len(samples) == 0 {
-		t.Fatal("the tutorial shows no output")
-	}
-	remaining := output
-	for _, sample := range samples {
-		// An ellipsis marks omitted output.
-		for excerpt := range strings.SplitSeq(sample, "...") {
-			if _, remaining, found = strings.Cut(remaining, strings.TrimSpace(excerpt)); !found {
-				t.Fatalf("%q is missing or out of order in\n%s", excerpt, output)
-			}
 		}
 	}
 }

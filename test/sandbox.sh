@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Adopts the demo's simulated nodes, and opens a shell in a clone of their repository. Leaving that shell removes everything.
+set -euo pipefail
+# shellcheck source=test/demo/fleet.sh
+. "$(dirname "$0")/demo/fleet.sh"
+
+adopt_nodes() {
+  local node
+  for node in "${nodes[@]}"; do
+    tar -C "$work/$node/manifests" -cf "$node.tar" .
+  done
+  perch init fleet --from cp-1.tar --from cp-2.tar --from cp-3.tar
+  cd fleet
+  git init -q -b main
+  git add -A
+  git commit -q -m 'Adopt the control plane'
+  git remote add origin "$url"
+  git push -q -u origin main
+  for node in "${nodes[@]}"; do
+    ssh "$node" sudo perch setup --url "$url"
+  done
+  perch fleet wait --timeout 2m
+}
+
+# The user's kubeconfig, SSH keys and caches stay out of reach.
+export HOME=$work/home TMPDIR=$work/home
+unset SSH_AUTH_SOCK "${!XDG_@}"
+mkdir "$HOME"
+(adopt_nodes) </dev/null >>"$log" 2>&1
+cd fleet
+perch fleet serve --listen 127.0.0.1:0 2>"$work/page" &
+pids+=($!)
+wait_for 'the fleet page' grep -qs http:// "$work/page"
+
+cat <<TEXT
+
+$(cat "$work/page")
+This shell is in a clone of the fleet's repository, $PWD. Try these:
+
+  1. Look around:        perch fleet status; ssh cp-1 sudo perch status
+  2. Roll out a change:  sed -i 's/cpu: 250m/cpu: 300m/' base/kube-apiserver.yaml
+                         git commit -am 'Request more CPU' && git push && perch fleet wait
+  3. Make a mistake:     sed -i 's/--leader-elect=/--leader-elcet=/' base/kube-scheduler.yaml
+                         git commit -am 'Tune the scheduler' && git push && perch fleet wait
+
+Type exit to stop the nodes and remove all files.
+TEXT
+
+# A command for a node must not find an agent that is installed on this machine.
+perch() { command perch --config "$work/cp-1/perch.yaml" "$@"; }
+export work
+export -f perch ssh
+PS1='sandbox \W\$ ' bash --norc || true
