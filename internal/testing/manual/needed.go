@@ -39,8 +39,13 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Make the repository":       {"sh": 1},
 		"System extension":          {"sh": 1},
 		"Try it without any change": {"sh": 4},
-		"apt":                       {"sh": 1},
-		"dnf":                       {"sh": 1},
+	},
+	"docs/development/releasing.md": {
+		"apt": {"sh": 1},
+		"dnf": {"sh": 1},
+	},
+	"examples/cluster/README.md": {
+		"Enroll with Flux": {"sh": 1},
 	},
 	"docs/nodes.md": {
 		"A node is dead":       {"sh": 1},
@@ -63,7 +68,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Check a change": {"sh": 1},
 	},
 	"docs/rollouts.md": {
-		"Set up":          {"sh": 2},
+		"Set up":          {"sh": 1},
 		"Steer a rollout": {"sh": 1},
 	},
 	"docs/runbook.md": {

@@ -27,7 +27,7 @@ func TestEverydayChanges_AreConfirmed(t *testing.T) {
 	}
 	r, clone := startEverydayNode(t)
 	local := strings.NewReplacer("login.example.com", "127.0.0.1:1", "audit.example.com", "127.0.0.1:1",
-		"ghcr.io/kube-vip/kube-vip:v1.0.0", node.App1, "{path: /etc/kubernetes/admin.conf}", "{path: "+r.n.Kubeconfig+"}")
+		"ghcr.io/kube-vip/kube-vip:v1.2.1", node.App1, "{path: /etc/kubernetes/admin.conf}", "{path: "+r.n.Kubeconfig+"}")
 	environment := "export KUBECONFIG=" + r.n.Kubeconfig + " PATH=$PATH:" + filepath.Dir(sops) + "\n"
 	for _, change := range []struct{ name, heading, pod, argument string }{
 		{"Flag", "Add a flag", "kube-apiserver", "--event-ttl=2h"},

@@ -16,7 +16,8 @@ import (
 
 // test/integration/clusterpolicy tests the effect of these commands.
 func TestEnroll_RunsAsDocumented(t *testing.T) {
-	script := "mkdir -p perch/policy perch/grants\n" + strings.Join(manual.Blocks(t, "docs/rollouts.md", "Set up", "sh"), "")
+	script := "mkdir -p perch/policy perch/grants\n" + strings.Join(manual.Blocks(t, "docs/rollouts.md", "Set up", "sh"), "") +
+		manual.Blocks(t, "examples/cluster/README.md", "Enroll with Flux", "sh")[0]
 	s := newSite(t)
 	s.eventually("the default namespace exists", func() bool { return s.Do(t, http.MethodGet, "/api/v1/namespaces/default", nil, nil) == http.StatusOK })
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {

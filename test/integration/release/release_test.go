@@ -151,7 +151,7 @@ func runFirstSteps(t *testing.T, perch, version string) {
 	if got := run(t, t.TempDir(), perch+" version"); !strings.HasPrefix(got, "perch "+version+" ") {
 		t.Errorf("got %q, want version %s", got, version)
 	}
-	for _, test := range []string{"TestREADME_AdoptsRecordedManifests", "TestGettingStartedAsItIsWritten"} {
+	for _, test := range []string{"TestREADME_AdoptsRecordedManifests", "TestGettingStarted_RunsInTheSandbox"} {
 		if output := run(t, "../scripts", "PERCH="+perch+" go test -count=1 -v -run '^"+test+"$'"); !strings.Contains(output, "--- PASS: "+test) {
 			t.Errorf("%s did not run:\n%s", test, output)
 		}

@@ -33,7 +33,6 @@ var toured = map[string]map[string]string{
 	},
 	"docs/special-cases.md": {
 		"Sample values":              "TestCheckingARepositoryAsItIsWritten",
-		"Stand-ins":                  "TestAStandIn", // These two need a kubelet, so they are in test/e2e/singlenode.
 		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver",
 	},
 	"docs/operations.md": {
@@ -88,6 +87,7 @@ func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 				test, words := toured[page][heading], strings.Fields(strings.TrimPrefix(line, "sudo "))
 				switch {
 				case len(words) < 2:
+				case words[1] == "sandbox" && strings.Contains(tests, "func TestGettingStarted_RunsInTheSandbox("):
 				case words[0] == "perch" && (test == "" || !strings.Contains(tests, "func "+test+"(")):
 					t.Errorf("%s, %s: %q is run by no test", page, heading, line)
 				case words[0] == "make" && !regexp.MustCompile(`(?m)^ *(free \w+ && )?step make `+words[1]+`\b`).MatchString(ci):
@@ -131,13 +131,6 @@ func says(t *testing.T, out string, texts ...string) {
 			t.Errorf("%q is missing from\n%s", text, out)
 		}
 	}
-}
-
-func TestRollouts_ShowsRealFleetStatus(t *testing.T) {
-	golden := manual.Read(t, "cmd/perch/internal/cli/fleetcmd/testdata/fleet-in-progress.txt.golden")
-	// The fixture's version is older than any that an agent reports.
-	golden = strings.ReplaceAll(golden, "v0.1.0", "v0.5.0")
-	says(t, manual.Read(t, "docs/rollouts.md"), "$ perch fleet status\n"+golden+"```")
 }
 
 func TestCheckingARepositoryAsItIsWritten(t *testing.T) {

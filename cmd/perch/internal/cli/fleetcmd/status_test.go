@@ -161,7 +161,8 @@ func TestALongReasonKeepsItsAdvice(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, why, _ := strings.Cut(out.String(), "cp-3 and 2 more: commit")
-	if text := strings.Join(strings.Fields(why), " "); !strings.Contains(text, "push a fix or, if the commit was not the cause, run `perch retry --fleet --commit b0b0b0b0b0b0") || !strings.Contains(text, "more lines: perch fleet status -o json") {
+	if text := strings.Join(strings.Fields(why), " "); !strings.Contains(text, "push a fix or, if the commit was not the cause, run `perch retry --fleet --commit b0b0b0b0b0b0") || strings.Contains(text, "not known") ||
+		!strings.Contains(out.String(), "more lines: perch fleet status -o json") {
 		t.Errorf("%s", out.String())
 	}
 }
