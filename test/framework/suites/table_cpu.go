@@ -138,11 +138,11 @@ func simulatorShards() []Shard {
 		quick: &variant{args: fixed + "-simulate.incidents=40"},
 	}, Shard{
 		Name: "simulate-clients", tests: []string{"TestFleet_KeepsTheClusterUsable"},
-		full:  variant{args: today(0) + "-simulate.clients=4000"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.clients=4000"},
 		smoke: variant{args: "-simulate.clients=10"},
 	}, Shard{
 		Name: "simulate-repairs", tests: []string{"TestFleet_KeepsRepairsByHand"},
-		full:  variant{args: today(0) + "-simulate.repairs=4000"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.repairs=4000"},
 		smoke: variant{args: "-simulate.repairs=10"},
 	}, Shard{
 		Name: "simulate-partitions", tests: []string{"TestFleet_SurvivesPartitions"},
@@ -154,15 +154,15 @@ func simulatorShards() []Shard {
 		smoke: variant{args: "-simulate.workers=10"},
 	}, Shard{
 		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
-		full:  variant{args: today(0) + "-simulate.late=2000"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.late=2000"},
 		smoke: variant{args: "-simulate.late=10"},
 	}, Shard{
 		Name: "simulate-maintenance", tests: []string{"TestFleet_MaintainsEtcdBesideChanges"},
-		full:  variant{args: today(0) + "-simulate.maintenance=300"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.maintenance=300"},
 		smoke: variant{args: "-simulate.maintenance=10"},
 	}, Shard{
 		Name: "simulate-reboots", tests: []string{"TestFleet_TakesNodesOutInTurn"},
-		full:  variant{args: today(0) + "-simulate.reboots=4000"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.reboots=4000"},
 		smoke: variant{args: "-simulate.reboots=10"},
 	})
 	return withDefaults(Shard{module: ".", packages: []string{"cmd/perch/internal/simulator"}}, shards...)
