@@ -102,7 +102,7 @@ func TestOthersAreToldThatAChangeRollsBack(t *testing.T) {
 		t.Errorf("while it goes forward: %+v", v)
 	}
 	change.Rollback = &state.Rollback{Reason: "etcd does not start", Blamed: true, Time: noon}
-	want := rule.Block{Commit: "c2", Digest: "d2", Reason: "etcd does not start", Time: noon}
+	want := rule.Block{Commit: "c2", Digest: "d2", Reason: "etcd does not start", Time: noon, FailedOnWorker: "c2"}
 	if got := condemnedIn(stored, nil); got == nil || *got != want {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}

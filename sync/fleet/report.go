@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -46,9 +45,10 @@ func (c *Cluster) Report(standing status.Summary, events ...Event) {
 // Serve sends the reports that Report has queued until ctx is done. It then spends up to one more second on reports that
 // it has not attempted yet. No background work continues after it returns.
 func (c *Cluster) Serve(ctx context.Context) {
-	var steps sync.WaitGroup
-	steps.Go(func() { c.serveProgress(ctx) })
-	defer steps.Wait()
+	if usesSlots := c.stateDir != ""; usesSlots {
+		stopProgress := wait.Go(ctx, c.serveProgress)
+		defer stopProgress()
+	}
 	sendCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(c.timeouts.shutdown, cancel) })()

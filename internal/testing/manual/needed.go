@@ -84,7 +84,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Change several clusters": {"diff": 1, "sh": 1},
 		"Upgrade one cluster":     {"sh": 1},
 	},
-	"docs/special-cases.md": {
+	"docs/workers.md": {
 		"Sample values": {"sh": 1},
 	},
 	"docs/upgrade.md": {

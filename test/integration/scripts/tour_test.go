@@ -31,8 +31,8 @@ var toured = map[string]map[string]string{
 		"Upgrade one cluster": "TestMonorepo_AdoptsAndUpgradesOneCluster",
 		"Review a change":     "TestScripts",
 	},
+	"docs/workers.md": {"Nodes with generated names": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/special-cases.md": {
-		"Sample values":              "TestCheckingARepositoryAsItIsWritten",
 		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver",
 	},
 	"docs/operations.md": {
@@ -139,7 +139,7 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 	s.sh("cd fleet; sed -i 's/cpu: 100m/cpu: 200m/' base/kube-scheduler.yaml; git checkout -q -b more; git commit -q -a -m more")
 	says(t, s.tour("cd fleet\n"+manual.Blocks(t, "docs/pull-requests.md", "Check a change", "sh")[0]), "kube-system/kube-scheduler restarts")
 	s.sh("cd fleet; sed -i 's/$(HOST_IP)/${node.ip}/' base/*.yaml; ! perch validate .")
-	says(t, s.tour("cd fleet\n"+manual.Blocks(t, "docs/special-cases.md", "Sample values", "sh")[0]), "valid: 3 nodes")
+	says(t, s.tour("cd fleet\n"+manual.Blocks(t, "docs/workers.md", "Sample values", "sh")[0]), "valid: 3 nodes")
 }
 
 func TestExampleFleet_UpgradesAsItsREADMESays(t *testing.T) {
