@@ -197,3 +197,11 @@ func TestRunner_PassesOnlyADrillThatHasTestedEveryKey(t *testing.T) {
 		})
 	}
 }
+
+func TestRunner_CachesTheDatabaseOnlyIfMemoryIsPlentiful(t *testing.T) {
+	for databaseMiB, wantMiB := range map[int64]int64{200: 506, 400: 356} { // The node has 1,024 MiB.
+		if got := newRunner(t).chooseMemoryLimit(databaseMiB<<20) >> 20; got != wantMiB {
+			t.Errorf("a database of %d MiB gets %d MiB, want %d", databaseMiB, got, wantMiB)
+		}
+	}
+}

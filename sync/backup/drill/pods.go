@@ -40,7 +40,7 @@ func (r *Runner) newRestorePod(d Request) (*temppod.Pod, error) {
 	server.Command = temppod.NewEtcdCommand(server.Command[0], path.Join(drillDir, DataDir))
 	// Without a quota, etcd raises no alarm however large the real quota is.
 	server.Command = append(server.Command, "--quota-backend-bytes=-1")
-	server.Resources = temppod.LimitMemory(restoredEtcdBytes + d.SizeBytes/databaseBytesPerIndex)
+	server.Resources = temppod.LimitMemory(r.chooseMemoryLimit(d.SizeBytes))
 
 	pod := r.newToolPod(d, drillTimeout)
 	server.VolumeMounts = []corev1.VolumeMount{addHostPath(pod, "drill", d.Dir, drillDir, corev1.HostPathDirectory)}
@@ -53,6 +53,16 @@ func (r *Runner) newRestorePod(d Request) (*temppod.Pod, error) {
 	// A panic on damaged data is a verdict too, so this step is judged like a command.
 	pod.AddStep(temppod.Step{Kind: temppod.StepCommand, Container: server.Name, Program: "the restored etcd"}, server, server.Command)
 	return pod, pod.Encode()
+}
+
+// chooseMemoryLimit lets the kernel cache the whole database if the node has twice the memory that this takes. etcd stores objects in the
+// order of their revisions, so reading them in the order of their keys otherwise takes a read from the disk for most of them.
+func (r *Runner) chooseMemoryLimit(databaseBytes int64) int64 {
+	needed := restoredEtcdBytes + databaseBytes/databaseBytesPerIndex
+	if cached := needed + databaseBytes; r.CheckMemory("the cache needs", uint64(2*cached)) == nil { //nolint:gosec // It is positive.
+		return cached
+	}
+	return needed
 }
 
 // newToolPod returns a Pod without containers that runs programs from a member's image on perch's own files.
