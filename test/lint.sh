@@ -26,7 +26,7 @@ install_linter() {
 # check_script prints the findings in the new lines of a script, and fails if there are any.
 check_script() {
   local script=$1 findings old_lines
-  findings=$(shellcheck --format=gcc "$script") && return
+  findings=$(shellcheck --external-sources --format=gcc "$script") && return
   [ -n "$findings" ] || return 1 # The tool itself failed.
   # git blame follows renames, and marks the lines that the baseline already had with "^".
   old_lines=$(git blame -s "$baseline.." -- "$script" 2>/dev/null | awk '/^\^/ {printf " %d ", NR}') || true

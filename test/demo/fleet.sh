@@ -118,7 +118,7 @@ export PATH=$work/bin:$PATH
 # Ignore the user's Git configuration, which may require signing or run hooks.
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1
 export GIT_{AUTHOR,COMMITTER}_NAME=demo GIT_{AUTHOR,COMMITTER}_EMAIL=demo@example.com
-cd "$work"
+cd "$work" || exit
 git init -q --bare -b main "$url"
 start_cluster
 for node in "${nodes[@]}"; do

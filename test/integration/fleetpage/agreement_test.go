@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,12 +126,16 @@ func (p printedFleet) differs(name string, shown shownNode) (differences []strin
 		}
 	}
 	for _, said := range shown.Said {
-		if !strings.Contains(p.text, oneLine(said)) {
+		// The command prints the cause of a block only once, and the page in the panel of each node.
+		isMissing := func(part string) bool { return !strings.Contains(p.text, part) }
+		if slices.ContainsFunc(causeSeparator.Split(oneLine(said), 2), isMissing) {
 			differences = append(differences, fmt.Sprintf("node %s: only the page says %q", name, said))
 		}
 	}
 	return differences
 }
+
+var causeSeparator = regexp.MustCompile(`(Z|\. Reason): `)
 
 var age = regexp.MustCompile(`\(for [0-9smhd]+\)`)
 
