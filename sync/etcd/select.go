@@ -29,19 +29,25 @@ func SelectMember(installed render.Manifests) (render.Manifest, error) {
 		member, isMember := controlplane.Find(m.Pod, controlplane.Etcd)
 		return !isMember || controlplane.IsSecondEtcd(member, server) || (isKnown && m.Pod != used)
 	})
-	if len(members) > 1 {
-		if members = slices.DeleteFunc(members, func(m render.Manifest) bool { return m.Name != controlplane.Etcd }); len(members) != 1 {
+	if hasSeveralPods(members) {
+		members = slices.DeleteFunc(members, func(m render.Manifest) bool { return m.Name != controlplane.Etcd })
+		if len(members) == 0 || hasSeveralPods(members) {
 			return render.Manifest{}, ErrSeveralMembers
 		}
 	}
 	switch {
-	case len(members) == 1:
+	case len(members) > 0:
 		return members[0], nil
 	case hasServer:
 		return render.Manifest{}, ErrExternal
 	default:
 		return render.Manifest{}, ErrNoMember
 	}
+}
+
+// hasSeveralPods does not count a stray copy of a manifest, since the kubelet runs only one Pod for both files.
+func hasSeveralPods(manifests render.Manifests) bool {
+	return slices.ContainsFunc(manifests, func(m render.Manifest) bool { return m.String() != manifests[0].String() })
 }
 
 // ListSkipped describes each etcd of a node or of its API server that SelectMember passes over.
@@ -57,7 +63,7 @@ func ListSkipped(installed render.Manifests) (skipped []string) {
 		}
 	}
 	for _, m := range installed {
-		if member, isMember := controlplane.Find(m.Pod, controlplane.Etcd); isMember && m.Pod != selected.Pod && !controlplane.IsSecondEtcd(member, server) {
+		if member, isMember := controlplane.Find(m.Pod, controlplane.Etcd); isMember && m.String() != selected.String() && !controlplane.IsSecondEtcd(member, server) {
 			skipped = append(skipped, "the etcd in Pod "+m.String())
 		}
 	}
