@@ -59,6 +59,7 @@ func TestVerdict_OnThreeNodes(t *testing.T) {
 		c.runOnNode(ctx, c.Nodes[1], "systemctl start perch")
 	})
 	c.run("no node is up to date without Git", func(t *testing.T) {
+		c.runInClone(ctx, "perch fleet wait")
 		if err := os.Rename(c.repository.Dir, c.repository.Dir+".away"); err != nil {
 			t.Fatal(err)
 		}
