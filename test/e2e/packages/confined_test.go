@@ -10,8 +10,6 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // confined asks systemd about the unit as it is installed.
@@ -32,9 +30,9 @@ func (r *rig) reallyConfined() {
 	r.Helper()
 	pid := r.property("perch", "MainPID")
 	status := r.read("/proc/" + pid + "/status")
-	const capabilities = 1<<unix.CAP_SYS_PTRACE | 1<<unix.CAP_DAC_READ_SEARCH
+	const sysPtrace = 1 << 19
 	for _, want := range []string{
-		"NoNewPrivs:\t1", "Seccomp:\t2", fmt.Sprintf("CapEff:\t%016x", capabilities), fmt.Sprintf("CapBnd:\t%016x", capabilities),
+		"NoNewPrivs:\t1", "Seccomp:\t2", fmt.Sprintf("CapEff:\t%016x", sysPtrace), fmt.Sprintf("CapBnd:\t%016x", sysPtrace),
 	} {
 		if !strings.Contains(status, "\n"+want+"\n") {
 			r.Errorf("the agent's process does not have %q:\n%s", want, regexp.MustCompile("(?m)^(Cap|NoNew|Seccomp).*$").FindAllString(status, -1))

@@ -23,8 +23,6 @@ func (s *backupStory) survivesAnotherOwner(r *rig) {
 		})
 	}
 	shell("useradd --system etcd; chown -R etcd:etcd /var/lib/etcd; chmod 700 /var/lib/etcd; mkdir -p " + filepath.Dir(dropIn))
-	r.write(dropIn, "[Service]\nCapabilityBoundingSet=~CAP_DAC_READ_SEARCH\n", 0o644)
-	shell("systemctl daemon-reload; systemctl restart perch")
 	s.awaitReport(r, "cannot read etcd's data")
 
 	// A rehearsal does not listen on the member's addresses, so only the real member fails.
@@ -32,7 +30,8 @@ func (s *backupStory) survivesAnotherOwner(r *rig) {
 	r.git.Write("node/etcd.yaml", upgraded)
 	r.git.CommitAll("Upgrade etcd")
 	awaitStatus("is waiting because the agent cannot read")
-	shell("rm " + dropIn + "; systemctl daemon-reload; systemctl restart perch")
+	r.write(dropIn, "[Service]\nCapabilityBoundingSet=CAP_DAC_READ_SEARCH\n", 0o644)
+	shell("systemctl daemon-reload; systemctl restart perch")
 	awaitStatus("is blocked on this node")
 	shell("grep -qF " + node.Etcd36 + " /etc/kubernetes/manifests/etcd.yaml; perch history | grep -i 'rolled *back'; perch etcd status")
 
