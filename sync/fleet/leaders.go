@@ -20,10 +20,10 @@ const (
 	minStaleLeaseAge = 90 * time.Second
 )
 
-// Leader is the state of a leader election. Its Lease also stands still if etcd rejects all writes, which /readyz does not show.
+// Leader is the state of a leader election. Renewals of its Lease also stop if etcd rejects all writes, which /readyz does not show.
 type Leader struct {
 	status.Lease
-	// RenewedAt is zero if the Lease was not checked, because it is missing or cannot be read.
+	// RenewedAt is zero if the Lease was not checked, because it is missing or forbidden.
 	RenewedAt time.Time `json:"renewedAt,omitzero"`
 	IsStale   bool      `json:"stale,omitempty"`
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // A new worker may reach its cluster only through a Pod that perch installs. If that Pod is broken, its kubelet never gets an answer,
-// and so terminates no Pod (pkg/kubelet/kubelet.go, deletePod). This file lets a fix replace the Pod all the same. Such a worker has
+// and so terminates no Pod (pkg/kubelet/kubelet.go, deletePod). This file lets a fix replace the Pod anyway. Such a worker has
 // no workloads yet.
 
 // isAwaitingCluster returns the value of state.State.IsAwaitingCluster for a change that begins.

@@ -17,7 +17,7 @@ import (
 const (
 	// fetchTolerance is added to a node's gap between polls. It covers a slow fetch, and the backoff after a few failed ones.
 	fetchTolerance = 15 * time.Minute
-	// stallTolerance is how long a rollout may stand still without a planned reason.
+	// stallTolerance is how long a rollout may make no progress without a planned reason.
 	stallTolerance = 15 * time.Minute
 )
 
@@ -61,7 +61,7 @@ func (v *view) findSilentNodes(j judge) Verdict {
 	})
 }
 
-// findStalledRollout reports the waiting nodes of a rollout that stands still, although no window, soak or poll is to come.
+// findStalledRollout reports the waiting nodes of a rollout that has stalled, although no window, soak or poll is to come.
 func (j judge) findStalledRollout() Verdict {
 	isRecent := func(t time.Time) bool { return j.Time.Sub(t) <= stallTolerance }
 	isOnItsWay := func(n Node) bool {
@@ -81,7 +81,7 @@ func (j judge) findStalledRollout() Verdict {
 	waitsForOthers := func(n Node) bool {
 		return slices.Contains([]string{lifecycle.CheckSlot, lifecycle.CheckBarrier, lifecycle.CheckSkew}, n.WaitingFor)
 	}
-	const singular, plural = "keeps waiting, and the rollout stands still", "keep waiting, and the rollout stands still"
+	const singular, plural = "keeps waiting, and the rollout has stalled", "keep waiting, and the rollout has stalled"
 	return cmp.Or(
 		j.findNodes(singular, plural, func(n Node) bool { return isStalled(n) && !waitsForOthers(n) }),
 		j.findNodes(singular, plural, func(n Node) bool { return isStalled(n) && !isPlanned }),

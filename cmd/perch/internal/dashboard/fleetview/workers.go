@@ -89,7 +89,7 @@ func (v *view) findAbsentWorkers(all judge) Verdict {
 	}
 }
 
-// isDelayedBy reports whether a rollout stands still, and would continue without some nodes.
+// isDelayedBy reports whether a rollout has stalled, and would continue without some nodes.
 func (v *view) isDelayedBy(absent judge) bool {
 	f := v.Fleet
 	f.Members = filter(f.Members, func(m fleet.Member) bool { return !absent.hasNode(m.Name) })
