@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
+	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -18,20 +20,20 @@ func newStatus(ctx context.Context, f fleet.Fleet) Status {
 	return Status{report}
 }
 
-// findUnfetchedCommit returns the head of a followed branch on origin if it is newer than the fleet's latest commit. It fetches nothing.
+// findUnfetchedCommit returns the cluster's last commit on a followed branch of origin, if that is newer than the fleet's latest commit. It fetches nothing.
 func (c *clone) findUnfetchedCommit(ctx context.Context, members []fleet.Member, latest string) string {
-	branches := map[string]bool{}
+	dirsByBranch := map[string]string{}
 	for _, m := range members {
 		if m.Outcome == lifecycle.Refused { // The node may have fetched a commit that it cannot use.
 			return ""
 		}
 		if branch := m.Overview.Branch(); branch != "" {
-			branches[branch] = true
+			dirsByBranch[branch] = m.Path
 		}
 	}
-	for _, branch := range slices.Sorted(maps.Keys(branches)) {
-		pushed, err := c.resolveCommit("refs/remotes/origin/" + branch)
-		if err != nil || slices.ContainsFunc(members, func(m fleet.Member) bool { return m.DesiredCommit == pushed || m.Newest == pushed }) {
+	for _, branch := range slices.Sorted(maps.Keys(dirsByBranch)) {
+		pushed := c.findPushedCommit(ctx, branch, dirsByBranch[branch])
+		if pushed == "" || slices.ContainsFunc(members, func(m fleet.Member) bool { return m.DesiredCommit == pushed || m.Newest == pushed }) {
 			continue
 		}
 		if isNewer, _ := c.isDescendant(ctx, pushed, latest); isNewer {
@@ -39,4 +41,20 @@ func (c *clone) findUnfetchedCommit(ctx context.Context, members []fleet.Member,
 		}
 	}
 	return ""
+}
+
+// findPushedCommit returns the commit that nodes report once they have fetched a branch, or "" if the clone cannot tell.
+func (c *clone) findPushedCommit(ctx context.Context, branch, dir string) string {
+	head := c.openCommit("refs/remotes/origin/" + branch)
+	if head == nil {
+		return ""
+	}
+	if dir == clusterdir.Root {
+		return head.Hash
+	}
+	last, err := clusterdir.NewScope(dir).LastChange(ctx, head, gitsrc.Accepted{})
+	if err != nil || last.Accepted.Change.IsEstimate {
+		return ""
+	}
+	return last.Hash
 }
