@@ -176,13 +176,13 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 			if err := p.run(t, work.Dir); err != nil {
 				t.Fatal("nothing has changed:", err)
 			}
-			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.2", "newTag: v1.37.3")
+			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.3", "newTag: v1.37.4")
 			work.CommitAll("An edit")
 			if err := p.run(t, work.Dir); err != nil {
 				t.Fatal("an upgrade:", err)
 			}
-			p.wantComment(t, "| `kube-system/kube-apiserver` | restarts on 3 nodes: cp-1, cp-2, cp-3 | `kube-apiserver` `v1.37.2` → `v1.37.3` |")
-			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.3", "newTag: v1.39.0")
+			p.wantComment(t, "| `kube-system/kube-apiserver` | restarts on 3 nodes: cp-1, cp-2, cp-3 | `kube-apiserver` `v1.37.3` → `v1.37.4` |")
+			work.Edit("overlays/control-plane/kustomization.yaml", "newTag: v1.37.4", "newTag: v1.39.0")
 			work.CommitAll("Skip a minor version")
 			if err := p.run(t, work.Dir); err == nil {
 				t.Error("a change that every node refuses passes")
@@ -208,7 +208,7 @@ func TestPipelines_RefuseStepsThatLackAChangeOfTheTarget(t *testing.T) {
 	for host, p := range pipelines(t, findPerch(t)) {
 		t.Run(host, func(t *testing.T) {
 			work := clone(t)
-			for _, tags := range [][2]string{{"v1.37.2", "v1.37.3"}, {"v1.37.3", "v1.37.4"}} {
+			for _, tags := range [][2]string{{"v1.37.3", "v1.37.4"}, {"v1.37.4", "v1.37.5"}} {
 				work.Edit("overlays/control-plane/kustomization.yaml", "newTag: "+tags[0], "newTag: "+tags[1])
 				work.CommitAll("A step\n\nBarrier: true")
 			}

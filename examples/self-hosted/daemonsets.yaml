@@ -26,7 +26,7 @@ spec:
       - operator: Exists
       containers:
       - name: kube-apiserver
-        image: registry.k8s.io/kube-apiserver:v1.37.2
+        image: registry.k8s.io/kube-apiserver:v1.37.3
         imagePullPolicy: IfNotPresent
         env:
         - name: HOST_IP
@@ -137,7 +137,7 @@ spec:
       - operator: Exists
       containers:
       - name: kube-controller-manager
-        image: registry.k8s.io/kube-controller-manager:v1.37.2
+        image: registry.k8s.io/kube-controller-manager:v1.37.3
         imagePullPolicy: IfNotPresent
         command:
         - kube-controller-manager
@@ -238,7 +238,7 @@ spec:
       - operator: Exists
       containers:
       - name: kube-scheduler
-        image: registry.k8s.io/kube-scheduler:v1.37.2
+        image: registry.k8s.io/kube-scheduler:v1.37.3
         imagePullPolicy: IfNotPresent
         command:
         - kube-scheduler

@@ -43,7 +43,7 @@ spec:
       valueFrom:
         fieldRef:
           fieldPath: status.hostIP
-    image: registry.k8s.io/kube-apiserver:v1.37.2
+    image: registry.k8s.io/kube-apiserver:v1.37.3
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

@@ -24,7 +24,7 @@ spec:
     - --cluster-signing-cert-file=/etc/kubernetes/pki/ca.crt
     - --cluster-signing-key-file=/etc/kubernetes/pki/ca.key
     - --service-account-private-key-file=/etc/kubernetes/pki/sa.key
-    image: registry.k8s.io/kube-controller-manager:v1.37.2
+    image: registry.k8s.io/kube-controller-manager:v1.37.3
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

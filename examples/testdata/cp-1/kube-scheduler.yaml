@@ -16,7 +16,7 @@ spec:
     - --kubeconfig=/etc/kubernetes/scheduler.conf
     - --authentication-kubeconfig=/etc/kubernetes/scheduler.conf
     - --authorization-kubeconfig=/etc/kubernetes/scheduler.conf
-    image: registry.k8s.io/kube-scheduler:v1.37.2
+    image: registry.k8s.io/kube-scheduler:v1.37.3
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

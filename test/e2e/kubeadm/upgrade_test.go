@@ -228,7 +228,7 @@ func (u *upgraded) drifts(want int) error {
 	if err := json.Unmarshal([]byte(u.perch(0, "status", "-o", "json")), &s); err != nil {
 		u.Fatal(err)
 	}
-	if found := s.LastSync.Drift; len(found) != want || want > 0 && !strings.Contains(found[0], "has version 1.37.2 instead of version 1.36.3") {
+	if found := s.LastSync.Drift; len(found) != want || want > 0 && !strings.Contains(found[0], "has version 1.37.3 instead of version 1.36.3") {
 		return fmt.Errorf("it has %v", found)
 	}
 	return nil

@@ -21,8 +21,8 @@ import (
 // These are the states of the upgrade, as perch status describes them.
 const (
 	beforeUpgrade = "1.36.3"
-	whileEmulated = "1.37.2 emulating 1.36 (reversible)"
-	afterUpgrade  = "1.37.2"
+	whileEmulated = "1.37.3 emulating 1.36 (reversible)"
+	afterUpgrade  = "1.37.3"
 )
 
 // upgradeWorld is a cluster that starts with the real binaries of Kubernetes 1.36.

@@ -40,7 +40,7 @@ type Image struct {
 // KubernetesVersion is that of the control plane's programs. Nodes have images of FormerKubernetes besides, to upgrade from. They hold the
 // same programs: one patch release is built, and to the kubelet and to perch another tag is another image.
 const (
-	KubernetesVersion = "v1.37.2"
+	KubernetesVersion = "v1.37.3"
 	FormerKubernetes  = "v1.37.1"
 )
 

@@ -16,7 +16,7 @@ encryptionAlgorithm: ECDSA-P256
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: UpgradeConfiguration
 apply:
-  kubernetesVersion: v1.37.2
+  kubernetesVersion: v1.37.3
   forceUpgrade: true
   # The first wants a Pod network for its Job, and pulls images; the second has images that are of no use here.
   skipPhases: [preflight, addon]

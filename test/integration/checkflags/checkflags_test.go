@@ -41,7 +41,7 @@ func newSite(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	for _, image := range []node.Image{
-		{Name: "kube-apiserver:v1.37.2", Program: "kubernetes/kube-apiserver", BindsLowPorts: true},
+		{Name: "kube-apiserver:v1.37.3", Program: "kubernetes/kube-apiserver", BindsLowPorts: true},
 		{Name: "etcd:3.6.16-0", Program: "etcd-3.6/etcd"},
 		{Name: "etcd:3.7.3-0", Program: "etcd-3.7/etcd"},
 	} {
@@ -143,7 +143,7 @@ func TestValidate_ChecksFlagsInImages(t *testing.T) {
 		})
 	}
 	t.Run("the API server needs its capability", func(t *testing.T) {
-		image := s.registry.Address + "/kube-apiserver:v1.37.2"
+		image := s.registry.Address + "/kube-apiserver:v1.37.3"
 		out, err := exec.CommandContext(t.Context(), "podman", "run", "--rm", "--network=none", "--cap-drop=ALL", image, "--version").CombinedOutput()
 		if err == nil || !strings.Contains(strings.ToLower(string(out)), "operation not permitted") {
 			t.Errorf("without NET_BIND_SERVICE: %v, %s; want the kernel to refuse the program", err, out)

@@ -145,7 +145,7 @@ func TestCheckingARepositoryAsItIsWritten(t *testing.T) {
 func TestExampleFleet_UpgradesAsItsREADMESays(t *testing.T) {
 	s := fleetSite(t)
 	says(t, s.sh("cd fleet\n"+commands(manual.Read(t, "examples/fleet/README.md"))[0]), "git commit")
-	says(t, s.sh("cd fleet; perch render . --node cp-1 --label node-role.kubernetes.io/control-plane="), "kube-apiserver:v1.37.3", "kube-scheduler:v1.37.3")
+	says(t, s.sh("cd fleet; perch render . --node cp-1 --label node-role.kubernetes.io/control-plane="), "kube-apiserver:v1.37.4", "kube-scheduler:v1.37.4")
 }
 
 func TestExampleFleet_ChangesSomeNodesAsItsREADMESays(t *testing.T) {

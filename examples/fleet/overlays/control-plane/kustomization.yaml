@@ -7,11 +7,11 @@ images:
 - name: registry.k8s.io/etcd
   newTag: 3.7.3-0
 - name: registry.k8s.io/kube-apiserver
-  newTag: v1.37.2
+  newTag: v1.37.3
 - name: registry.k8s.io/kube-controller-manager
-  newTag: v1.37.2
+  newTag: v1.37.3
 - name: registry.k8s.io/kube-scheduler
-  newTag: v1.37.2
+  newTag: v1.37.3
 patches:
 - path: apiserver-memory.yaml
 - path: etcd-quota.yaml
