@@ -86,6 +86,7 @@ if [ "${1:-}" = minio ]; then
 fi
 
 if [ "${1:-}" = sops ]; then
+  ready_made sops sops github.com/getsops/sops/v3 sops go-sops
   build sops sops github.com/getsops/sops/v3 '' sops=github.com/getsops/sops/v3/cmd/sops
   exit
 fi
