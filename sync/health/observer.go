@@ -24,7 +24,7 @@ type observer struct {
 	weakestSource kubelet.Source
 	// healthy holds the healthy Pods of the current observation.
 	healthy render.Manifests
-	// startupAllowance is the longest time that a startup probe gives a component that is starting in the current observation.
+	// startupAllowance is the longest time that a startup probe or the kubelet's backoff gives a component in the current observation.
 	startupAllowance time.Duration
 	// checkAPIServer returns an error if the node's API server is known and not ready. The result is cached for the
 	// current observation.

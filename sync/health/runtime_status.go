@@ -60,6 +60,9 @@ func (n *Node) checkSandbox(ctx context.Context, o *observer, manifest render.Ma
 		err := n.checkContainerRunning(manifest, spec.Name, container, restarts)
 		if container.GetState() == criv1.ContainerState_CONTAINER_EXITED {
 			err = &exitedError{error: err, podUID: pod.uid, container: spec.Name}
+			if restarts == 0 {
+				o.noteBackoff(manifest, spec.Name, count)
+			}
 		}
 		if errors.As(err, new(*permanentError)) {
 			return pod, err

@@ -2,11 +2,13 @@ package health
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/render"
 )
@@ -43,6 +45,48 @@ func TestEvaluator_AllowsTheTimeOfTheStartupProbe(t *testing.T) {
 		}
 		if elapsed != c.want {
 			t.Errorf("%s: the check ends after %s, want %s", name, elapsed, c.want)
+		}
+	}
+}
+
+func TestObserver_AllowsTheBackoffOfAClientOfTheAPIServer(t *testing.T) {
+	for name, test := range map[string]struct {
+		program                string
+		before, now            int32
+		isEarlierWaveUnhealthy bool
+		want                   time.Duration
+	}{
+		"a scheduler waits for its delay":          {program: "kube-scheduler", before: 5, now: 5, want: 220 * time.Second},
+		"the delay has a limit":                    {program: "kube-controller-manager", before: 9, now: 9, want: 6 * time.Minute},
+		"a first crash has no delay":               {program: "kube-scheduler"},
+		"a crash after the restart counts":         {program: "kube-scheduler", before: 5, now: 6},
+		"an API server gets no more time":          {program: "kube-apiserver", before: 5, now: 5},
+		"it delays no rollback of an earlier wave": {program: "kube-scheduler", before: 5, now: 5, isEarlierWaveUnhealthy: true},
+	} {
+		for _, source := range []string{"kubelet", "runtime"} {
+			t.Run(name+" in the status of the "+source, func(t *testing.T) {
+				pod := podOf("u1", "d2", "2", false)
+				pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+					Name: "etcd", RestartCount: test.now, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}},
+				}}
+				exited := containerOf(fmt.Sprint("c", test.now), "e", criv1.ContainerState_CONTAINER_EXITED)
+				n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, &runtime{containers: []*criv1.Container{exited}}, Config{})
+				manifest := wanted(t, fmt.Sprintf(`, "command": [%q]`, test.program))[0]
+				o := n.newObserver(t.Context())
+				defer o.stop()
+				o.tracker.countRestarts(pod.UID, "etcd", test.before)
+				o.tracker.ignoreRestarts = test.isEarlierWaveUnhealthy
+				var err error
+				if source == "kubelet" {
+					until(t, "the watch has the Pod", func() bool { pods, _ := o.watch.PodsByName("kube-system", "etcd-n"); return len(pods) > 0 })
+					_, err = n.checkPodViaKubelet(t.Context(), o, manifest)
+				} else {
+					_, err = n.checkSandbox(t.Context(), o, manifest, sandboxOf("u1", "d2", "2"))
+				}
+				if err == nil || o.startupAllowance != test.want {
+					t.Errorf("got the allowance %s and the problem %v, want %s and a problem", o.startupAllowance, err, test.want)
+				}
+			})
 		}
 	}
 }
