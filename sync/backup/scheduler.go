@@ -81,7 +81,7 @@ func (s *Scheduler) runOnce(ctx context.Context) time.Duration {
 	}
 	_, _ = m.Copy(ctx, s.findDueDestinations(m.readRecord()))
 	canDrill := !s.SkipsDrills && !m.isChanging() && time.Now().After(s.drillNotBefore)
-	if canDrill && isDrillDue(m.readRecord()) && !s.drill(ctx) {
+	if canDrill && s.isDrillDue(m.readRecord()) && !s.drill(ctx) {
 		s.drillNotBefore = time.Now().Add(retryInterval) // A rollout often has several steps.
 	}
 	return time.Until(s.nextAttempt(m.readRecord().Local, since, offset))
@@ -163,16 +163,25 @@ func (s *Scheduler) findDueDestinations(record state.Backups) []Destination {
 	})
 }
 
-func isDrillDue(record state.Backups) bool {
+func (s *Scheduler) isDrillDue(record state.Backups) bool {
 	newest, last := record.Local.Last, record.Drill
 	switch {
 	case newest == nil || last == nil:
 		return newest != nil
+	case last.Verdict == string(temppod.Inconclusive) && !last.LacksOnlyServer && s.isDuringStartup(last.Time):
+		return time.Since(last.Time) >= startupTimeout // After a boot, etcd responds before the kubelet runs temporary Pods.
 	case last.Verdict != string(temppod.Passed) && !last.LacksOnlyServer && last.Backup != newest.Name:
 		return time.Since(last.Time).Abs() >= drillRetryInterval
 	default:
 		return time.Since(last.Time).Abs() >= drillInterval
 	}
+}
+
+// isDuringStartup reports whether a time is within startupTimeout of the start of the schedule.
+func (s *Scheduler) isDuringStartup(t time.Time) bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return !t.Before(s.activeSince) && t.Sub(s.activeSince) < startupTimeout
 }
 
 // drill runs a drill, and reports whether it has a result.

@@ -72,10 +72,42 @@ func TestScheduler_RepeatsCopiesAndDrills(t *testing.T) {
 		"earlier failures":      {target: state.BackupTarget{Failure: &state.BackupFailure{Time: ago(11 * time.Minute)}}, drill: &state.Drill{Backup: "old", Verdict: "Skipped", Time: ago(2 * time.Hour)}, want: true},
 	} {
 		record := state.Backups{Local: state.BackupTarget{Last: newest}, Destinations: map[string]state.BackupTarget{"/share": test.target}, Drill: test.drill}
-		isCopyDue := len(newScheduler(t, "@daily").findDueDestinations(record)) > 0
-		if isCopyDue != test.want || isDrillDue(record) != test.want {
-			t.Errorf("%s: copy is due = %t, drill is due = %t, want %t", name, isCopyDue, isDrillDue(record), test.want)
+		s := newScheduler(t, "@daily")
+		isCopyDue := len(s.findDueDestinations(record)) > 0
+		if isCopyDue != test.want || s.isDrillDue(record) != test.want {
+			t.Errorf("%s: copy is due = %t, drill is due = %t, want %t", name, isCopyDue, s.isDrillDue(record), test.want)
 		}
+	}
+}
+
+func TestScheduler_RepeatsADrillThatABootHasDisturbed(t *testing.T) {
+	for name, test := range map[string]struct {
+		verdict   string
+		afterBoot time.Duration
+		want      bool
+	}{
+		"an inconclusive drill just after a boot is repeated": {"Inconclusive", 15 * time.Second, true},
+		"its repetition is not repeated":                      {"Inconclusive", 15*time.Second + startupTimeout, false},
+		"a failed drill is not repeated":                      {"Failed", 15 * time.Second, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScheduler(t, RecommendedSchedule)
+				s.setActiveSince(time.Now())
+				time.Sleep(test.afterBoot)
+				record := state.Backups{
+					Local: state.BackupTarget{Last: &state.StoredBackup{Name: "new"}},
+					Drill: &state.Drill{Backup: "new", Verdict: test.verdict, Time: time.Now()},
+				}
+				if s.isDrillDue(record) {
+					t.Error("the drill is repeated at once")
+				}
+				time.Sleep(startupTimeout)
+				if got := s.isDrillDue(record); got != test.want {
+					t.Errorf("due after five minutes = %t, want %t", got, test.want)
+				}
+			})
+		})
 	}
 }
 
