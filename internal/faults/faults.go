@@ -15,7 +15,7 @@ const OutageDelay = 15 * time.Minute
 
 // Fault describes an operation that keeps failing.
 type Fault struct {
-	// Summary identifies the fault. It is published in the cluster, so it must contain no address, error or colon.
+	// Summary identifies the fault. It is published in the cluster, so it must contain no address or error.
 	Summary string
 	Fix     string
 	// Delay is how long the operation may fail before the fault counts.

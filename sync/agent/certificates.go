@@ -89,15 +89,18 @@ func (c *certificateWatch) observeValidity(all []certificates.Certificate) {
 	}
 	next := slices.MinFunc(all, func(a, b certificates.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	c.nextExpiry = &status.CertificateExpiry{File: next.File, NotAfter: next.NotAfter.UTC()}
-	add := func(certificate certificates.Certificate, problem string, date time.Time) {
-		problem = fmt.Sprintf("the certificate %s of %s %s %s", certificate.File, certificate.UsedBy, problem, date.UTC().Format("2006-01-02 15:04 MST"))
-		c.invalid = append(c.invalid, lifecycle.Advice{Problem: problem, Fix: certificate.Advise(time.Now())})
+	add := func(certificate certificates.Certificate, problem, validity string, date time.Time) {
+		c.invalid = append(c.invalid, lifecycle.Advice{
+			Problem: fmt.Sprintf("the certificate %s of %s %s", certificate.File, certificate.UsedBy, problem),
+			Detail:  "it is valid " + validity + " " + date.UTC().Format("2006-01-02 15:04 MST"),
+			Fix:     certificate.Advise(time.Now()),
+		})
 	}
 	if isDue(all[0].RenewBy) {
-		add(all[0], "must be renewed: it is valid only until", all[0].NotAfter)
+		add(all[0], "must be renewed", "only until", all[0].NotAfter)
 	}
 	if i := slices.IndexFunc(all, func(certificate certificates.Certificate) bool { return certificate.IsPremature(time.Now()) }); i >= 0 {
-		add(all[i], "is not valid yet by the node's clock: it is valid from", all[i].NotBefore)
+		add(all[i], "is not valid yet by the node's clock", "from", all[i].NotBefore)
 	}
 }
 
@@ -138,7 +141,9 @@ func (c *certificateWatch) warn() {
 			restartPod = outdated.Pod
 			advice.Fix = "run `perch restart --pod " + outdated.Pod + "`, or set certificates.restart in the agent configuration"
 		}
-		warnings = append(warnings, state.Warning{Kind: state.WarningCertificates, Message: advice.String(), Fix: advice.Fix, RestartPod: restartPod})
+		warning := state.NewWarning(state.WarningCertificates, advice)
+		warning.RestartPod = restartPod
+		warnings = append(warnings, warning)
 	}
 	c.warnings.replace(warnings)
 }

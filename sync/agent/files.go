@@ -97,7 +97,8 @@ func adviseOnMissingPaths(pod string, paths []string) lifecycle.Advice {
 		list += fmt.Sprintf(" and %d more", len(paths)-maxNamed)
 	}
 	return lifecycle.Advice{
-		Problem: fmt.Sprintf("Pod %s may not survive a restart, because a path that it needs has disappeared: %s", pod, list),
+		Problem: fmt.Sprintf("Pod %s may not survive a restart, because a path that it needs has disappeared", pod),
+		Detail:  list,
 		Fix:     "put it back, or push a commit that no longer uses it",
 	}
 }

@@ -162,11 +162,12 @@ func (p *podWatch) warn() {
 	stored := p.store.State()
 	for _, pod := range p.store.LastSync().Pods.Failing {
 		advice := lifecycle.Advice{
-			Problem: fmt.Sprintf("Pod %s is failing: %s", pod.Pod, pod.Reason),
+			Problem: fmt.Sprintf("Pod %s is failing", pod.Pod),
+			Detail:  pod.Reason,
 			Fix:     "for details, run `crictl ps -a` and `crictl logs CONTAINER` on the node",
 		}
 		if update := stored.FindSuspectUpdate(pod); update != nil {
-			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s: %s", pod.Pod, update.Commit, pod.Reason)
+			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s", pod.Pod, update.Commit)
 			advice.Fix = p.adviseOnRegression(*update)
 		}
 		warnings = append(warnings, state.NewWarnings(state.WarningPod, advice)...)

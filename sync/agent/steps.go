@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/route"
 	"github.com/perch-gitops/perch/sync/state"
@@ -98,7 +99,7 @@ func (r PollResult) Newest() string { return r.newest.Commit }
 // Warnings describes the steps that the route merges.
 func (r PollResult) Warnings() (warnings []state.Warning) {
 	for _, notice := range r.step.Notices {
-		warnings = append(warnings, state.Warning{Kind: state.WarningCoordination, Message: notice.Message})
+		warnings = append(warnings, state.NewWarning(state.WarningCoordination, lifecycle.Advice{Problem: notice.Message}))
 	}
 	return warnings
 }

@@ -109,7 +109,7 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 func (a *Agent) warnAboutFaults(context.Context) {
 	var advice []lifecycle.Advice
 	for _, fault := range a.settings.Faults.List() {
-		advice = append(advice, lifecycle.Advice{Problem: fault.Summary + ": " + sanitize.OneLine(fault.Cause.Error()), Fix: fault.Fix})
+		advice = append(advice, lifecycle.Advice{Problem: fault.Summary, Detail: sanitize.OneLine(fault.Cause.Error()), Fix: fault.Fix})
 	}
 	a.faultWarnings.replace(state.NewWarnings(state.WarningAgent, advice...))
 }

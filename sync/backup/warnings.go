@@ -17,7 +17,7 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 	}
 	const retryFix = "fix the cause, and run `perch etcd backup`"
 	if failure := record.Local.Failure; failure != nil {
-		advice = append(advice, lifecycle.Advice{Problem: "the last backup failed: " + failure.Message, Fix: retryFix})
+		advice = append(advice, lifecycle.Advice{Problem: "the last backup failed", Detail: failure.Message, Fix: retryFix})
 	}
 	if len(record.Omitted) > 0 {
 		advice = append(advice, lifecycle.Advice{
@@ -27,7 +27,7 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 	}
 	for _, destination := range c.Destinations {
 		if failure := record.Destinations[destination.String()].Failure; failure != nil {
-			advice = append(advice, lifecycle.Advice{Problem: fmt.Sprintf("the last copy to %s failed: %s", destination, failure.Message), Fix: retryFix})
+			advice = append(advice, lifecycle.Advice{Problem: fmt.Sprintf("the last copy to %s failed", destination), Detail: failure.Message, Fix: retryFix})
 		}
 	}
 	advice = append(advice, c.AdviseOnSafety(record)...)
@@ -37,7 +37,8 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 			outcome = "failed"
 		}
 		advice = append(advice, lifecycle.Advice{
-			Problem: fmt.Sprintf("the last restore drill %s: %s", outcome, drill.Message),
+			Problem: "the last restore drill " + outcome,
+			Detail:  drill.Message,
 			Fix:     "fix the cause, and run `perch etcd backup` and `perch etcd verify`",
 		})
 	}
@@ -48,7 +49,8 @@ func (c Config) Advise(record *state.Backups) (advice []lifecycle.Advice) {
 func (c Config) AdviseOnSafety(record *state.Backups) (advice []lifecycle.Advice) {
 	if reset := record.Reset; reset != nil {
 		advice = append(advice, lifecycle.Advice{
-			Problem: fmt.Sprintf("etcd may have lost its data after the backup %s: %s without a restore", reset.Backup, reset.Reason),
+			Problem: "etcd may have lost its data after the backup " + reset.Backup,
+			Detail:  reset.Reason + " without a restore",
 			Fix:     "restore one of the backups that `perch etcd backups` lists as kept; if the change was intended, delete that backup and the older local ones, and run `perch etcd backup`",
 		})
 	}

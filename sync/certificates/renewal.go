@@ -116,7 +116,7 @@ func (p RenewalProblem) describe(files string) lifecycle.Advice {
 	const retryAdvice = "fix the cause, then run `perch renew-certificates --force`"
 	switch {
 	case files == "":
-		return lifecycle.Advice{Problem: "failed to renew the certificates: " + p.Reason, Fix: retryAdvice}
+		return lifecycle.Advice{Problem: "failed to renew the certificates", Detail: p.Reason, Fix: retryAdvice}
 	case p.Outcome == RenewalAccepted:
 		return lifecycle.Advice{
 			Problem: fmt.Sprintf("renewed %s, but %s", files, p.Reason),
@@ -125,9 +125,10 @@ func (p RenewalProblem) describe(files string) lifecycle.Advice {
 		}
 	case p.Outcome == RenewalRejected:
 		return lifecycle.Advice{
-			Problem: fmt.Sprintf("after a renewal, failed to verify %s: %s, so the previous files were restored", files, p.Reason),
+			Problem: "after a renewal, failed to verify " + files,
+			Detail:  p.Reason + ", so the previous files were restored",
 			Fix:     retryAdvice + ", or accept the change with `kubeadm certs renew NAME`",
 		}
 	}
-	return lifecycle.Advice{Problem: fmt.Sprintf("failed to renew %s: %s", files, p.Reason), Fix: retryAdvice}
+	return lifecycle.Advice{Problem: "failed to renew " + files, Detail: p.Reason, Fix: retryAdvice}
 }

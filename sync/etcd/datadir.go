@@ -66,7 +66,8 @@ func AdviseOnAccess(pod *corev1.Pod) *lifecycle.Advice {
 		return nil
 	}
 	return &lifecycle.Advice{
-		Problem: "the agent cannot read etcd's data, so it could not roll back a failed minor upgrade: " + err.Error(),
+		Problem: "the agent cannot read etcd's data, so it could not roll back a failed minor upgrade",
+		Detail:  err.Error(),
 		Fix:     "add CapabilityBoundingSet=CAP_DAC_READ_SEARCH with `systemctl edit perch`, and restart perch",
 	}
 }

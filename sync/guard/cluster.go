@@ -186,19 +186,21 @@ func (l *conflictList) add(node string, isBinding bool, found *conflict) {
 func (l conflictList) toVerdict() ClusterVerdict {
 	var verdict ClusterVerdict
 	for _, g := range l {
-		problem := fmt.Sprintf("%s conflicts with %s on %s: %s", g.own, g.other, formatNodes(g.nodes), g.rule)
+		problem := fmt.Sprintf("%s conflicts with %s on %s", g.own, g.other, formatNodes(g.nodes))
 		switch {
 		case g.isBinding:
 			// Users copy the Of text into their fleet files. Do not change it.
-			verdict.Delays = append(verdict.Delays, Objection{Guard: nodeselect.VersionSkew, Of: g.own + " with " + g.other + " on another node", Reason: problem})
+			verdict.Delays = append(verdict.Delays, Objection{Guard: nodeselect.VersionSkew, Of: g.own + " with " + g.other + " on another node", Reason: problem + ": " + g.rule})
 		case g.isClientNewer:
 			verdict.Warnings = append(verdict.Warnings, lifecycle.Advice{
 				Problem: problem,
+				Detail:  g.rule,
 				Fix:     "it can reach every API server through a load balancer, so change the API servers and their clients in separate commits, with a barrier between them",
 			})
 		default:
 			verdict.Warnings = append(verdict.Warnings, lifecycle.Advice{
 				Problem: problem,
+				Detail:  g.rule,
 				Fix:     "nodes that are not ready or in no rollout group do not delay a change, so update them before they return",
 			})
 		}

@@ -35,9 +35,9 @@ func EtcdFlagWarnings(set render.Manifests) (warnings []lifecycle.Advice) {
 		removed := listExperimentalFlags(member.flags)
 		if len(removed) > 0 && member.version != nil && formatMinor(member.version, 0) == "3.6" {
 			warnings = append(warnings, lifecycle.Advice{
-				Problem: fmt.Sprintf("Pod %s has flags that etcd 3.7 does not support, so a plain `kubeadm upgrade` would cost it all settings from Git: %s",
-					member.name, strings.Join(removed, ", ")),
-				Fix: "before that upgrade, " + etcdFlagReplacements,
+				Problem: fmt.Sprintf("Pod %s has flags that etcd 3.7 does not support, so a plain `kubeadm upgrade` would cost it all settings from Git", member.name),
+				Detail:  strings.Join(removed, ", "),
+				Fix:     "before that upgrade, " + etcdFlagReplacements,
 			})
 		}
 	}

@@ -20,9 +20,9 @@ func VersionWarnings(set render.Manifests) []lifecycle.Advice {
 				continue
 			}
 			warnings = append(warnings, lifecycle.Advice{
-				Problem: fmt.Sprintf("the version of %s in Pod %s is unknown, so upgrades and downgrades to its image are not checked: "+
-					"%q has no version tag", component.Name, manifest, component.Container.Image),
-				Fix: "use IMAGE:VERSION@sha256:DIGEST, or set newTag alongside digest in the kustomization's images",
+				Problem: fmt.Sprintf("the version of %s in Pod %s is unknown, so upgrades and downgrades to its image are not checked", component.Name, manifest),
+				Detail:  fmt.Sprintf("%q has no version tag", component.Container.Image),
+				Fix:     "use IMAGE:VERSION@sha256:DIGEST, or set newTag alongside digest in the kustomization's images",
 			})
 		}
 	}

@@ -23,8 +23,8 @@ func (t *Tracker) Warnings(ctx context.Context, installed []*corev1.Pod) []state
 	}
 	t.Observe(ctx, installed)
 	var warnings []state.Warning
-	if problem := t.describeMissingCoordination(installed); problem != "" {
-		warnings = state.NewWarnings(state.WarningCoordination, lifecycle.Advice{Problem: problem, Fix: coordinationAdvice})
+	if problem, detail := t.describeMissingCoordination(installed); problem != "" {
+		warnings = state.NewWarnings(state.WarningCoordination, lifecycle.Advice{Problem: problem, Detail: detail, Fix: coordinationAdvice})
 	}
 	fix := "repair that node, or remove its etcd member"
 	if t.record.Nodes != nil {
@@ -43,21 +43,21 @@ func (t *Tracker) Warnings(ctx context.Context, installed []*corev1.Pod) []state
 
 // describeMissingCoordination describes the risk of running without rollout slots. It returns "" if there is no sign of
 // other control-plane nodes.
-func (t *Tracker) describeMissingCoordination(installed []*corev1.Pod) string {
+func (t *Tracker) describeMissingCoordination(installed []*corev1.Pod) (problem, detail string) {
 	if t.config.HasSlots {
-		return ""
+		return "", ""
 	}
 	if len(t.record.Peers) > 0 {
-		return "this node is one of several control-plane nodes and has no coordination: the API servers restart one at a time, but a bad commit reaches every node"
+		return "this node is one of several control-plane nodes and has no coordination", "the API servers restart one at a time, but a bad commit reaches every node"
 	}
 	if t.discoveryErr == nil {
-		return ""
+		return "", ""
 	}
 	needsEvidence := errors.Is(t.discoveryErr, errEtcdChecksDisabled) || errors.Is(t.discoveryErr, errEtcdDown)
 	if needsEvidence && !hasOtherMembersInFlags(installed) {
-		return ""
+		return "", ""
 	}
-	return fmt.Sprintf("this node has no coordination and cannot find the other control-plane nodes (%v), so one push can restart all API servers at once", t.discoveryErr)
+	return "this node has no coordination and cannot find the other control-plane nodes, so one push can restart all API servers at once", t.discoveryErr.Error()
 }
 
 // hasOtherMembersInFlags reports whether the flags of the local etcd show that its cluster has other members. The flags

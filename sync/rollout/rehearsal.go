@@ -225,10 +225,10 @@ func (rs *rehearsals) rehearsalWarnings() (warnings []state.Warning) {
 		return nil
 	}
 	for _, pod := range last.Inconclusive {
-		warnings = append(warnings, state.Warning{
-			Kind:    state.WarningRehearsal,
-			Message: fmt.Sprintf("the rehearsal of Pod %s was inconclusive: in revision %s, %s", pod.Pod, state.Origin{Digest: last.Digest}.Short(), pod.Reason),
-		})
+		warnings = append(warnings, state.NewWarning(state.WarningRehearsal, lifecycle.Advice{
+			Problem: fmt.Sprintf("the rehearsal of Pod %s was inconclusive", pod.Pod),
+			Detail:  fmt.Sprintf("in revision %s, %s", state.Origin{Digest: last.Digest}.Short(), pod.Reason),
+		}))
 	}
 	return warnings
 }

@@ -10,18 +10,25 @@ import (
 type Warning struct {
 	Kind WarningKind `json:"kind"`
 	// Message describes the problem and its remedy. It must not change while the problem persists, because each message is
-	// logged and sent only once. Errors, the content of files and the output of programs must follow a colon; see Summary.
+	// logged and sent only once.
 	Message string `json:"message"`
+	// PublicMessage is the beginning of Message, without the detail and the fix. Releases before 0.8.0 do not store it.
+	PublicMessage string `json:"summary,omitempty"`
 	// Fix is the remedy at the end of Message, or empty.
 	Fix string `json:"fix,omitempty"`
 	// RestartPod is the namespace/name of a Pod if the remedy is `perch restart`.
 	RestartPod string `json:"restartPod,omitempty"`
 }
 
+// NewWarning returns the warning that gives an advice.
+func NewWarning(kind WarningKind, advice lifecycle.Advice) Warning {
+	return Warning{Kind: kind, Message: advice.String(), PublicMessage: advice.Problem, Fix: advice.Fix}
+}
+
 // NewWarnings returns a warning of one kind for each advice.
 func NewWarnings(kind WarningKind, list ...lifecycle.Advice) (warnings []Warning) {
 	for _, advice := range list {
-		warnings = append(warnings, Warning{Kind: kind, Message: advice.String(), Fix: advice.Fix})
+		warnings = append(warnings, NewWarning(kind, advice))
 	}
 	return warnings
 }
@@ -29,9 +36,12 @@ func NewWarnings(kind WarningKind, list ...lifecycle.Advice) (warnings []Warning
 // Problem returns the message without the fix.
 func (w Warning) Problem() string { return strings.TrimSuffix(w.Message, "; "+w.Fix) }
 
-// Summary returns the problem up to its first colon, which anyone who can read Nodes may see.
+// Summary returns the part of the problem that anyone who can read Nodes may see.
 func (w Warning) Summary() string {
-	summary, _, _ := strings.Cut(w.Problem(), ": ")
+	if w.PublicMessage != "" {
+		return w.PublicMessage
+	}
+	summary, _, _ := strings.Cut(w.Problem(), ": ") // An older release has stored the warning, with its details after a colon.
 	return summary
 }
 

@@ -19,3 +19,22 @@ func TestWarning_KeepsItsFixApart(t *testing.T) {
 		}
 	})
 }
+
+func TestWarning_KeepsItsDetailPrivate(t *testing.T) {
+	warning := NewWarning(WarningCoordination, lifecycle.Advice{Problem: "commit 1a2b3c (etcd: tune) has failed", Detail: "password: hunter2", Fix: "push a fix"})
+	t.Run("the message has all three parts", func(t *testing.T) {
+		if want := "commit 1a2b3c (etcd: tune) has failed: password: hunter2; push a fix"; warning.Message != want {
+			t.Errorf("message = %q, want %q", warning.Message, want)
+		}
+	})
+	t.Run("a colon in the problem does not end the summary", func(t *testing.T) {
+		if want := "commit 1a2b3c (etcd: tune) has failed"; warning.Summary() != want {
+			t.Errorf("summary = %q, want %q", warning.Summary(), want)
+		}
+	})
+	t.Run("the detail that an older release has stored stays private", func(t *testing.T) {
+		if stored := (Warning{Message: "the pull failed: password: hunter2"}); stored.Summary() != "the pull failed" {
+			t.Errorf("summary = %q, want only the problem", stored.Summary())
+		}
+	})
+}

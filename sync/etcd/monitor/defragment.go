@@ -90,7 +90,7 @@ func decideOnRestart(member render.Manifest, o state.EtcdObservation, last *stat
 		return defragmentationPlan{}
 	}
 	if err := etcd.LocateData(member).CheckRoomToDefragment(o.InUseBytes); err != nil {
-		return block(err.Error(), "free up space")
+		return defragmentationPlan{obstacle: &lifecycle.Advice{Problem: "etcd is not defragmented automatically", Detail: err.Error(), Fix: "free up space"}}
 	}
 	return defragmentationPlan{pod: member.String(), restart: &state.Defragmentation{Digest: member.Digest, SizeBytes: o.SizeBytes}}
 }

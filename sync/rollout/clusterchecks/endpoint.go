@@ -33,7 +33,8 @@ const EndpointRunbookEntry = `"The cluster's address does not answer" in the run
 // AdviseOnEndpoint describes an endpoint that does not answer.
 func AdviseOnEndpoint(endpoint kubeapi.Endpoint, err error) lifecycle.Advice {
 	return lifecycle.Advice{
-		Problem: fmt.Sprintf("the control-plane endpoint %s does not answer: %v", endpoint.URL, err),
+		Problem: fmt.Sprintf("the control-plane endpoint %s does not answer", endpoint.URL),
+		Detail:  err.Error(),
 		Fix:     "check the load balancer or the virtual address; see " + EndpointRunbookEntry,
 	}
 }

@@ -114,7 +114,7 @@ func (v *Manager) Repair(putBack bool) []Drift {
 		return nil
 	}
 	if err := v.protectVolumes(); err != nil {
-		v.failures = append(v.failures, fmt.Errorf("failed to restrict access to the files of ConfigMaps and Secrets: %w", err))
+		v.addFailure("failed to restrict access to the files of ConfigMaps and Secrets", err)
 	}
 	active, _ := v.activeMounts() // The sync reports an unreadable manifest directory.
 	policy := driftPolicy{holds: v.config.Store.Holds(), reportOnly: v.config.ReportDrift && !putBack, isForced: putBack}
@@ -124,10 +124,9 @@ func (v *Manager) Repair(putBack bool) []Drift {
 		differences, err := v.writeMount(m, reason)
 		switch {
 		case err != nil && !v.config.Dir.Has(m.digest):
-			v.failures = append(v.failures,
-				fmt.Errorf("the files that %s are missing and cannot be restored, so containers will fail when they restart: %w", describePods(m.pods), err))
+			v.addFailure(fmt.Sprintf("the files that %s are missing and cannot be restored, so containers will fail when they restart", describePods(m.pods)), err)
 		case err != nil:
-			v.failures = append(v.failures, fmt.Errorf("the files that %s cannot be restored: %w", describePods(m.pods), err))
+			v.addFailure(fmt.Sprintf("the files that %s cannot be restored", describePods(m.pods)), err)
 		case len(differences) > 0:
 			drift := v.newVolumeDrift(m, differences)
 			drift.KeepReason = reason
@@ -140,13 +139,13 @@ func (v *Manager) Repair(putBack bool) []Drift {
 	return kept
 }
 
+func (v *Manager) addFailure(problem string, err error) {
+	v.failures = append(v.failures, lifecycle.Advice{Problem: problem, Detail: strings.ReplaceAll(err.Error(), "\n", "; ")})
+}
+
 // volumeWarnings reports the failures of the last Repair.
 func (v *Manager) volumeWarnings() []state.Warning {
-	var warnings []state.Warning
-	for _, err := range v.failures {
-		warnings = append(warnings, state.Warning{Kind: state.WarningVolumes, Message: strings.ReplaceAll(err.Error(), "\n", "; ")})
-	}
-	return warnings
+	return state.NewWarnings(state.WarningVolumes, v.failures...)
 }
 
 // PreviewDrift returns all drift in mounted files, and writes nothing.

@@ -56,9 +56,9 @@ type Manager struct {
 	config Config
 
 	prunedAt  time.Time
-	checkedAt time.Time // checkedAt is when a blocked change last checked for missing volumes.
-	failures  []error   // failures holds the errors of the last call to Repair.
-	keptEdits []Drift   // keptEdits holds the drift that the last call to Repair has left because it repairs a Pod.
+	checkedAt time.Time          // checkedAt is when a blocked change last checked for missing volumes.
+	failures  []lifecycle.Advice // failures holds the errors of the last call to Repair.
+	keptEdits []Drift            // keptEdits holds the drift that the last call to Repair has left because it repairs a Pod.
 }
 
 // NewManager returns a Manager.

@@ -55,16 +55,17 @@ func (v *Manager) secretWarnings(next state.Revision) []state.Warning {
 	var warnings []state.Warning
 	for _, err := range report.IdentityErrors {
 		warnings = append(warnings, state.NewWarnings(state.WarningSecrets, lifecycle.Advice{
-			Problem: fmt.Sprintf("a key in secrets.identities cannot be used: %v", err),
+			Problem: "a key in secrets.identities cannot be used",
+			Detail:  err.Error(),
 			Fix:     "fix the file, or remove it from secrets.identities",
 		})...)
 	}
 	for _, m := range active {
 		if err := report.VolumeErrors[m.digest]; err != nil {
-			warnings = append(warnings, state.Warning{
-				Kind:    state.WarningSecrets,
-				Message: fmt.Sprintf("this node cannot decrypt a Secret that %s, so it cannot restore or update its files: %v", describePods(m.pods), err),
-			})
+			warnings = append(warnings, state.NewWarning(state.WarningSecrets, lifecycle.Advice{
+				Problem: fmt.Sprintf("this node cannot decrypt a Secret that %s, so it cannot restore or update its files", describePods(m.pods)),
+				Detail:  err.Error(),
+			}))
 		}
 	}
 	return warnings

@@ -133,11 +133,12 @@ func (i *Manager) restoreStandInImages(ctx context.Context, m render.Manifest, a
 		}
 		return false
 	}
-	prefix := fmt.Sprintf("the stand-in %s cannot start without the registry: ", m)
+	problem := fmt.Sprintf("the stand-in %s cannot start without the registry", m)
 	if isRecentlyPulled {
 		pull.isCollected = true
 		pull.problem = lifecycle.Advice{
-			Problem: prefix + fmt.Sprintf("the kubelet removes its unused image %s soon after each pull", absent),
+			Problem: problem,
+			Detail:  fmt.Sprintf("the kubelet removes its unused image %s soon after each pull", absent),
 			Fix:     "use the image of the regular Pod, pin the image in the container runtime, or check imageMaximumGCAge and the free disk space",
 		}
 	}
@@ -157,13 +158,15 @@ func (i *Manager) restoreStandInImages(ctx context.Context, m render.Manifest, a
 		if pull.problem.Problem == "" {
 			i.config.Log.WithError(err).WithField("pod", m.String()).Warn("failed to pull the images of a stand-in")
 			pull.problem = lifecycle.Advice{
-				Problem: prefix + fmt.Sprintf("its image %s is not on this node and cannot be pulled", absent),
+				Problem: problem,
+				Detail:  fmt.Sprintf("its image %s is not on this node and cannot be pulled", absent),
 				Fix:     "perch keeps trying, and the log has the cause",
 			}
 		}
 	case findAbsentImage(missing) != "":
 		pull.problem = lifecycle.Advice{
-			Problem: prefix + fmt.Sprintf("its image %s is not on this node and runtime.pullImages is false", absent),
+			Problem: problem,
+			Detail:  fmt.Sprintf("its image %s is not on this node and runtime.pullImages is false", absent),
 			Fix:     "use the image of the regular Pod, or load and pin the image in the container runtime",
 		}
 	default:
@@ -188,21 +191,23 @@ func findAbsentImage(missing []images.Missing) string {
 // describeMissingImages returns the warnings about images that perch does not pull between changes. The pull policy Always
 // is not reported, because it is an explicit choice, and validation rejects it for a stand-in.
 func describeMissingImages(m render.Manifest, missing []images.Missing) []lifecycle.Advice {
-	prefix := fmt.Sprintf("Pod %s cannot be restarted or restored by a rollback without the registry: ", m)
+	problem := fmt.Sprintf("Pod %s cannot be restarted or restored by a rollback without the registry", m)
 	if manifestset.IsStandIn(m) {
-		prefix = fmt.Sprintf("the stand-in %s cannot start without the registry: ", m)
+		problem = fmt.Sprintf("the stand-in %s cannot start without the registry", m)
 	}
 	var messages []lifecycle.Advice
 	for _, image := range missing {
 		switch {
 		case image.Cause == images.CauseUnverified:
 			messages = append(messages, lifecycle.Advice{
-				Problem: prefix + fmt.Sprintf("the kubelet's pull records do not allow static Pods to use the image %s", image.Image),
+				Problem: problem,
+				Detail:  fmt.Sprintf("the kubelet's pull records do not allow static Pods to use the image %s", image.Image),
 				Fix:     "give the node its own credentials for the registry instead of imagePullSecrets, or change the kubelet's imagePullCredentialsVerificationPolicy",
 			})
 		case image.Cause == images.CauseAbsent && !manifestset.IsStandIn(m):
 			messages = append(messages, lifecycle.Advice{
-				Problem: prefix + fmt.Sprintf("its image %s is not on this node", image.Image),
+				Problem: problem,
+				Detail:  fmt.Sprintf("its image %s is not on this node", image.Image),
 				Fix:     "pull or load it",
 			})
 		}

@@ -40,7 +40,7 @@ func (u Repairer) Warnings(next state.Revision) []state.Warning {
 				list = slices.Insert(list, 0, lifecycle.Advice{Problem: problem, Fix: fix})
 			}
 			obstacle := cmp.Or(repair.obstacle, "the agent has not restored them; see `drift` in its configuration, and its log")
-			list = append(list, lifecycle.Advice{Problem: fmt.Sprintf("Pod %s was upgraded by another tool and lacks its settings from Git: %s", upgrade.Manifest, obstacle)})
+			list = append(list, lifecycle.Advice{Problem: fmt.Sprintf("Pod %s was upgraded by another tool and lacks its settings from Git", upgrade.Manifest), Detail: obstacle})
 		}
 	}
 	return state.NewWarnings(state.WarningUpgrade, slices.Compact(list)...)
@@ -53,7 +53,8 @@ func adviseOnRecording(upgrades []Upgrade) lifecycle.Advice {
 	for _, upgrade := range upgrades {
 		if !upgrade.isNewer() || upgrade.component.Name == controlplane.CloudControllerManager {
 			return lifecycle.Advice{
-				Problem: "the node differs from Git: " + Describe(upgrades),
+				Problem: "the node differs from Git",
+				Detail:  Describe(upgrades),
 				Fix:     "push the same images, or run `perch sync --repair-drift` to undo the change",
 			}
 		}
@@ -80,7 +81,8 @@ func adviseOnRecording(upgrades []Upgrade) lifecycle.Advice {
 		}
 	}
 	return lifecycle.Advice{
-		Problem: "the node is ahead of Git: another tool has installed " + strings.Join(versions, " and "),
+		Problem: "the node is ahead of Git",
+		Detail:  "another tool has installed " + strings.Join(versions, " and "),
 		Fix:     "once all control-plane nodes are upgraded, run `" + command + "` in a clone, commit and push",
 	}
 }

@@ -28,7 +28,7 @@ func (h localHost) FindAccessProblems() (advice []lifecycle.Advice) {
 		return nil
 	}
 	for _, problem := range config.CheckDirectories(h.config, config.CheckWritable) {
-		advice = append(advice, lifecycle.Advice{Problem: "the agent cannot write to its " + problem.Field + ": " + problem.Message, Fix: problem.Fix})
+		advice = append(advice, lifecycle.Advice{Problem: "the agent cannot write to its " + problem.Field, Detail: problem.Message, Fix: problem.Fix})
 	}
 	return advice
 }

@@ -43,7 +43,7 @@ func checkBackups(ctx context.Context, n *Node) Result {
 	problems = slices.Concat(problems, n.checkRestoreTool(member), n.checkBackupDirectories(ctx))
 	record := state.ReadBackups(c.State.Dir)
 	for _, a := range c.Backup.Advise(record) {
-		problems = append(problems, warn(a.Problem, a.Fix))
+		problems = append(problems, warn(a.Describe(), a.Fix))
 	}
 	if record.Times().Backup.IsZero() {
 		return combine(problems, pass("scheduled; none has been taken yet"))

@@ -18,7 +18,7 @@ func checkCertificates(ctx context.Context, n *Node) Result {
 	now := time.Now()
 	var problems []Result
 	for _, advice := range certificates.ReadRenewalProblems(certificates.RenewalDir, now).Advice() {
-		problems = append(problems, warn(advice.Problem, advice.Fix))
+		problems = append(problems, warn(advice.Describe(), advice.Fix))
 	}
 	if len(all) == 0 {
 		return combine(problems, skip("this node's Pods refer to no certificates"))

@@ -25,7 +25,7 @@ func checkEndpoint(ctx context.Context, n *Node) Result {
 	}
 	if err != nil {
 		advice := clusterchecks.AdviseOnEndpoint(endpoint.Endpoint, err)
-		return warn(advice.Problem, advice.Fix)
+		return warn(advice.Describe(), advice.Fix)
 	}
 	if endpoint.IsOnLoopbackInterface() {
 		return skip(endpoint.URL + " answers, but is " + kubeapi.NotCheckedFromOutside)

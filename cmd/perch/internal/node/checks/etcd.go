@@ -45,7 +45,7 @@ func checkEtcd(ctx context.Context, n *Node) Result {
 			problems = append(problems, fail(member.String()+": the cluster has no leader", statusFix))
 		}
 		for _, objection := range cluster.Objections {
-			message, fix := cmp.Or(objection.Advice.Problem, objection.Reason), cmp.Or(objection.Advice.Fix, statusFix)
+			message, fix := cmp.Or(objection.Advice.Describe(), objection.Reason), cmp.Or(objection.Advice.Fix, statusFix)
 			if canOverride := objection.Of != ""; canOverride {
 				problems = append(problems, warn(message, fix))
 			} else {
@@ -76,7 +76,7 @@ func (n *Node) checkExternalEtcd(ctx context.Context, client *etcd.Client) Resul
 		}
 	}
 	for _, advice := range monitor.Advise(monitor.DescribeExternal(status, n.installed, nil)) {
-		problems = append(problems, warn(advice.Problem, advice.Fix))
+		problems = append(problems, warn(advice.Describe(), advice.Fix))
 	}
 	if err := temppod.CheckEtcdImage(n.Config.Etcd.Image, version); err != nil {
 		problems = append(problems, warn(err.Error()+", so the tests that need a temporary etcd are inconclusive", temppod.EtcdImageFix))
@@ -92,7 +92,7 @@ func (n *Node) checkEtcdDatabase(ctx context.Context, client *etcd.Client, membe
 	observation.EtcdUsage, _ = client.Usage(ctx, member.Pod) // The caller reports a member that is down, and the alarms.
 	observation.Alarms = nil
 	for _, advice := range monitor.Advise(&observation) {
-		problems = append(problems, warn(advice.Problem, advice.Fix))
+		problems = append(problems, warn(advice.Describe(), advice.Fix))
 	}
 	component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
 	switch {
