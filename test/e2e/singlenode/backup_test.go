@@ -53,6 +53,12 @@ type backupStage struct {
 func newBackupStage(t *testing.T, options node.Options) (*rig, *backupStage) {
 	t.Helper()
 	r, base := newStage(t, options)
+	return r, addBackups(t, r, base)
+}
+
+// addBackups gives a stage a destination for its backups, and an encrypted Secret.
+func addBackups(t *testing.T, r *rig, base *stage) *backupStage {
+	t.Helper()
 	s := &backupStage{stage: base, identity: filepath.Join(t.TempDir(), "key.txt")}
 	r.runTool("", "age-keygen", "-o", s.identity)
 	recipient := strings.TrimSpace(r.runTool("", "age-keygen", "-y", s.identity))
@@ -66,7 +72,7 @@ func newBackupStage(t *testing.T, options node.Options) (*rig, *backupStage) {
 		r.until(10*time.Minute, "the first commit is confirmed", func() bool { return r.confirmed(s.goodCommit) })
 		r.create("canary", "first")
 	})
-	return r, s
+	return s
 }
 
 // runTool runs a program in dir, and returns its output.

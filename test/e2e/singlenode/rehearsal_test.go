@@ -30,19 +30,21 @@ func TestRehearsal_OldestKubelet(t *testing.T) {
 
 func testRehearsal(t *testing.T, options node.Options) {
 	r, s := newStage(t, options)
-	r.sub("Adoption", func(r *rig) {
-		r.addHaproxy()
-		s.goodCommit = r.pushed("Adopt the node and add a load balancer")
-		r.startAgent()
-		if !r.confirmed(s.goodCommit) {
-			r.Fatalf("status = %+v, want a confirmed commit", r.status())
-		}
-	})
+	r.sub("Adoption", s.adoptWithLoadBalancer)
 	r.sub("Mistakes", s.testMistakes)
 	r.sub("GoodChanges", s.testGoodChanges)
 	r.sub("AgentKilled", s.testAgentKilled)
 	r.sub("Apply", s.testApply)
 	r.sub("FullNode", s.testFullNode)
+}
+
+func (s *stage) adoptWithLoadBalancer(r *rig) {
+	r.addHaproxy()
+	s.goodCommit = r.pushed("Adopt the node and add a load balancer")
+	r.startAgent()
+	if !r.confirmed(s.goodCommit) {
+		r.Fatalf("status = %+v, want a confirmed commit", r.status())
+	}
 }
 
 var rehearsalKey = base64.StdEncoding.EncodeToString([]byte(encryptionKeys["first"]))

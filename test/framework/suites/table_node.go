@@ -65,13 +65,12 @@ func nodeShards() []Shard {
 			Name: "node-rehearsal", tests: []string{"TestRehearsal_NewestKubelet"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Apply")},
-			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestRehearsal_NewestKubelet", "Adoption", "Mistakes")},
 		},
 		Shard{
-			Name: "node-checks", tests: []string{"TestChecks_NewestKubernetes"},
+			Name: "node-checks", tests: []string{"TestChecks_NewestKubernetes", "TestSafeguards_OnOneControlPlane"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
-			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestChecks_NewestKubernetes", "Adoption", "Lockout")},
+			quick: &variant{nodes: 1, exclusive: true, tests: []string{"TestSafeguards_OnOneControlPlane"}},
 		},
 		Shard{
 			Name:  "node-accidents",
@@ -83,7 +82,6 @@ func nodeShards() []Shard {
 			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
-			quick: &variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
 		},
 		Shard{
 			Name: "node-restore", tests: []string{"TestRestore_OneNode"}, setup: []string{buildComponents + " minio"},

@@ -40,10 +40,11 @@ state: {dir: WORK/state, volumes: WORK/volumes}
 func buildSetupTools(t *testing.T) string {
 	t.Helper()
 	bin := t.TempDir()
-	if err := os.Symlink(filepath.Join(buildPerch(t), "perch"), filepath.Join(bin, "perch")); err != nil {
-		t.Fatal(err)
+	for name, dir := range map[string]string{"perch": buildPerch(t), "fakekubelet": buildFakeKubelet(t)} {
+		if err := os.Symlink(filepath.Join(dir, name), filepath.Join(bin, name)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	testutil.Run(t, "go", "build", "-o", bin, "../../demo/fakekubelet").Want(0)
 	return bin
 }
 

@@ -88,14 +88,6 @@ func TestSystemdIsToldWhatTheAgentDoes(t *testing.T) {
 	s.eventually("systemd was told "+want.String()+", but: "+m.all(), func() bool { return want.MatchString(m.all()) })
 }
 
-// buildHanging returns a folder with a program whose loop hangs when it is told to.
-func buildHanging(t *testing.T) string {
-	t.Helper()
-	bin := t.TempDir()
-	testutil.In(t, "../../..", "CGO_ENABLED=0").Run("go", "build", "-tags", "hang", "-o", filepath.Join(bin, "perch"), "./cmd/perch").Want(0)
-	return bin
-}
-
 // A loop that hangs is found by its watchdog's hunger; who starts the agent then sees the change come to its end.
 func TestALoopThatHangsFeedsNoWatchdog(t *testing.T) {
 	bin := buildHanging(t)
