@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes sure that a machine has what a part of the tests needs, before anything is compiled. As root on Debian it installs what is missing, and says so.
-# Usage: needs.sh demo|test|servers|e2e|package|ci|lint|release|repositories|podman|vm   Each part up to ci includes the ones before it.
+# Usage: needs.sh demo|test|servers|e2e|package|ci|lint|release|repositories|podman|vm|robustness   Each part up to ci includes the ones before it.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin # where sshd is, whoever asks
 
@@ -12,6 +12,7 @@ declare -A needs=(
   [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age zstd strace'
   [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools apt-ftparchive=apt-utils createrepo_c=createrepo-c dnf ansible-playbook=ansible-core /usr/lib/python3/dist-packages/apt=python3-apt'
   [ci]='man=man-db gcc lintian rpmlint cpio shellcheck ansible-lint'
+  [robustness]='nft=nftables age-keygen=age etcdctl=etcd-client zstd openssl'
   [podman]='podman runc'
   [vm]='debootstrap qemu-system-x86_64=qemu-system-x86 qemu-img=qemu-utils mke2fs=e2fsprogs ssh-keygen=openssh-client'
   [lint]='git shellcheck ansible-lint'
@@ -21,11 +22,11 @@ declare -A needs=(
 parts=(demo test servers e2e package ci)
 
 if [ $# != 1 ] || [ -z "${needs[$1]:-}" ]; then
-  echo "usage: needs.sh ${parts[*]} lint release repositories podman vm" >&2
+  echo "usage: needs.sh ${parts[*]} lint release repositories podman vm robustness" >&2
   exit 2
 fi
 case $1 in
-  lint | release | repositories | podman | vm) parts=("$1") ;;
+  lint | release | repositories | podman | vm | robustness) parts=("$1") ;;
   e2e | package) [ "$(id -u)" = 0 ] || { echo 'these tests start a kubelet and a container runtime: run them as root' >&2; exit 1; } ;;
 esac
 missing=()

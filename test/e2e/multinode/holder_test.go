@@ -26,74 +26,34 @@ const (
 	landed  phase = "is done and cannot say so"
 )
 
-// fault is what becomes of the node that holds the slot.
-type fault struct {
-	name   string
-	strike func(context.Context, *cluster.Member) error
-	mend   func(context.Context, *world, *cluster.Member) error
-	long   time.Duration // how long it is left so
-	gone   bool          // its Node is deleted: the others go on without it
-}
-
-var faults = []fault{
-	{name: "killed", long: 3 * time.Second,
-		strike: func(_ context.Context, m *cluster.Member) error { m.Agent().Kill(); return nil },
-		mend:   func(_ context.Context, _ *world, m *cluster.Member) error { return m.Agent().Restart() }},
-	{name: "cut off", long: 25 * time.Second,
-		strike: func(_ context.Context, m *cluster.Member) error { return m.Cut() },
-		mend:   func(_ context.Context, _ *world, m *cluster.Member) error { return m.Mend() }},
-	{name: "rebooted",
-		strike: func(ctx context.Context, m *cluster.Member) error { return m.Down(ctx) },
-		mend:   func(ctx context.Context, _ *world, m *cluster.Member) error { return m.Up(ctx) }},
-	{name: "deleted", gone: true,
-		strike: func(ctx context.Context, m *cluster.Member) error { return m.Down(ctx) },
-		mend:   func(ctx context.Context, _ *world, m *cluster.Member) error { return m.Up(ctx) }},
-}
-
-// holderFails strikes the node that holds the slot, in each phase of its change. Whatever happens, no two nodes change at once, a live one is waited for, and in
-// the end all run what Git says.
-func (w *world) holderFails(t *testing.T) {
-	for _, f := range faults {
-		t.Run(f.name, func(t *testing.T) {
-			for _, p := range []phase{asks, forward, back, landed} {
-				t.Run(string(p), func(t *testing.T) { w.strikes(t, f, p) })
-			}
-		})
+// holderIsDeleted cuts the power of the node that holds the slot, in each phase of its change, and deletes its Node. The others
+// wait for the deletion, and then continue. The robustness tests cover the holders that return.
+func (w *world) holderIsDeleted(t *testing.T) {
+	for _, p := range []phase{asks, forward, back, landed} {
+		t.Run(string(p), func(t *testing.T) { w.deleteHolder(t, p) })
 	}
 }
 
-// strikes pushes a change of the scheduler, which takes seconds, and lets the fault strike.
-func (w *world) strikes(t *testing.T, f fault, p phase) {
+// deleteHolder pushes a change of the scheduler, which takes seconds, and deletes the node that has reached a phase.
+func (w *world) deleteHolder(t *testing.T, p phase) {
 	ctx := limit(t, 6*time.Minute)
-	watched := w.watchTurns()
 	w.commit = w.change(p)
 	m := w.reach(p)
-	w.Say("%s %s, and is %s", m.Name, p, f.name)
-	if err := f.strike(ctx, m); err != nil {
+	w.Say("%s %s, and is deleted", m.Name, p)
+	if err := m.Down(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if f.gone {
-		w.goesOnWithout(ctx, t, m, p)
-	} else {
-		w.isWaitedFor(t, m, f.long)
-	}
-	if err := f.mend(ctx, w, m); err != nil {
+	w.goesOnWithout(ctx, t, m, p)
+	if err := m.Up(ctx); err != nil {
 		t.Fatal(err)
 	}
 	if p == landed {
 		w.mute(m, false)
 	}
-	if p == back && !f.gone { // the commit goes nowhere; its fix does
-		w.git.Edit("kube-scheduler", "    - "+node.CrashingSchedulerFlag+"\n", "")
-		w.commit = w.git.Push("without that flag")
-	}
 	w.awaitAll(w.commit, 5*time.Minute)
 	w.await(time.Minute, "nobody holds the slot", func() bool { return w.holder() == "" })
 	if err := w.AwaitWell(ctx); err != nil {
 		t.Fatal(err)
-	}
-	if together := watched(); len(together) > 0 && !f.gone { // who was deleted is no part of the fleet until it is back
-		t.Errorf("two nodes changed at once (%s was struck): %s", m.Name, together)
 	}
 }
 

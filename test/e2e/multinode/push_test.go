@@ -20,7 +20,7 @@ func TestAFleet(t *testing.T) {
 	w.run("all are told to go back at once", w.allGoBack)
 	w.run("a member of etcd is down", w.memberIsDown)
 	w.run("there is no API server", w.noAPI)
-	w.run("the holder of the slot fails", w.holderFails)
+	w.run("the holder of the slot is deleted", w.holderIsDeleted)
 }
 
 // run is one part of the story. The next one starts only from a fleet that is healthy.

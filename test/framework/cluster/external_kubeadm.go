@@ -105,22 +105,29 @@ systemctl start etcd`)
 	})
 }
 
-func (e *Installation) startControlPlane(ctx context.Context) error {
-	config := fmt.Sprintf(`controlPlaneEndpoint: %s:6443
-etcd:
+// describeExternalEtcd returns the part of the ClusterConfiguration that names the etcd hosts.
+func (e *Installation) describeExternalEtcd() string {
+	return fmt.Sprintf(`etcd:
   external:
     endpoints: ["https://%s:2379", "https://%s:2379", "https://%s:2379"]
     caFile: /etc/kubernetes/pki/etcd/ca.crt
     certFile: /etc/kubernetes/pki/apiserver-etcd-client.crt
     keyFile: /etc/kubernetes/pki/apiserver-etcd-client.key
-`, e.Switch.IP, e.EtcdHosts[0].IP, e.EtcdHosts[1].IP, e.EtcdHosts[2].IP)
+`, e.EtcdHosts[0].IP, e.EtcdHosts[1].IP, e.EtcdHosts[2].IP)
+}
+
+// copyEtcdCredentials gives the first control-plane node its client certificate for etcd.
+func (e *Installation) copyEtcdCredentials(ctx context.Context) error {
+	_, err := e.ControlPlanes[0].Shell(ctx, "cd "+e.EtcdHosts[0].Path("/etc")+"; cp -p --parents kubernetes/pki/{etcd/ca.crt,apiserver-etcd-client.*} /etc")
+	return err
+}
+
+func (e *Installation) startControlPlane(ctx context.Context) error {
+	config := "controlPlaneEndpoint: " + e.Switch.IP + ":6443\n" + e.describeExternalEtcd()
 	var writeKeys string
 	if e.topology.EncryptsSecrets {
 		config += "apiServer: {extraArgs: [{name: encryption-provider-config, value: " + encryptionConfigPath + "}]}\n"
 		writeKeys = WriteCommand(encryptionConfigPath, encryptionConfig)
-	}
-	if _, err := e.ControlPlanes[0].Shell(ctx, "cd "+e.EtcdHosts[0].Path("/etc")+"; cp -p --parents kubernetes/pki/{etcd/ca.crt,apiserver-etcd-client.*} /etc"); err != nil {
-		return err
 	}
 	return e.initAndJoin(ctx, writeKeys, config)
 }

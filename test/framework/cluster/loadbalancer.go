@@ -46,14 +46,19 @@ func (c *Cluster) ReadLoadBalancerExample() (map[string]string, error) {
 	return files, nil
 }
 
-// addLoadBalancer adds the example's Pods to the manifests of a node. A node without perch has no ConfigMaps, so they
-// mount the same files from the host.
+// addLoadBalancer adds the example's Pods to the manifests of a node.
 func (m *Member) addLoadBalancer(manifests map[string][]byte) error {
-	files, err := m.cluster.ReadLoadBalancerExample()
+	dir := filepath.Join(m.KubeconfigDir, "load-balancer")
+	return m.cluster.installLoadBalancer(dir, dir, manifests)
+}
+
+// installLoadBalancer writes the example's configuration to dir, and adds its Pods to manifests. A node without perch has no
+// ConfigMaps, so they mount that directory, which the node knows as hostPath.
+func (c *Cluster) installLoadBalancer(dir, hostPath string, manifests map[string][]byte) error {
+	files, err := c.ReadLoadBalancerExample()
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(m.KubeconfigDir, "load-balancer")
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
@@ -72,7 +77,7 @@ func (m *Member) addLoadBalancer(manifests map[string][]byte) error {
 			return fmt.Errorf("parse %s: %w", name, err)
 		}
 		pod.Namespace = metav1.NamespaceSystem
-		pod.Spec.Volumes[0].VolumeSource = corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}
+		pod.Spec.Volumes[0].VolumeSource = corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: hostPath}}
 		if manifests[name], err = yaml.Marshal(pod); err != nil {
 			return err
 		}

@@ -46,11 +46,16 @@ func (e *Installation) startStackedHosts(ctx context.Context, count int) (err er
 }
 
 func (e *Installation) startStackedControlPlane(ctx context.Context) error {
-	_, tag, _ := strings.Cut(node.Etcd36, ":")
 	return e.initAndJoin(ctx, "", fmt.Sprintf(`controlPlaneEndpoint: %s:6443
 apiServer: {certSANs: [%s], extraArgs: [{name: shutdown-watch-termination-grace-period, value: 2s}]}
-etcd: {local: {imageTag: %s, extraArgs: [{name: heartbeat-interval, value: "200"}, {name: election-timeout, value: "2000"}]}}
-`, EndpointName, e.Switch.IP, tag))
+`, EndpointName, e.Switch.IP)+describeLocalEtcd())
+}
+
+// describeLocalEtcd returns the part of the ClusterConfiguration for a stacked etcd. The timeouts are doubled, because the members
+// share one machine.
+func describeLocalEtcd() string {
+	_, tag, _ := strings.Cut(node.Etcd36, ":")
+	return `etcd: {local: {imageTag: ` + tag + `, extraArgs: [{name: heartbeat-interval, value: "200"}, {name: election-timeout, value: "2000"}]}}` + "\n"
 }
 
 // initAndJoin runs kubeadm on each control-plane node, after the commands in prepare. settings continues the ClusterConfiguration.
@@ -76,7 +81,7 @@ sed s/`+EndpointName+"/"+e.Switch.IP+"/ /etc/kubernetes/admin.conf | install -m 
 // AddWorker starts a machine with a generated name and the image of haproxy. It returns the command with which that can join.
 func (e *Installation) AddWorker(ctx context.Context) (worker *node.Host, joinCommand string, err error) {
 	const firstAddress = 31
-	membership := &node.Membership{Switch: e.Switch, IP: e.Switch.Address(firstAddress + len(e.Workers)), PodSubnet: podSubnet(len(e.Workers))}
+	membership := &node.Membership{Switch: e.Switch, IP: e.Switch.Address(firstAddress + len(e.Workers)), PodSubnet: podSubnet(len(e.ControlPlanes) + len(e.Workers))}
 	worker, err = node.NewHost(ctx, node.Options{Name: "auto-" + strings.ToLower(rand.Text()[:5]), Member: membership}, e.topology.Perch)
 	if err != nil {
 		return nil, "", err

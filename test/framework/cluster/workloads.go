@@ -55,6 +55,13 @@ func (c *Cluster) routePodSubnets(ctx context.Context) error {
 // StartWorkloads puts a running cluster with Options.InUse to use. It returns once kube-proxy, CoreDNS, a Deployment and a
 // fail-closed webhook for Pods work, and a client Pod reaches that Deployment by the name of its Service.
 func (c *Cluster) StartWorkloads(ctx context.Context) error {
+	if err := c.deployWorkloads(ctx); err != nil {
+		return err
+	}
+	return c.StartClientPod(ctx)
+}
+
+func (c *Cluster) deployWorkloads(ctx context.Context) error {
 	pair := certtest.New(certtest.Leaf("webhook", "webhook.policy.svc"), nil)
 	values := map[string]string{
 		"Endpoint":       c.URL,
@@ -76,10 +83,7 @@ func (c *Cluster) StartWorkloads(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.applyTemplate(ctx, webhookTemplate, values); err != nil {
-		return err
-	}
-	return c.StartClientPod(ctx)
+	return c.applyTemplate(ctx, webhookTemplate, values)
 }
 
 // StartClientPod returns once a new Pod on the first node has reached a Service by its name.

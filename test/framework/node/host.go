@@ -57,6 +57,9 @@ func NewHost(ctx context.Context, o Options, perch string) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := buildOptionalComponents(ctx, o); err != nil {
+		return nil, err
+	}
 	n, err := layOut(o, programs)
 	if err != nil {
 		return nil, err
@@ -78,7 +81,10 @@ func (h *Host) start(ctx context.Context, perch string) (err error) {
 		return err
 	}
 	errs := []error{n.joinCluster(ctx), n.writeFiles(), os.WriteFile(filepath.Join(bin, "systemctl"), hostSystemctl, 0o600)} // The file stays executable.
-	for _, program := range []string{n.programs.kubeadm(), n.programs.kubelet(n.options.Kubelet), n.programs.etcd("3.6"), n.programs.etcdTool("3.6", "etcdutl")} {
+	if n.hasPodNetwork() {
+		errs = append(errs, n.setUpPodNetwork(ctx))
+	}
+	for _, program := range []string{n.programs.kubeadm(), n.programs.kubelet(n.options.Kubelet), n.programs.etcd("3.6"), n.programs.etcdTool("3.6", "etcdutl"), n.programs.ctr()} {
 		errs = append(errs, os.Symlink(program, filepath.Join(bin, filepath.Base(program))))
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -112,11 +118,6 @@ func (h *Host) ImportImages(ctx context.Context, images ...Image) error {
 // Namespace returns the link in /proc/PID/ns/net of the host's processes.
 func (h *Host) Namespace() (string, error) { return h.node.Namespace() }
 
-// PowerOff pulls the cable, and ends all processes at once.
-func (h *Host) PowerOff(ctx context.Context) error {
-	return errors.Join(h.node.Cut(), h.node.PowerOff(ctx))
-}
-
 // Stop ends everything that the host runs, and removes its files.
 func (h *Host) Stop() error { return h.node.Stop() }
 
@@ -129,6 +130,11 @@ func (h *Host) Shell(ctx context.Context, commands string) (string, error) {
 // Path returns where this process, or another host, finds a path below the host's /etc or /var/lib.
 func (h *Host) Path(path string) string {
 	return filepath.Join(h.node.Dir, "disk", strings.Replace(path, "/var/lib", "/var-lib", 1))
+}
+
+// MemoryPath returns where this process finds a path below the host's /run or /var/log, which are not on its disk.
+func (h *Host) MemoryPath(path string) string {
+	return filepath.Join("/proc", h.node.keeper.pid(), "root", path)
 }
 
 // SharedKubeletSettings returns the fields of a kubelet configuration that let it run on a machine that it does not own.

@@ -9,7 +9,7 @@ const buildComponents = "test/framework/components/build.sh"
 
 // Table returns all shards in the order in which they start.
 func Table() []Shard {
-	return slices.Concat(nodeShards(), kubeletShards(), serverShards(), fleetShards(), kubeadmShards(), scaleShards(),
+	return slices.Concat(nodeShards(), kubeletShards(), serverShards(), fleetShards(), robustnessShards(), kubeadmShards(), scaleShards(),
 		unitShards(), cpuShards(), simulatorShards(), fuzzShards(), benchmarkShards())
 }
 

@@ -3,7 +3,7 @@ package suites
 // fleetShards run on three real control plane nodes.
 func fleetShards() []Shard {
 	const (
-		holder   = "TestAFleet/the_holder_of_the_slot_fails"
+		holder   = "TestAFleet/the_holder_of_the_slot_is_deleted"
 		disaster = "TestDisasterRecoveryAsItIsWritten"
 		recovery = "TestRecovery_OnThreeNodes"
 		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
@@ -37,15 +37,13 @@ func fleetShards() []Shard {
 		},
 		shard("fleet-late-failures", "TestLateFailure_KeepsAControllerManagerThatCanLead",
 			"TestLateFailure_KeepsAControllerManagerThatCanLead", "TestLateFailure_StopsTheNextGroup"),
-		shard("fleet-rollback", holder+"/killed/changes", "TestAFleet/all_are_told_to_go_back_at_once", holder+"/killed"),
-		shard("fleet-outages", holder+"/cut_off/changes",
-			"TestAFleet/a_member_of_etcd_is_down", "TestAFleet/there_is_no_API_server", holder+"/cut_off"),
+		shard("fleet-rollback", holder+"/changes", "TestAFleet/all_are_told_to_go_back_at_once", holder),
+		shard("fleet-outages", "TestAFleet/a_member_of_etcd_is_down", "TestAFleet/a_member_of_etcd_is_down", "TestAFleet/there_is_no_API_server"),
 		Shard{
 			Name: "fleet-partition", tests: []string{"TestOutage_BlocksNoGoodCommit"},
 			full:  variant{nodes: maxNodes},
 			smoke: variant{nodes: maxNodes, args: "-short"},
 		},
-		shard("fleet-reboots", holder+"/rebooted/changes", holder+"/rebooted", holder+"/deleted"),
 		shard("fleet-restore", disaster+"/a_disk_has_died", disaster),
 		shard("fleet-quorum", disaster+"/a_node_is_removed_for_good", disaster+"/quorum_is_lost", disaster+"/a_node_is_removed_for_good"),
 		shard("fleet-backup", recovery+"/a_backup_is_restored", recovery),
@@ -73,10 +71,16 @@ func fleetShards() []Shard {
 			"TestAgentsBringTheNodesUp", "TestByHand", "TestACrashLeavesNothing", "TestADoomedCluster"),
 		shard("fleet-identity", identity+"/the_kubelet_rotates_its_certificate_under_the_running_agent", identity),
 		shard("fleet-clients", "TestClients_DuringRollback", "TestClients_DuringRollout", "TestClients_DuringBalancedRollout", "TestClients_DuringRollback"),
-		shard("fleet-clients-manual", "TestClients_DuringManualUpgrade/graceful", "TestClients_DuringManualUpgrade"),
+		Shard{
+			// The nightly workflow omits this shard.
+			Name: "fleet-clients-manual", setup: []string{buildComponents + " kubernetes-1.36"},
+			tests: []string{"TestClients_DuringManualUpgrade", "TestClients_DuringManualMinorUpgrade"},
+			full:  variant{nodes: maxNodes, exclusive: true},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringManualUpgrade", "graceful")},
+		},
 		Shard{
 			Name: "fleet-clients-upgrade", setup: []string{buildComponents + " kubernetes-1.36"},
-			tests: []string{"TestClients_DuringMinorUpgrade", "TestClients_DuringManualMinorUpgrade"},
+			tests: []string{"TestClients_DuringMinorUpgrade"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringMinorUpgrade", "adopt")},
 		},
@@ -112,6 +116,19 @@ func fleetShards() []Shard {
 			smoke: variant{nodes: maxNodes, tests: subtests(upgrade, "the_new_binaries_emulate_the_old_version")},
 		},
 	)
+}
+
+// robustnessShards play a new seed each day, on one shape of cluster each.
+func robustnessShards() []Shard {
+	shard := func(name, test string) Shard {
+		return Shard{
+			Name: "robustness-" + name, tests: []string{test},
+			full:  variant{nodes: maxNodes, exclusive: true, args: "-seed=$(date -u +%Y%m%d)"},
+			smoke: variant{nodes: maxNodes, args: "-play=good-scheduler,power-cut,write,0s,10s,here,0"},
+		}
+	}
+	return withDefaults(Shard{module: "test", packages: []string{"e2e/robustness"}, tag: "e2efleet", setup: []string{buildComponents, "test/needs.sh robustness"}},
+		shard("stacked", "TestRobustness_Stacked"), shard("external", "TestRobustness_External"), shard("single", "TestRobustness_Single"))
 }
 
 // kubeadmShards run the real kubeadm against nodes of the previous Kubernetes release.
