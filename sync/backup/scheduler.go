@@ -168,7 +168,7 @@ func (s *Scheduler) isDrillDue(record state.Backups) bool {
 	switch {
 	case newest == nil || last == nil:
 		return newest != nil
-	case last.Verdict == string(temppod.Inconclusive) && !last.LacksOnlyServer && s.isDuringStartup(last.Time):
+	case last.Verdict == string(temppod.Inconclusive) && !last.LacksOnlyServer && s.isBeforeEndOfStartup(last.Time):
 		return time.Since(last.Time) >= startupTimeout // After a boot, etcd responds before the kubelet runs temporary Pods.
 	case last.Verdict != string(temppod.Passed) && !last.LacksOnlyServer && last.Backup != newest.Name:
 		return time.Since(last.Time).Abs() >= drillRetryInterval
@@ -177,11 +177,12 @@ func (s *Scheduler) isDrillDue(record state.Backups) bool {
 	}
 }
 
-// isDuringStartup reports whether a time is within startupTimeout of the start of the schedule.
-func (s *Scheduler) isDuringStartup(t time.Time) bool {
+// isBeforeEndOfStartup reports whether a time is less than startupTimeout after the start of the schedule. That includes earlier
+// starts, because a node may boot twice in a row.
+func (s *Scheduler) isBeforeEndOfStartup(t time.Time) bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	return !t.Before(s.activeSince) && t.Sub(s.activeSince) < startupTimeout
+	return t.Sub(s.activeSince) < startupTimeout
 }
 
 // drill runs a drill, and reports whether it has a result.

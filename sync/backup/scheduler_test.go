@@ -87,14 +87,14 @@ func TestScheduler_RepeatsADrillThatABootHasDisturbed(t *testing.T) {
 		want      bool
 	}{
 		"an inconclusive drill just after a boot is repeated": {"Inconclusive", 15 * time.Second, true},
+		"it is repeated after another boot":                   {"Inconclusive", -time.Minute, true},
 		"its repetition is not repeated":                      {"Inconclusive", 15*time.Second + startupTimeout, false},
 		"a failed drill is not repeated":                      {"Failed", 15 * time.Second, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScheduler(t, RecommendedSchedule)
-				s.setActiveSince(time.Now())
-				time.Sleep(test.afterBoot)
+				s.setActiveSince(time.Now().Add(-test.afterBoot))
 				record := state.Backups{
 					Local: state.BackupTarget{Last: &state.StoredBackup{Name: "new"}},
 					Drill: &state.Drill{Backup: "new", Verdict: test.verdict, Time: time.Now()},
