@@ -21,6 +21,7 @@ const (
 
 // Status holds the fields of `perch status -o json` by which the operator decides on the next step.
 type Status struct {
+	State              string
 	Confirmed          struct{ Commit string }
 	InFlight           *json.RawMessage
 	Rejected, Deferred []Rejection
@@ -126,7 +127,7 @@ func (b *Testbed) retry(ctx context.Context, m *Machine, status Status, commits 
 	if reason == "" && status.Regression != nil {
 		reason, isBlocked = "a Pod is failing after the commit: "+string(*status.Regression), true
 	}
-	if reason == "" || time.Since(b.Retries.last) < minRetryInterval {
+	if reason == "" || status.State == "Changing" || time.Since(b.Retries.last) < minRetryInterval {
 		return nil
 	}
 	b.Retries.last = time.Now()

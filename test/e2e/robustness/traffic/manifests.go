@@ -61,10 +61,14 @@ func (r *Recorder) watchManifests(ctx context.Context, m *testbed.Machine) {
 				known[file] = old
 				continue
 			}
-			known[file] = manifest{writtenAt: info.ModTime(), command: command, previousCommand: old.command}
+			isRollback := command != old.command && command == old.previousCommand && r.bed.LastPush().Before(old.writtenAt)
+			current := manifest{writtenAt: info.ModTime(), command: command}
+			if !isRollback { // The write after a rollback is a retry.
+				current.previousCommand = old.command
+			}
+			known[file] = current
 			if !isFirst {
-				isRestored := command != old.command && command == old.previousCommand
-				r.recordWrite(m, pod, isRestored && r.bed.LastPush().Before(old.writtenAt))
+				r.recordWrite(m, pod, isRollback)
 			}
 		}
 	}

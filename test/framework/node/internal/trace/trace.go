@@ -22,6 +22,8 @@ const (
 	Pattern  = "perch-node-*"
 	lockName = "lock"
 	patience = 20 * time.Second
+	// hostKubeletDir is where the Pods of a host have their volumes. In the keeper's namespace, it is a directory of the node.
+	hostKubeletDir = "/var/lib/kubelet"
 )
 
 // Keep is the keeper's life. It must run as root in a mount namespace of its own. It writes one line to ready when the
@@ -40,7 +42,7 @@ func Keep(dir string, owner io.Reader, ready io.Writer) error {
 	}
 	fmt.Fprintln(ready, "ready")
 	_, _ = io.Copy(io.Discard, owner) // until the owner closes it or dies
-	return remove(dir)
+	return remove(dir, hostKubeletDir)
 }
 
 // Sweep takes down the nodes in parent whose keeper is dead. Nodes in use are left alone.
@@ -93,14 +95,16 @@ func lockNew(dir string) (*os.File, error) {
 }
 
 // remove is the way down. Its steps are in the only order that works: what runs holds mounts and groups, mounts hold files.
-func remove(dir string) error {
+func remove(dir string, otherMountRoots ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := killAll(ctx, dir); err != nil {
 		return fmt.Errorf("take down %s: %w", dir, err)
 	}
-	if err := unmountBelow(dir); err != nil {
-		return fmt.Errorf("take down %s: %w", dir, err)
+	for _, root := range append(otherMountRoots, dir) {
+		if err := unmountBelow(root); err != nil {
+			return fmt.Errorf("take down %s: %w", dir, err)
+		}
 	}
 	return errors.Join(removeGroups(ctx, dir), os.RemoveAll(dir))
 }
