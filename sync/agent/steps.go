@@ -99,7 +99,7 @@ func (r PollResult) Newest() string { return r.newest.Commit }
 // Warnings describes the steps that the route merges.
 func (r PollResult) Warnings() (warnings []state.Warning) {
 	for _, notice := range r.step.Notices {
-		warnings = append(warnings, state.NewWarning(state.WarningCoordination, lifecycle.Advice{Problem: notice.Message}))
+		warnings = append(warnings, state.NewWarning(state.WarningCoordination, lifecycle.Advice{Problem: notice.Summary, Detail: notice.Cause}))
 	}
 	return warnings
 }

@@ -26,18 +26,28 @@ type Notice struct {
 	Step Step
 	// Cancellation is the commit that cancels the barrier, if the kind is Canceled.
 	Cancellation string
-	// Message says which commits are merged, and why.
-	Message string
+	// Summary says which commits are merged.
+	Summary string
+	// Cause says why, unless the summary does. It may quote an error.
+	Cause string
 }
 
-func (p *planner) addNotice(kind NoticeKind, step Step, format string, args ...any) {
-	p.route.Notices = append(p.route.Notices, Notice{Kind: kind, Step: step, Cancellation: p.cancellations[step.Barrier], Message: fmt.Sprintf(format, args...)})
+// Message returns the summary with the cause.
+func (n Notice) Message() string {
+	if n.Cause == "" {
+		return n.Summary
+	}
+	return n.Summary + ": " + n.Cause
+}
+
+func (p *planner) addNotice(kind NoticeKind, step Step, summary, cause string) {
+	p.route.Notices = append(p.route.Notices, Notice{Kind: kind, Step: step, Cancellation: p.cancellations[step.Barrier], Summary: summary, Cause: cause})
 }
 
 // addSkipNotice reports a step that is left out. Once the step is finished, no order remains to be kept.
 func (p *planner) addSkipNotice(kind NoticeKind, step Step, cause string) {
 	if !p.isFinished(step) {
-		p.addNotice(kind, step, "the step %s is not run on its own, but together with the barrier %s: %s", p.describe(step.Commit), p.describe(step.Barrier), cause)
+		p.addNotice(kind, step, fmt.Sprintf("the step %s is not run on its own, but together with the barrier %s", p.describe(step.Commit), p.describe(step.Barrier)), cause)
 	}
 }
 

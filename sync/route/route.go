@@ -214,7 +214,7 @@ func (p *planner) selectStops() (stops []stop, reached []Step) {
 			continue
 		}
 		if count := p.Commits[step.Barrier].BarrierLines; count > 1 && !isFinished {
-			p.addNotice(Squashed, step, "commit %s has %d barriers, so the steps that were squashed into it are applied at once", p.describe(step.Barrier), count)
+			p.addNotice(Squashed, step, fmt.Sprintf("commit %s has %d barriers, so the steps that were squashed into it are applied at once", p.describe(step.Barrier), count), "")
 		}
 		switch {
 		case p.mustRepeat(step) && len(stops) == 0:

@@ -33,7 +33,7 @@ func (r Route) NewSkipError(irreversible string) *SkipError {
 func (e *SkipError) Error() string {
 	lines := []string{"the change would skip a step, and cannot be undone: " + e.Irreversible}
 	for _, skip := range e.Skips {
-		lines = append(lines, skip.Message)
+		lines = append(lines, skip.Message())
 	}
 	advice := "to accept this, push a commit with " + e.formatTrailers()
 	if e.canRepeat {

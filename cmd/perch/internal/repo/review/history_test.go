@@ -174,7 +174,7 @@ func (h *storedHistory) describe(t *testing.T, engine *Engine, git *gitsrc.Repos
 			}
 		}
 		for _, notice := range planned.Notices {
-			text += "  " + notice.Message + "\n"
+			text += "  " + notice.Message() + "\n"
 		}
 	}
 	for i, hash := range h.hashes {

@@ -82,11 +82,11 @@ func addNotices(report *Report, notices []route.Notice) {
 		advice := fmt.Sprintf(`; otherwise, %s; to accept this, add a commit with the trailer "Cancel-Barrier: %.12s"`, route.RepeatAdvice, notice.Step.Barrier)
 		switch notice.Kind {
 		case route.Squashed:
-			refusals.add(Finding{Message: notice.Message + "; keep one commit for each step if you can" + advice})
+			refusals.add(Finding{Message: notice.Message() + "; keep one commit for each step if you can" + advice})
 		case route.Diverged:
-			refusals.add(Finding{Message: notice.Message + "; rebase the branch if you can" + advice})
+			refusals.add(Finding{Message: notice.Message() + "; rebase the branch if you can" + advice})
 		case route.Canceled, route.Unverified:
-			warnings.add(Finding{Message: notice.Message})
+			warnings.add(Finding{Message: notice.Message()})
 		}
 	}
 	report.Refusals = append(report.Refusals, refusals.list()...)
