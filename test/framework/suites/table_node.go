@@ -13,7 +13,7 @@ func nodeShards() []Shard {
 			// Without a recent runc, only TestStaticPodsWithConfigMaps fails.
 			setup: []string{buildComponents + " runc || true"},
 			tests: []string{
-				"TestAControlPlane", "TestAKubeletWithoutAnyAPI", "TestAnOlderKubeletWithoutAnyAPI", "TestFaultsOfTheMachine",
+				"TestAKubeletWithoutAnyAPI", "TestAnOlderKubeletWithoutAnyAPI", "TestFaultsOfTheMachine",
 				"TestFaultsOfAKubeletWithoutAnyAPI", "TestAKubeadmNodeIsTakenOverWithoutARestart", "TestANodeThatRunsAlready",
 				"TestANodeLikeTyphoonsIsTakenOver", "TestPodsOfAStaticPodURLAreTakenOver", "TestImagesAreOnTheNodeBeforehand",
 				"TestPodsThatMove", "TestARealNodeFaresAsASimulatedOne", "TestStaticPodsWithConfigMaps",
@@ -22,7 +22,7 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, tests: []string{"TestPodsOfAStaticPodURLAreTakenOver"}},
 			quick: &variant{nodes: 2, tests: slices.Concat(
 				[]string{
-					"TestAControlPlane", "TestAnOlderKubeletWithoutAnyAPI", "TestAKubeadmNodeIsTakenOverWithoutARestart",
+					"TestAnOlderKubeletWithoutAnyAPI", "TestAKubeadmNodeIsTakenOverWithoutARestart",
 					"TestPodsOfAStaticPodURLAreTakenOver", "TestImagesAreOnTheNodeBeforehand", "TestARealNodeFaresAsASimulatedOne",
 				},
 				subtests("TestStaticPodsWithConfigMaps", "ReadByOthersThanRoot", "AnAuditPolicyComesByPush", "DeletedUnderARunningPod"),
@@ -31,12 +31,15 @@ func nodeShards() []Shard {
 		Shard{
 			Name: "node-faults",
 			tests: []string{
-				"TestFaultsOfAControlPlane", "TestRollback_OfAnEtcdMinorUpgrade", "TestOutagesThatOthersHaveReported",
+				"TestAControlPlane", "TestFaultsOfAControlPlane", "TestRollback_OfAnEtcdMinorUpgrade", "TestOutagesThatOthersHaveReported",
 				"TestEncryptionAtRest", "TestSteering",
 			},
 			full:  variant{nodes: 4},
 			smoke: variant{nodes: 1, tests: subtests("TestFaultsOfAControlPlane", "Bootstrap", "OnlyTheSchedulerChanges")},
-			quick: &variant{nodes: 1, tests: subtests("TestFaultsOfAControlPlane", "Bootstrap", "RollbackOfTheAPIServer", "OnlyTheSchedulerChanges")},
+			// TestAControlPlane is the longest test of the gate. Among more tests than nodes, it could start last.
+			quick: &variant{nodes: 2, tests: append(
+				subtests("TestFaultsOfAControlPlane", "Bootstrap", "RollbackOfTheAPIServer", "OnlyTheSchedulerChanges"), "TestAControlPlane",
+			)},
 		},
 		Shard{
 			Name: "node-updates",
