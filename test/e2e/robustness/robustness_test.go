@@ -26,8 +26,8 @@ const setupTimeout = 15 * time.Minute
 
 var (
 	seed     = flag.Uint64("seed", 1, "seed of the sequence of jobs and faults")
-	maxPairs = flag.Int("pairs", 0, "number of pairs to play (default: as many as begin within -duration)")
-	duration = flag.Duration("duration", 12*time.Minute, "time after the start of a cluster at which no further pair begins")
+	maxPairs = flag.Int("pairs", 0, "number of pairs to play (default: as many as fit into -duration)")
+	duration = flag.Duration("duration", 18*time.Minute, "time after the start of a cluster by which the last pair is expected to end")
 	play     = flag.String("play", "", "pairs to play instead of those of the seed, as a failure prints them")
 	follow   = flag.Bool("follow", false, "print each event of the timeline when it happens")
 )
@@ -57,12 +57,15 @@ func runShape(t *testing.T, name string, shape cluster.Shape) {
 	r := startRun(t, name, shape)
 	played, passed := 0, 0
 	for pair := range pairs {
+		isTimed := *maxPairs == 0 && len(given) == 0
+		if isTimed && played > 0 && time.Since(start)+estimateDuration(pair) > *duration {
+			break
+		}
 		played++
 		if r.runSubtest(t, pair.String(), func(ctx context.Context) error { return r.play(ctx, pair) }) {
 			passed++
 		}
-		isOver := played == *maxPairs || (*maxPairs == 0 && len(given) == 0 && time.Since(start) > *duration)
-		if isOver || r.isBroken {
+		if played == *maxPairs || r.isBroken {
 			break
 		}
 	}
@@ -72,6 +75,15 @@ func runShape(t *testing.T, name string, shape cluster.Shape) {
 	retries := r.bed.Retries
 	fmt.Printf("%s, seed %d: %d of %d pairs passed, with %d acknowledged writes; backoffs ended by hand: %d; wrongly blocked commits: %d\n%s",
 		name, *seed, passed, played, len(r.recorder.History().Writes), len(retries.Backoffs), len(retries.WrongBlocks), strings.Join(append(retries.WrongBlocks, ""), "\n"))
+}
+
+// estimateDuration returns the time that a pair takes on three nodes.
+func estimateDuration(pair plan.Pair) time.Duration {
+	const rolloutDuration = 4 * time.Minute
+	if pair.Job.Prepare != nil {
+		return pair.Duration + 3*rolloutDuration
+	}
+	return pair.Duration + rolloutDuration
 }
 
 func startRun(t *testing.T, name string, shape cluster.Shape) *run {

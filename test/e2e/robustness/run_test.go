@@ -21,7 +21,7 @@ import (
 const (
 	prepareTimeout = 15 * time.Minute
 	// stepTimeout limits the time until a job reaches the step of its fault.
-	stepTimeout = 5 * time.Minute
+	stepTimeout = 8 * time.Minute
 	// finishTimeout limits a job from the end of its fault. The kubelet may delay the start of a container by five minutes.
 	finishTimeout = 9 * time.Minute
 	// recoveryTimeout limits the time after a job until everything works again.
