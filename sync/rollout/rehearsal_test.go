@@ -166,8 +166,9 @@ func TestRollout_WarnsAboutAnInconclusiveRehearsal(t *testing.T) {
 				next := checkedWeb(t, "c2", fakes.BehaviorFalseAlarm)
 				m.mustApply(next, lifecycle.Confirmed)
 				want := []state.Warning{{
-					Kind:    state.WarningRehearsal,
-					Message: "the rehearsal of Pod kube-system/web was inconclusive: in revision " + next.Short() + ", " + reason,
+					Kind:          state.WarningRehearsal,
+					Message:       "the rehearsal of Pod kube-system/web was inconclusive: in revision " + next.Short() + ", " + reason,
+					PublicMessage: "the rehearsal of Pod kube-system/web was inconclusive",
 				}}
 				if got := m.Warnings(t.Context(), next); !slices.Equal(got, want) {
 					t.Errorf("warnings = %v, want %v", got, want)

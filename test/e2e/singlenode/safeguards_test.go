@@ -15,6 +15,7 @@ func TestSafeguards_OnOneControlPlane(t *testing.T) {
 	r.sub("LoadBalancer", s.adoptWithLoadBalancer)
 	r.sub("Mistakes", s.testMistakes)
 	s.reset(r)
+	r.edit("node/kustomization.yaml", "- ../haproxy\n", "") // A backup would warn about the libraries that it mounts.
 	r.sub("GoodBackup", addBackups(t, r, s).testGoodBackup)
 	r.sub("Lockout", s.testLockout)
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/internal/testing/manual"
-	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // setupNode is a site with a simulated kubelet and a replacement for systemctl. Like a node on which the Debian package
