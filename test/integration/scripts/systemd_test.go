@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 // manager is what systemd is to a service: a socket that is told things.
