@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -22,9 +23,11 @@ const (
 	Pattern  = "perch-node-*"
 	lockName = "lock"
 	patience = 20 * time.Second
-	// hostKubeletDir is where the Pods of a host have their volumes. In the keeper's namespace, it is a directory of the node.
-	hostKubeletDir = "/var/lib/kubelet"
 )
+
+// hostMountRoots hold the volumes of a host's Pods, and the file system that a test may give perch's state. In the keeper's
+// namespace, they are directories of the node.
+var hostMountRoots = []string{"/var/lib/kubelet", "/var/lib/perch"}
 
 // Keep is the keeper's life. It must run as root in a mount namespace of its own. It writes one line to ready when the
 // namespace can be joined, and returns when the node is gone.
@@ -42,7 +45,7 @@ func Keep(dir string, owner io.Reader, ready io.Writer) error {
 	}
 	fmt.Fprintln(ready, "ready")
 	_, _ = io.Copy(io.Discard, owner) // until the owner closes it or dies
-	return remove(dir, hostKubeletDir)
+	return remove(dir, hostMountRoots...)
 }
 
 // Sweep takes down the nodes in parent whose keeper is dead. Nodes in use are left alone.
@@ -101,7 +104,7 @@ func remove(dir string, otherMountRoots ...string) error {
 	if err := killAll(ctx, dir); err != nil {
 		return fmt.Errorf("take down %s: %w", dir, err)
 	}
-	for _, root := range append(otherMountRoots, dir) {
+	for _, root := range append(slices.Clip(otherMountRoots), dir) {
 		if err := unmountBelow(root); err != nil {
 			return fmt.Errorf("take down %s: %w", dir, err)
 		}
