@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
+	"github.com/perch-gitops/perch/test/framework/suites"
 )
 
 // toured maps each page and section that contains perch commands to the test that runs them.
@@ -63,6 +64,13 @@ var toured = map[string]map[string]string{
 	},
 }
 
+// nightlyTargets holds the documented make targets that .ci/run leaves to a shard, with the name of that shard.
+var nightlyTargets = map[string]string{"packages": "package-contents", "robustness": "robustness-stacked"}
+
+func isNightlyTarget(target string) bool {
+	return slices.ContainsFunc(suites.Table(), func(shard suites.Shard) bool { return shard.Name == nightlyTargets[target] })
+}
+
 func commands(text string) (blocks []string) { return manual.FindBlocks(text, "sh") }
 
 // Untested commands in the documentation go stale.
@@ -90,6 +98,7 @@ func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 				case words[1] == "sandbox" && strings.Contains(tests, "func TestGettingStarted_RunsInTheSandbox("):
 				case words[0] == "perch" && (test == "" || !strings.Contains(tests, "func "+test+"(")):
 					t.Errorf("%s, %s: %q is run by no test", page, heading, line)
+				case words[0] == "make" && isNightlyTarget(words[1]):
 				case words[0] == "make" && !regexp.MustCompile(`(?m)^ *(free \w+ && )?step make `+words[1]+`\b`).MatchString(ci):
 					t.Errorf("%s, %s: %q is not run by .ci/run", page, heading, line)
 				}
