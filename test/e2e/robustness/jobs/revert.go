@@ -22,7 +22,7 @@ func revertDuringRollout(ctx context.Context, env Env) error {
 	}
 	err := testbed.Await(ctx, func() error {
 		if !slices.ContainsFunc(env.Recorder.ListManifestEvents()[seen:], func(e traffic.ManifestEvent) bool { return !e.IsTemporary }) {
-			return errors.New("no node has begun the change")
+			return errors.New("no node has started the change")
 		}
 		return nil
 	})
