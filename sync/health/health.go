@@ -243,6 +243,7 @@ func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) e
 func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 	o := n.newObserver(ctx)
 	defer o.stop()
+	o.ignoresBackoff = desired.Timeout > 0
 	evaluator := newEvaluator(n.config, desired, time.Now())
 	for {
 		restarts, problem := n.observe(ctx, desired, o)

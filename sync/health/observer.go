@@ -26,6 +26,8 @@ type observer struct {
 	healthy render.Manifests
 	// startupAllowance is the longest time that a startup probe or the kubelet's backoff gives a component in the current observation.
 	startupAllowance time.Duration
+	// ignoresBackoff is true in a check with its own timeout, such as a step of a rollback, which must not delay the later steps.
+	ignoresBackoff bool
 	// checkAPIServer returns an error if the node's API server is known and not ready. The result is cached for the
 	// current observation.
 	checkAPIServer func() error

@@ -36,7 +36,7 @@ func (o *observer) noteStarting(manifest render.Manifest, container string) {
 // manager or scheduler exits whenever its API server restarts, so after a few changes in a row, the kubelet's delay can outlast the
 // deadline. A rollback would restart the API server once more, and lengthen that delay.
 func (o *observer) noteBackoff(manifest render.Manifest, container string, restartCount int32) {
-	if o.tracker.ignoreRestarts || restartCount <= 0 {
+	if o.ignoresBackoff || o.tracker.ignoreRestarts || restartCount <= 0 {
 		return
 	}
 	const maxDoublings = 5 // This reaches maxCrashBackoff.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -88,5 +89,19 @@ func TestObserver_AllowsTheBackoffOfAClientOfTheAPIServer(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestNode_DelaysNoStepOfARollbackForABackoff(t *testing.T) {
+	pod := podOf("u2", "d2", "2", false)
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		Name: "etcd", RestartCount: 9, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}},
+	}}
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, &runtime{}, Config{})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // The backoff would take six minutes.
+	defer cancel()
+	err := n.Wait(ctx, DesiredState{Running: wanted(t, `, "command": ["kube-scheduler"]`), Timeout: 10 * time.Second, AwaitsStartup: true})
+	if !errors.As(err, new(*UnhealthyError)) {
+		t.Errorf("got the error %v, want the end of the check at its own timeout", err)
 	}
 }
