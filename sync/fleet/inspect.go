@@ -39,6 +39,8 @@ type Fleet struct {
 	Unenrolled []UnenrolledNode
 	// Leaders describes the elections that the agents have published. Inspect does not set it.
 	Leaders []Leader
+	// EndpointFailure is set if the node that has read the fleet gets no answer from the control-plane endpoint. Inspect does not set it.
+	EndpointFailure *EndpointFailure
 	// Kubelets holds the version of every Node's kubelet. Only InspectWithKubelets sets it.
 	Kubelets map[string]string
 }
@@ -106,6 +108,19 @@ func Inspect(ctx context.Context, c Config) (Fleet, error) {
 	}
 	f.Unseen = findUnseenHosts(slices.Concat(f.Members, uncoordinated), expected)
 	return f, err
+}
+
+// InspectHealth is like Inspect, but also checks the leaders and the endpoint, so that a verdict does not depend on the agents alone.
+func InspectHealth(ctx context.Context, c Config) (Fleet, error) {
+	f, err := Inspect(ctx, c)
+	if err != nil {
+		return f, err
+	}
+	if f.Leaders, err = readLeaders(ctx, c, f); err != nil {
+		return f, err
+	}
+	f.EndpointFailure = findEndpointFailure(ctx, c)
+	return f, ctx.Err()
 }
 
 const labelControlPlane = "node-role.kubernetes.io/control-plane"

@@ -12,9 +12,9 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
-// InspectWithKubelets is like InspectWithLeaders, but also lists the Nodes without perch, of which there may be thousands.
+// InspectWithKubelets is like InspectHealth, but also lists the Nodes without perch, of which there may be thousands.
 func InspectWithKubelets(ctx context.Context, c Config) (Fleet, error) {
-	f, err := InspectWithLeaders(ctx, c)
+	f, err := InspectHealth(ctx, c)
 	if err != nil || !slices.ContainsFunc(f.Members, func(m Member) bool { return m.Kubernetes != nil }) {
 		return f, err
 	}

@@ -28,27 +28,26 @@ type Leader struct {
 	IsStale   bool      `json:"stale,omitempty"`
 }
 
-// InspectWithLeaders is like Inspect, but also reads the Leases of the controller managers and schedulers.
-func InspectWithLeaders(ctx context.Context, c Config) (Fleet, error) {
-	f, err := Inspect(ctx, c)
+// readLeaders reads the Leases of the controller managers and schedulers.
+func readLeaders(ctx context.Context, c Config, f Fleet) (leaders []Leader, err error) {
 	leases := listLeases(f.Members)
-	if err != nil || len(leases) == 0 {
-		return f, err
+	if len(leases) == 0 {
+		return nil, nil
 	}
 	client, err := newAPIClient(c, defaultTimeouts.request)
 	if err != nil {
-		return f, err
+		return nil, err
 	}
 	defer client.Close()
 	for _, name := range leases {
 		var lease coordinationv1.Lease
 		err := client.Get(ctx, "/apis/coordination.k8s.io/v1/namespaces/"+name.Namespace+"/leases/"+name.Name, &lease)
 		if err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) && !apiclient.HasStatusCode(err, http.StatusForbidden) {
-			return f, err
+			return nil, err
 		}
-		f.Leaders = append(f.Leaders, newLeader(name, lease.Spec, f.Time))
+		leaders = append(leaders, newLeader(name, lease.Spec, f.Time))
 	}
-	return f, nil
+	return leaders, nil
 }
 
 // listLeases returns the Leases that the members have published. It skips invalid names, which could select another resource.

@@ -44,7 +44,7 @@ While the API server is down, the page shows the last known state and its age.
 				return err
 			}
 			server, err := fleetpage.Listen(address, func(ctx context.Context) (any, error) {
-				f, err := fleet.InspectWithLeaders(ctx, c)
+				f, err := fleet.InspectHealth(ctx, c)
 				return fleetview.NewReport(f), err
 			})
 			if err != nil {

@@ -61,6 +61,7 @@ func (v *view) decideVerdict(r Report) Verdict {
 		v.findTrouble(present),
 		present.findStalledRollout(),
 		present.findChange(),
+		v.findEndpointFailure(),
 		v.describeWellFleet(all),
 	)
 }
@@ -239,6 +240,17 @@ func (j judge) findChange() Verdict {
 		finding.Reason = "node " + changing[0].Name + " is " + changing[0].Step
 	}
 	return Verdict{State: VerdictChanging, Reason: cmp.Or(finding.Reason, j.Summary), Command: "perch fleet status --watch"}
+}
+
+// findEndpointFailure covers the minutes before an agent warns about the endpoint. It follows findChange, because a change of the
+// load balancer may interrupt the endpoint for a moment.
+func (v *view) findEndpointFailure() Verdict {
+	failure := v.EndpointFailure
+	if failure == nil {
+		return Verdict{}
+	}
+	reason := fmt.Sprintf("on node %s, the control-plane endpoint %s does not answer", failure.Node, failure.URL)
+	return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch check", Node: failure.Node}
 }
 
 // describeWellFleet names the nodes whose silence proves nothing.

@@ -51,6 +51,9 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 	pause := func(f *fleet.Fleet, _ *fleet.Member) { f.Control.Paused = new(mark("freeze")) }
 	disturbPod := func(_ *fleet.Fleet, m *fleet.Member) { m.Overview.ControlPlane.Pods[0].Health = status.Unhealthy }
 	stopWatching := func(_ *fleet.Fleet, m *fleet.Member) { m.WatchesPods = false }
+	loseEndpoint := func(f *fleet.Fleet, m *fleet.Member) {
+		f.EndpointFailure = &fleet.EndpointFailure{URL: "https://192.0.2.10:8443", Node: m.Name}
+	}
 
 	for name, c := range map[string]struct {
 		changes []fleetChange
@@ -73,6 +76,8 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 		"fetches that keep failing":         {[]fleetChange{failSync, failFetch, warn(state.WarningSource)}, "NeedsAttention|node cp-2 cannot fetch from Git"},
 		"a failed sync of a released agent": {[]fleetChange{failSync}, "NeedsAttention|"},
 		"a blocked commit":                  {[]fleetChange{lag, block}, "NeedsAttention|commit b1b1b1b1b1b1 (Tune etcd) was rolled back on node cp-2"},
+		"an endpoint that is down":          {[]fleetChange{loseEndpoint}, "NeedsAttention|on node cp-2, the control-plane endpoint https://192.0.2.10:8443 does not answer|perch check|cp-2"},
+		"that endpoint during a change":     {[]fleetChange{loseEndpoint, takeSlot}, "Changing|"},
 		"a pause":                           {[]fleetChange{pause}, "freeze|perch fleet resume|"},
 		"an unready Pod":                    {[]fleetChange{disturbPod}, "NeedsAttention|node cp-2 has a Pod that is not ready"},
 	} {
