@@ -39,9 +39,9 @@ type Client struct {
 	// mutex guards the fields below.
 	mutex   sync.Mutex
 	podsAPI podsAPIState
-	// lastPID is the PID at which the kubelet was last found.
-	lastPID int
-	version cachedVersion
+	// listener is where the kubelet was last found.
+	listener listener
+	version  cachedVersion
 }
 
 // NewClient returns a Client, which must be closed after use. It connects lazily, so the sockets need not exist yet.

@@ -27,11 +27,11 @@ func (i Instance) IsRunning() bool {
 
 // FindByHealthz returns the local kubelet that serves the given healthz URL.
 func FindByHealthz(healthz string) (Instance, error) {
-	found, err := findListener(healthz, 0)
+	found, err := findListener(healthz)
 	if err != nil {
 		return Instance{}, err
 	}
-	return readInstance(found.PID)
+	return readInstance(found.process.PID)
 }
 
 // FindByName returns the process named kubelet in the current network namespace. It returns an error unless there is

@@ -22,47 +22,66 @@ type Process struct {
 	StartTime uint64 `json:"started"`
 }
 
-// FindProcess returns the process that listens on the kubelet's healthz address. It checks the last known PID first,
-// because a full search may have to inspect a hundred thousand open files.
+// listener is a process with a listening socket.
+type listener struct {
+	process Process
+	// descriptor is the socket's link in /proc/PID/fd, and socket is the target of that link.
+	descriptor, socket string
+}
+
+// FindProcess returns the process that listens on the kubelet's healthz address. It searches only if the last result has
+// closed its socket, because a search reads every TCP connection of the node, and may inspect a hundred thousand open files.
 func (c *Client) FindProcess() (Process, error) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	found, err := findListener(c.config.Healthz, c.lastPID)
+	if c.listener.isOpen() {
+		return c.listener.process, nil
+	}
+	found, err := findListener(c.config.Healthz)
 	if err != nil {
 		return Process{}, fmt.Errorf("find the kubelet's process: %w", err)
 	}
-	c.lastPID = found.PID
-	return found, nil
+	c.listener = found
+	return found.process, nil
 }
 
-// findListener returns the local process that listens on a URL's address. It checks pidHint first.
-func findListener(address string, pidHint int) (Process, error) {
+// isOpen reports whether the same process still has the same socket open.
+func (l listener) isOpen() bool {
+	if socket, err := os.Readlink(l.descriptor); err != nil || socket != l.socket {
+		return false
+	}
+	process, err := identifyProcess(l.process.PID)
+	return err == nil && process == l.process
+}
+
+// findListener returns the local process that listens on a URL's address.
+func findListener(address string) (listener, error) {
 	sockets, err := findListeningSockets(address)
 	if err != nil {
-		return Process{}, err
-	}
-	if hasSocketOpen(pidHint, sockets) {
-		return identifyProcess(pidHint)
+		return listener{}, err
 	}
 	if len(sockets) > 0 {
 		kubelets, others := listProcesses()
 		for _, pid := range append(kubelets, others...) {
-			if hasSocketOpen(pid, sockets) {
-				return identifyProcess(pid)
+			if descriptor, socket := findOpenSocket(pid, sockets); descriptor != "" {
+				process, err := identifyProcess(pid)
+				return listener{process: process, descriptor: descriptor, socket: socket}, err
 			}
 		}
 	}
-	return Process{}, fmt.Errorf("no process found listening on %s", address)
+	return listener{}, fmt.Errorf("no process found listening on %s", address)
 }
 
-// hasSocketOpen reports whether a process has any of the given sockets open.
-func hasSocketOpen(pid int, sockets []string) bool {
+// findOpenSocket returns one of the given sockets that a process has open, and its link. Both are empty if there is none.
+func findOpenSocket(pid int, sockets []string) (descriptor, socket string) {
 	// The result is empty if the process has exited or is not accessible.
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
-	return slices.ContainsFunc(descriptors, func(descriptor string) bool {
-		target, err := os.Readlink(descriptor)
-		return err == nil && slices.Contains(sockets, target)
-	})
+	for _, descriptor := range descriptors {
+		if target, err := os.Readlink(descriptor); err == nil && slices.Contains(sockets, target) {
+			return descriptor, target
+		}
+	}
+	return "", ""
 }
 
 // identifyProcess reads the attributes that distinguish a process from an earlier one with the same PID.

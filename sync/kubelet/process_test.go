@@ -81,10 +81,10 @@ func askVersion(t *testing.T, n *Client) (version string, err error) {
 func TestNobodyListensNobodyIsFound(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	server.Close()
-	if found, err := findListener(server.URL, os.Getpid()); err == nil || !strings.Contains(err.Error(), "no process") {
+	if found, err := findListener(server.URL); err == nil || !strings.Contains(err.Error(), "no process") {
 		t.Errorf("%+v, %v", found, err)
 	}
-	if _, err := findListener("http://127.0.0.1/healthz", 0); err == nil || !strings.Contains(err.Error(), "has no port") {
+	if _, err := findListener("http://127.0.0.1/healthz"); err == nil || !strings.Contains(err.Error(), "has no port") {
 		t.Errorf("%v", err)
 	}
 }
@@ -175,4 +175,34 @@ func childOf(t *testing.T, pid int) (child int) {
 		return err == nil
 	})
 	return child
+}
+
+func TestClient_FindProcess(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	client := &Client{config: Config{Healthz: server.URL}}
+	self, err := client.FindProcess()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Run("does not search while the socket is open", func(t *testing.T) {
+		unsearchable := &Client{listener: client.listener}
+		if found, err := unsearchable.FindProcess(); err != nil || found != self {
+			t.Errorf("FindProcess() = %+v, %v; want %+v", found, err, self)
+		}
+	})
+	t.Run("does not trust a reused PID", func(t *testing.T) {
+		client.listener.process.StartTime--
+		if found, err := client.FindProcess(); err != nil || found != self {
+			t.Errorf("FindProcess() = %+v, %v; want %+v", found, err, self)
+		}
+	})
+	t.Run("forgets a process that has closed its socket and reused the descriptor", func(t *testing.T) {
+		server.Close()
+		client.listener.descriptor = "/proc/self/fd/1"
+		if found, err := client.FindProcess(); err == nil {
+			t.Errorf("FindProcess() = %+v, want an error", found)
+		}
+	})
 }
