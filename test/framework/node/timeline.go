@@ -80,7 +80,8 @@ func (tl *Timeline) FollowPods(n *Node) {
 	})
 }
 
-// FollowProbe prints when a probe begins or ceases to fail.
+// FollowProbe prints when a probe begins or ceases to fail. It probes only once a second, because each TLS handshake takes CPU
+// time from the nodes. Assertions and measurements use WatchAbsence.
 func (tl *Timeline) FollowProbe(name string, probe func(context.Context) error) {
 	tl.group.Go(func() {
 		state := ""
@@ -93,7 +94,7 @@ func (tl *Timeline) FollowProbe(name string, probe func(context.Context) error) 
 				state = first
 				tl.Add("%s %s", name, now)
 			}
-			wait(tl.ctx, 100*time.Millisecond)
+			wait(tl.ctx, time.Second)
 		}
 	})
 }
