@@ -10,8 +10,9 @@ GO_DIRS := cmd sync render gitsrc nodeselect internal examples packaging test
 
 # The binary and the tests use the same flags so that they share the build cache, and the tests run the prebuilt binary.
 # Omitting DWARF data cuts a test's link time by a third and its compile time by a tenth.
+# `make lint` runs all of go vet, so the tests need not run a part of it on every dependency again.
 export CGO_ENABLED := 0
-flags := -trimpath -ldflags=-w -gcflags=all=-dwarf=false
+flags := -trimpath -ldflags=-w -gcflags=all=-dwarf=false -vet=off
 export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
 export PERCH ?= $(CURDIR)/bin/perch
 
