@@ -52,6 +52,14 @@ func EnterAll(dir string) ([]string, error) {
 	return files, nil
 }
 
+// createGroups creates the groups that the node in dir needs before it starts a program.
+func createGroups(dir string) error {
+	if err := os.MkdirAll(filepath.Dir(ProcsFile(dir)), 0o755); err != nil {
+		return err
+	}
+	return raiseContainerWeight(dir)
+}
+
 func programGroup(dir string) string { return filepath.Base(dir) }
 
 // containerGroups are those of the containers whose tasks containerd has not deleted.
@@ -110,7 +118,7 @@ func PowerOff(ctx context.Context, dir string) error {
 	if err := removeGroups(ctx, dir); err != nil {
 		return err
 	}
-	return os.MkdirAll(filepath.Dir(ProcsFile(dir)), 0o755) // for what is started next
+	return createGroups(dir) // for what is started next
 }
 
 // Processes are those of the node in dir, programs and containers.
@@ -184,7 +192,7 @@ func removeGroups(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	groups := append(containerGroups(dir), programGroup(dir))
+	groups := append(containerGroups(dir), programGroup(dir), placeholderGroup(dir))
 	for {
 		var left error
 		for _, h := range all {
@@ -221,7 +229,7 @@ func Groups(dir string) ([]string, error) {
 	}
 	var found []string
 	for _, h := range all {
-		for _, group := range append(containerGroups(dir), programGroup(dir)) {
+		for _, group := range append(containerGroups(dir), programGroup(dir), placeholderGroup(dir)) {
 			found = append(found, tree(filepath.Join(h, group))...)
 		}
 	}

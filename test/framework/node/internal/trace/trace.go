@@ -37,7 +37,7 @@ func Keep(dir string, owner io.Reader, ready io.Writer) error {
 		return err
 	}
 	defer lock.Close()
-	if err := os.MkdirAll(filepath.Dir(ProcsFile(dir)), 0o755); err != nil {
+	if err := createGroups(dir); err != nil {
 		return errors.Join(fmt.Errorf("make the cgroup: %w", err), remove(dir))
 	}
 	if err := isolate(dir); err != nil {
