@@ -76,6 +76,10 @@ func (ins *installer) checkObservable(ctx context.Context, inPlace render.Manife
 // restartStuckKubelet restarts a kubelet that has started without its API server, at most once per rollback. Such a kubelet
 // terminates no Pods (pkg/kubelet/kubelet.go, deletePod), so a broken API server would keep its successor from ever
 // starting. After the restart the kubelet reads the good manifest. Restarting the kubelet does not affect running Pods.
+//
+// If the API server runs without etcd, new Pods then start two minutes late. A kubelet that finds volumes of earlier Pods reads its
+// Node after each pass over the volumes, that request times out after a minute, and a Pod needs two more passes
+// (pkg/kubelet/volumemanager/reconciler/reconstruct.go, updateReconstructedFromNodeStatus).
 func (ins *installer) restartStuckKubelet(ctx context.Context, in installation) error {
 	t := in.Change
 	wasRestarted := t.IsRollingBack() && t.Rollback.KubeletRestarted
