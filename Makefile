@@ -54,12 +54,14 @@ test-product:
 test-program:
 	@$(test_program) $(other_tests)
 
+# The shards do not cache their results. For that, the go command would resolve every path that a test has opened, which takes
+# more than a minute after the simulator (computeTestInputsID in cmd/go/internal/test).
 test-servers: needs-servers
-	$(test_product) $(addprefix ./,$(filter-out test/%,$(server_tests)))
+	$(test_product) -count=1 $(addprefix ./,$(filter-out test/%,$(server_tests)))
 	$(test_program) $(patsubst test/%,./%,$(filter test/%,$(server_tests)))
 
 test-long: # The second command compares podcheck with the kubelet's file source.
-	$(test_product) $(addprefix ./,$(long_tests))
+	$(test_product) -count=1 $(addprefix ./,$(long_tests))
 	cd test/conformance/parity && $(GO) test -count=1 .
 
 # These targets run shards from test/framework/suites/table.go. CONTRIBUTING.md describes the variables.

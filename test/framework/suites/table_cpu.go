@@ -22,7 +22,7 @@ func cpuShards() []Shard {
 	const (
 		matrix = "TestTheNodeIsAlwaysOnARecordedWayAndGetsToItsEnd"
 		soak   = "TestPollsAndCommitsLeaveNothingBehind"
-		race   = "CGO_ENABLED=1 go test -race -timeout=90m "
+		race   = "CGO_ENABLED=1 go test -race -count=1 -timeout=90m "
 	)
 	return slices.Concat(
 		[]Shard{{
