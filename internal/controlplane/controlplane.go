@@ -33,13 +33,50 @@ type Component struct {
 // Detect returns the components that a Pod runs, without duplicates. Components detected by their command come before
 // those detected by their image.
 func Detect(pod *corev1.Pod) []Component {
+	var components []Component
+	for _, c := range identifyContainers(pod) {
+		components = append(components, c.parse())
+	}
+	return components
+}
+
+// Find returns the named component if the Pod runs it.
+func Find(pod *corev1.Pod, name string) (Component, bool) {
+	for _, c := range identifyContainers(pod) {
+		if c.name == name {
+			return c.parse(), true
+		}
+	}
+	return Component{}, false
+}
+
+// HasComponent reports whether a Pod runs the named component.
+func HasComponent(pod *corev1.Pod, name string) bool {
+	return containsComponent(identifyContainers(pod), name)
+}
+
+// candidate is a container that may run a component. Its flags are not parsed yet, because that is most of the cost of a
+// detection, and most callers look for another component.
+type candidate struct {
+	name      string
+	container *corev1.Container
+	program   program
+}
+
+func (c candidate) parse() Component {
+	return Component{Name: c.name, Container: *c.container, Settings: c.program.settings()}
+}
+
+// identifyContainers returns the containers of a Pod that run a component, in the order of Detect.
+func identifyContainers(pod *corev1.Pod) []candidate {
 	if pod == nil {
 		return nil
 	}
-	var found, opaque []Component
-	for _, container := range LongRunningContainers(pod.Spec) {
-		prog := detectProgram(container)
-		c := Component{prog.component, container, prog.settings()}
+	var found, opaque []candidate
+	containers := LongRunningContainers(pod.Spec)
+	for i := range containers {
+		prog := detectProgram(containers[i])
+		c := candidate{name: prog.component, container: &containers[i], program: prog}
 		if prog.isOpaque {
 			opaque = append(opaque, c)
 			continue
@@ -47,12 +84,12 @@ func Detect(pod *corev1.Pod) []Component {
 		found = appendUnique(found, c)
 	}
 	for _, c := range opaque {
-		c.Name = detectByImage(pod, c.Container)
+		c.name = detectByImage(pod, *c.container)
 		found = appendUnique(found, c)
 	}
 	// Without containers, only the labels can identify a component.
 	if len(pod.Spec.Containers) == 0 {
-		opaque = append(opaque, Component{})
+		opaque = append(opaque, candidate{container: new(corev1.Container)})
 	}
 	if len(found) == 0 && len(opaque) > 0 {
 		return detectByLabel(pod, opaque)
@@ -60,26 +97,15 @@ func Detect(pod *corev1.Pod) []Component {
 	return found
 }
 
-func appendUnique(found []Component, c Component) []Component {
-	if c.Name == "" || slices.ContainsFunc(found, func(other Component) bool { return other.Name == c.Name }) {
+func appendUnique(found []candidate, c candidate) []candidate {
+	if c.name == "" || containsComponent(found, c.name) {
 		return found
 	}
 	return append(found, c)
 }
 
-// Find returns the named component if the Pod runs it.
-func Find(pod *corev1.Pod, name string) (Component, bool) {
-	found := Detect(pod)
-	if i := slices.IndexFunc(found, func(c Component) bool { return c.Name == name }); i >= 0 {
-		return found[i], true
-	}
-	return Component{}, false
-}
-
-// HasComponent reports whether a Pod runs the named component.
-func HasComponent(pod *corev1.Pod, name string) bool {
-	_, runs := Find(pod, name)
-	return runs
+func containsComponent(found []candidate, name string) bool {
+	return slices.ContainsFunc(found, func(c candidate) bool { return c.name == name })
 }
 
 // IsComponentName reports whether name is the name of a control-plane component.
@@ -122,14 +148,14 @@ func detectByImage(pod *corev1.Pod, container corev1.Container) string {
 }
 
 // detectByLabel identifies a component by the Pod's labels or a container's name. It is the last resort.
-func detectByLabel(pod *corev1.Pod, opaque []Component) []Component {
+func detectByLabel(pod *corev1.Pod, opaque []candidate) []candidate {
 	for _, name := range componentNames {
-		index := slices.IndexFunc(opaque, func(c Component) bool { return c.Container.Name == name })
+		index := slices.IndexFunc(opaque, func(c candidate) bool { return c.container.Name == name })
 		hasLabel := slices.ContainsFunc(componentLabelKeys, func(key string) bool { return pod.Labels[key] == name })
 		if index >= 0 || hasLabel {
 			c := opaque[max(0, index)]
-			c.Name = name
-			return []Component{c}
+			c.name = name
+			return []candidate{c}
 		}
 	}
 	return nil
