@@ -95,6 +95,7 @@ func (s *subject) lines() int {
 func (s *subject) runUntilKilled(t *testing.T) {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), s.program, "-folder", s.folder, "-state", s.state, "-seed", seedOf(s.random))
+	command.Env = append(os.Environ(), "GOGC=400") // The default spends a fifth of the time on collecting garbage.
 	var complaints strings.Builder
 	command.Stderr = &complaints
 	out, err := command.StdoutPipe()
@@ -108,7 +109,11 @@ func (s *subject) runUntilKilled(t *testing.T) {
 	moment := s.random.IntN(moments)
 	lines := bufio.NewScanner(out)
 	started, applied := time.Now(), 0
-	for left := s.random.IntN(200); left > 0 && lines.Scan(); left-- {
+	maxApplies := 200
+	if s.lines() >= *applies {
+		maxApplies = 5 // Only kills in the middle of an apply are still missing.
+	}
+	for left := s.random.IntN(maxApplies); left > 0 && lines.Scan(); left-- {
 		s.count(lines.Text())
 		applied++
 	}
