@@ -28,11 +28,12 @@ scripts:
   preremove: maintainer/prerm
   postremove: maintainer/postrm
 
+# Level 9 would take three times as long, and save about 1% of the size.
 rpm:
   buildhost: localhost # A fixed value keeps the build reproducible.
-  compression: gzip:9
+  compression: gzip:7
 deb:
-  compression: gzip:9
+  compression: gzip:7
 
 contents:
 - {src: perch, dst: /usr/bin/perch, file_info: {mode: 0755}}
