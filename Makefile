@@ -51,6 +51,7 @@ endif
 test-product:
 	@$(test_product) $(other_tests)
 
+test-program: export GOGC = 400
 test-program:
 	@$(test_program) $(other_tests)
 
