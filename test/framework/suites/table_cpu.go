@@ -29,9 +29,10 @@ func cpuShards() []Shard {
 			Name: "race", kind: script,
 			full:  variant{args: race + "$(test/concurrent.sh)"},
 			smoke: variant{args: race + "./internal/httpserver"},
-			// The detector makes a test ten times slower, so this size keeps to the running agent.
-			quick: &variant{args: race + "./cmd/perch/internal/daemon/... ./internal/httpserver ./sync/fleet ./sync/health ./sync/rollout ./sync/state\n" +
-				race + "./cmd/perch/internal/simulator -run='TestEveryOrderOfEvents|TestFleet_HoldsBack' -simulate.runs=8 -simulate.incidents=4"},
+			// The detector makes a test ten times slower, so this size keeps to the running agent. The pipe runs both commands at
+			// once. The simulator has its own clock, so it can make do with the CPU time that the other tests leave.
+			quick: &variant{args: race + "./cmd/perch/internal/daemon/... ./internal/httpserver ./sync/fleet ./sync/health ./sync/rollout ./sync/state >&2 |\n" +
+				"nice env " + race + "./cmd/perch/internal/simulator -run='TestEveryOrderOfEvents|TestFleet_HoldsBack' -simulate.runs=8 -simulate.incidents=4"},
 		}},
 		withDefaults(Shard{module: "test", packages: []string{"integration/crash"}, tag: "crash"},
 			Shard{
