@@ -190,7 +190,7 @@ func (w *world) checkMaintenanceHasRun(since time.Time) {
 			w.fault("backup: node %s has no recent one: %+v", n.name, record)
 		}
 		stored, _ := n.stores() // Without a state, there is no restart.
-		restarts := slices.DeleteFunc(stored.Records, func(r state.Record) bool { return r.Outcome != lifecycle.Restarted })
+		restarts := slices.DeleteFunc(slices.Clone(stored.Records), func(r state.Record) bool { return r.Outcome != lifecycle.Restarted })
 		if len(restarts) != 1 || w.etcd.IsFragmented(n.index) {
 			w.fault("defragmentation: node %s has restarted %d times, and is fragmented: %t", n.name, len(restarts), w.etcd.IsFragmented(n.index))
 		}

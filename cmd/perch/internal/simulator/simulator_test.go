@@ -145,12 +145,14 @@ type lab struct {
 }
 
 func newLab(t *testing.T) *lab {
-	memory, err := os.MkdirTemp("/dev/shm", "perch-simulate-")
-	if err == nil { // its fsync costs nothing
+	l := &lab{t: t}
+	if memory, err := os.MkdirTemp("/dev/shm", "perch-simulate-"); err == nil { // its fsync costs nothing
 		t.Cleanup(func() { os.RemoveAll(memory) }) //nolint:errcheck // the test is over
 		t.Setenv("TMPDIR", memory)
+		l.root, l.inMemory = memory, true // t.TempDir ignores TMPDIR after its first call, or if GOTMPDIR is set.
+	} else {
+		l.root = t.TempDir()
 	}
-	l := &lab{t: t, root: t.TempDir(), inMemory: err == nil}
 	watchDisks(l.root)
 	return l
 }
