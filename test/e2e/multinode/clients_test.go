@@ -89,7 +89,7 @@ func TestClients_DuringRollback(t *testing.T) {
 		fmt.Sprintf(appendFlag+"replacements:\n", "--etcd-servers-overrides=/secrets#https://127.0.0.1:1"))
 	result := w.observeClients(ctx, func() {
 		bad := w.git.CommitAll("Store Secrets in an etcd that does not exist")
-		w.await(5*time.Minute, "the first node has rolled back", func() bool {
+		w.await(slowRollbackTimeout, "the first node has rolled back", func() bool {
 			return slices.ContainsFunc(w.Nodes[:], func(m *cluster.Member) bool {
 				stored, err := m.Remembers()
 				isBlocked := err == nil && len(stored.Rejected) == 1 && stored.Rejected[0].Commit == bad && !stored.Rejected[0].Rehearsed

@@ -18,6 +18,10 @@ import (
 // harmlessEtcdFlag restarts etcd, and changes nothing that a client could notice.
 const harmlessEtcdFlag = "--max-wals=6"
 
+// slowRollbackTimeout covers the rollback of an API server that runs, but never starts to serve. It gets the 250 seconds of
+// kubeadm's startup probe and the grace period of its predecessor, however short health.deadline is.
+const slowRollbackTimeout = 8 * time.Minute
+
 // TestOutage_RollbackKeepsTheQuorum pushes a good etcd and a broken scheduler. Another node dies once the new etcd is healthy.
 func TestOutage_RollbackKeepsTheQuorum(t *testing.T) {
 	ctx := limit(t, 15*time.Minute)
@@ -65,7 +69,7 @@ func TestOutage_RollbackKeepsTheQuorum(t *testing.T) {
 // TestOutage_BlocksNoGoodCommit pulls the cable of the changing node until its rollback has begun.
 func TestOutage_BlocksNoGoodCommit(t *testing.T) {
 	const harmlessFlag = "--profiling=false"
-	ctx := limit(t, 25*time.Minute)
+	ctx := limit(t, 30*time.Minute)
 	w := newImportedWorld(ctx, t, localEtcdSettings)
 	w.health = "deadline: 75s, soak: 3s"
 	w.adoptWithSlots(ctx, "")
@@ -75,7 +79,10 @@ func TestOutage_BlocksNoGoodCommit(t *testing.T) {
 	if err := changing.Cut(); err != nil {
 		t.Fatal(err)
 	}
-	w.awaitState(changing, "begins its rollback", isRollingBack)
+	w.await(slowRollbackTimeout, changing.Name+" begins its rollback", func() bool {
+		stored, err := changing.Remembers()
+		return err == nil && isRollingBack(stored)
+	})
 	if err := changing.Mend(); err != nil {
 		t.Fatal(err)
 	}
