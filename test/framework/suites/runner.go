@@ -21,9 +21,9 @@ const (
 	// targetDuration is the limit for which shards are sized. Exceeding it is reported, but is not a failure.
 	targetDuration = 20 * time.Minute
 
-	// lowerPriority runs before a CPU-bound job. Linux divides the CPU among sessions before it considers nice values
-	// (sched(7), "The autogroup feature"), so the job's session is reniced as well. Some kernels have no autogroups.
-	lowerPriority = "{ renice -n 10 -p $$; echo 10 >/proc/$$/autogroup; } &>/dev/null || true\n"
+	// lowerPriority runs before a CPU-bound job, and matters only on kernels without autogroups. Others give the job's session
+	// the weight of one kubelet (sched(7), "The autogroup feature"). With less, the product's timeouts expire in its tests.
+	lowerPriority = "renice -n 10 -p $$ &>/dev/null || true\n"
 )
 
 // Runner runs shards and records their results.
