@@ -83,14 +83,14 @@ func TestClients_DuringRollback(t *testing.T) {
 	w.health = "deadline: 45s, soak: 3s"
 	w.adoptWithSlots(ctx, "")
 	good := w.commit
-	// A rehearsal replaces the flags for etcd, so it cannot find that nothing listens at this address. The guards let Events
-	// move, but /readyz checks their etcd too (etcd-override-readiness in k8s.io/apiserver/pkg/server/options/etcd.go).
+	// A rehearsal replaces the flags for etcd, so it cannot find that nothing listens at this address.
+	// The guards would refuse to move any resource that a cluster cannot lose.
 	const appendFlag = "    - {op: add, path: /spec/containers/0/command/-, value: %q}\n"
 	w.git.Repo.Edit("components/graceful/kustomization.yaml", "replacements:\n",
 		fmt.Sprintf(appendFlag+"replacements:\n", "--etcd-servers-overrides=/events#https://127.0.0.1:1"))
 	result := w.observeClients(ctx, func() {
 		bad := w.git.CommitAll("Store Events in an etcd that does not exist")
-		w.await(slowRollbackTimeout, "the first node has rolled back", func() bool {
+		w.await(5*time.Minute, "the first node has rolled back", func() bool {
 			return slices.ContainsFunc(w.Nodes[:], func(m *cluster.Member) bool {
 				stored, err := m.Remembers()
 				isBlocked := err == nil && len(stored.Rejected) == 1 && stored.Rejected[0].Commit == bad && !stored.Rejected[0].Rehearsed
