@@ -77,7 +77,7 @@ func (p *podWatch) check(ctx context.Context) bool {
 	p.checkedAt = time.Now()
 	if stored.InProgress != nil { // The change has health checks of its own.
 		p.tracker = podTracker{}
-		if stored.InProgress.Problem() != "" {
+		if !stored.InProgress.IsActive() {
 			p.checkDegradedPods(ctx)
 		}
 		return false

@@ -168,7 +168,7 @@ func (m *Manager) isChanging() bool {
 		return true
 	}
 	stored, err := state.Read(m.StateDir)
-	return err == nil && stored.InProgress != nil && stored.InProgress.Problem() == "" && m.IsAgentRunning()
+	return err == nil && stored.InProgress != nil && stored.InProgress.IsActive() && m.IsAgentRunning()
 }
 
 // cancelOnChange returns a context that ends with ErrChanging as soon as Pods are being replaced.

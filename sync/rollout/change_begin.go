@@ -154,21 +154,17 @@ func (r *Rollout) unownedFiles(p *plan) []string {
 
 // replaceChange ends an unfinished change in the state, and carries its data over to the change that replaces it.
 func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction, t *ledger.Change) {
-	t.ReplacesActiveChange = replaced.Problem() == ""
+	t.ReplacesActiveChange = replaced.IsActive()
 	if len(replaced.Baseline) > 0 || replaced.IsRollingBack() { // The baseline from before the replaced change still applies.
 		t.Baseline = replaced.Baseline
 	}
-	t.PinnedRevision = replaced.PinnedRevision
-	t.Etcd = replaced.Etcd
-	t.EtcdCluster = replaced.EtcdCluster
-	t.ServedDigest = replaced.ServedDigest
+	t.Inherited = replaced.Inherited
 	hasFailed := replaced.IsRollingBack() && !replaced.Rollback.Blameless
 	isRetry := replaced.To.Digest == t.To.Digest
 	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {
 		stored.Defer(newRejection(replaced))
 	}
 	t.ReplacedDigests = r.ledger.FilterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))
-	t.PendingBlocks = replaced.PendingBlocks
 	old := &ledger.Change{Transaction: replaced}
 	isRollbackAborted := t.Source == state.SourceOperator && replaced.IsRollingBack()
 	if isRollbackAborted && r.ledger.LoadManifests(old) == nil && isToBlame(old, stored.Confirmed) {

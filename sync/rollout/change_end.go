@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
-	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -48,7 +45,7 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 	}
 	blockRevisions(&stored, t.PendingBlocks)
 	record := newRecord(t, lifecycle.Confirmed)
-	if t.Kind == state.KindDriftRepair && t.StuckReason != "" && len(r.edits.warnings()) > 0 {
+	if t.Kind == state.KindDriftRepair && t.IsStuck() && len(r.edits.warnings()) > 0 {
 		record.Outcome = lifecycle.Replaced
 		record.Reason = "the node works only with a manual edit: " + t.StuckReason
 	}
@@ -61,9 +58,7 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 	return lifecycle.Confirmed, r.store.Prune()
 }
 
-// confirmRollback records a successful rollback. The revision is blocked only if the rollback made the node healthy. It
-// merely backs off if the old revision was also unhealthy, before the change or for a while after the rollback, or if no
-// Pod was restored and there was nothing to compare.
+// confirmRollback records a successful rollback. See blame.go for what becomes of the revision.
 func (r *Rollout) confirmRollback(t *ledger.Change) (lifecycle.Outcome, error) {
 	if err := r.ledger.StageRollbackTarget(t); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but storing its revision failed; the next sync will retry: %w", err)
@@ -105,45 +100,13 @@ func newRejection(t state.Transaction) state.Rejection {
 	return state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: ledger.Now()}
 }
 
-// isToBlame reports whether a rolled-back revision should be blocked once the node is healthy without it.
-func isToBlame(t *ledger.Change, confirmed *state.Origin) bool {
-	stayedUnhealthy := t.Rollback.DegradedReason != "" && !t.Rollback.IsPostponed()
-	if !t.Rollback.Blamed || stayedUnhealthy {
-		return false
-	}
-	from := manifestset.WithoutFilesOf(t.FromManifests, manifestset.StandIns(t.FromManifests)) // An inactive stand-in is no evidence of health.
-	isTargetConfirmed := confirmed != nil && confirmed.Digest == t.To.Digest
-	if len(from) == 0 || isTargetConfirmed {
-		return false
-	}
-	wasChangedPodUnhealthy := slices.ContainsFunc(t.ToManifests, func(m render.Manifest) bool {
-		return t.Baseline[m.File] != "" && !manifestset.Contains(t.FromManifests, m)
-	})
-	// If every Pod was unhealthy before the change, the same cause may have affected a new Pod.
-	wasAnyPodHealthy := slices.ContainsFunc(from, func(m render.Manifest) bool { return t.Baseline[m.File] == "" })
-	return !wasChangedPodUnhealthy && wasAnyPodHealthy
-}
-
-// blockRevisions blocks the revisions whose rollback an operator has interrupted. They were only backing off, but the
-// node has now become healthy without them.
-func blockRevisions(stored *state.State, digests []string) {
-	for _, digest := range digests {
-		if i := slices.IndexFunc(stored.Deferred, func(r state.Rejection) bool { return r.Digest == digest }); i >= 0 {
-			rejection := stored.Deferred[i]
-			rejection.Until = time.Time{}
-			rejection.Failures = 0
-			stored.Reject(rejection)
-		}
-	}
-}
-
 // markDegraded records that the node is still unhealthy after a rollback. The change stays open, so each sync checks the
 // confirmed revision again, and a newer commit may replace the change.
 func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Outcome, error) {
-	isFirstFailure := t.Rollback.DegradedReason == ""
+	isFirstFailure := t.IsRestoring()
 	postponed, isPostponed := errors.AsType[*postponedError](healthErr)
 	isOnlyWaiting := isPostponed && postponed.isRestHealthy
-	hasOnlyWaited := isOnlyWaiting && (isFirstFailure || t.Rollback.IsPostponed())
+	hasOnlyWaited := isOnlyWaiting && (isFirstFailure || t.IsPostponed())
 	t.Rollback.AwaitsImages = hasOnlyWaited && postponed.lacksImages()
 	t.Rollback.AwaitsQuorum = hasOnlyWaited && !postponed.lacksImages()
 	if !isOnlyWaiting {
@@ -265,7 +228,7 @@ func measureDowntime(t *ledger.Change) *state.Downtime {
 		downtime.Longest = max(downtime.Longest, earlier.Longest)
 		downtime.Partial = earlier.Partial
 	}
-	if t.Starts > 0 || t.Problem() != "" { // Nothing is measured during a restart, or between checks of a degraded node.
+	if t.Starts > 0 || !t.IsActive() { // Nothing is measured during a restart, or between checks of a degraded node.
 		downtime.Partial = true
 	}
 	return downtime

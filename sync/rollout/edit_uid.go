@@ -20,7 +20,7 @@ func (r *Rollout) ActivateKeptEdits(ctx context.Context, caller Caller) {
 	defer r.waiter.useCaller(caller)()
 	scan, err := r.dir.Scan()
 	change := r.ledger.OpenChange()
-	if isChanging := change != nil && change.Problem() == ""; err != nil || isChanging { // The sync reports the error.
+	if isChanging := change != nil && change.IsActive(); err != nil || isChanging { // The sync reports the error.
 		return
 	}
 	for _, edit := range scan.Pods() {

@@ -60,7 +60,7 @@ func (pf *preflight) isHeldAtOtherRevision(next state.Revision) bool {
 func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	holds := r.store.Holds()
 	hasHolds := holds.Node != nil || len(holds.Pods) > 0
-	if change.Problem() == "" || !hasHolds {
+	if change.IsActive() || !hasHolds {
 		return nil
 	}
 	changes, err := r.ledger.PendingChanges(change)
@@ -75,7 +75,7 @@ func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	}
 	if held := holds.FilterHeld(affectedPods(changes)); len(held) > 0 {
 		description, hint := holds.DescribePods(held)
-		if change.IsRollingBack() && change.Rollback.IsPostponed() {
+		if change.IsPostponed() {
 			return fmt.Errorf("degraded: %s; the rollback has yet to restore Pod %s; %s", change.Problem(), description, hint)
 		}
 		return fmt.Errorf("degraded: %s; found a manual edit of Pod %s; perch will not modify the manifests; %s", change.Problem(), description, hint)

@@ -331,7 +331,7 @@ func (ins *installer) installTarget(ctx context.Context, t *ledger.Change, o Opt
 		set:              t.Target(),
 		leftover:         t.RemovableManifests(t.FromManifests, t.ReplacedManifests),
 		baseAttempt:      t.Attempt,
-		hasTimedOut:      t.StuckReason != "",
+		hasTimedOut:      t.IsStuck(),
 		mayBeTerminating: t.IsResumed || t.ReplacesActiveChange,
 		exemptFiles:      findExemptFiles(t),
 	}

@@ -94,10 +94,13 @@ type preflightCheck struct {
 	hasSideEffects bool
 }
 
-// preflightChecks returns all checks in order. Cheap checks come first, and checks that keep other nodes waiting come
-// last. Pulling images and acquiring a rollout slot may take hours, so the other nodes, etcd, the stand-ins, Git and the
-// manifest directory are checked again at the end.
+// preflightChecks returns all checks in order. Cheap checks come first, and checks that keep other nodes waiting come last.
 func (pf *preflight) preflightChecks() []preflightCheck {
+	return slices.Concat(pf.localChecks(), pf.checksBeforeSlot(), pf.checksWithSlot(), pf.rechecks())
+}
+
+// localChecks returns the checks of the revision against this node.
+func (pf *preflight) localChecks() []preflightCheck {
 	return slices.Concat(
 		[]preflightCheck{
 			{run: pf.checkNotBlocked},
@@ -115,32 +118,50 @@ func (pf *preflight) preflightChecks() []preflightCheck {
 			{run: pf.checkSecrets},
 			{run: pf.standInChecker.checkStandIns},
 			{run: pf.checkEtcdBootstrapAllowed},
-			{run: pf.checkEtcdBootstrap, hasSideEffects: true},
-			{run: pf.pullImages, hasSideEffects: true},
-			{run: pf.checkNotBlockedByFleet, hasSideEffects: true},
-			{run: pf.skew.checkClusterSkew, hasSideEffects: true},
-			{run: pf.checkNoRegression, hasSideEffects: true},
-			{run: pf.surveyKeys, hasSideEffects: true},
-			{run: pf.checkQuorum, hasSideEffects: true},
-			{run: pf.checkPeers, hasSideEffects: true},
-			{run: pf.acquireSlot, hasSideEffects: true},
-			{run: pf.skew.recheckClusterSkew, hasSideEffects: true},
-			{run: pf.rehearse, hasSideEffects: true},
-			{run: pf.findLeaders, hasSideEffects: true},
-			{run: pf.probeCluster, hasSideEffects: true},
-			{run: pf.awaitTimeSlice, hasSideEffects: true},
-			{run: pf.checkSnapshotSpace, hasSideEffects: true},
-			{run: pf.takeSnapshots, hasSideEffects: true},
-			{run: pf.recheckFleet, hasSideEffects: true},
-			{run: pf.checkNoRegression, hasSideEffects: true},
-			{run: pf.checkQuorum, hasSideEffects: true},
-			{run: pf.awaitTimeSlice, hasSideEffects: true}, // A snapshot may have outlasted the time slice.
-			{run: pf.standInChecker.checkStandIns, hasSideEffects: true},
-			{run: checkStillDesired, hasSideEffects: true},
-			{run: pf.recheckFleet, hasSideEffects: true}, // The poll may have been slow.
-			{run: pf.recheckDirectory, hasSideEffects: true},
 		},
 	)
+}
+
+// checksBeforeSlot returns the slow steps and the waits for the cluster, during which the node must not occupy a slot.
+func (pf *preflight) checksBeforeSlot() []preflightCheck {
+	return []preflightCheck{
+		{run: pf.checkEtcdBootstrap, hasSideEffects: true},
+		{run: pf.pullImages, hasSideEffects: true},
+		{run: pf.checkNotBlockedByFleet, hasSideEffects: true},
+		{run: pf.skew.checkClusterSkew, hasSideEffects: true},
+		{run: pf.checkNoRegression, hasSideEffects: true},
+		{run: pf.surveyKeys, hasSideEffects: true},
+		{run: pf.checkQuorum, hasSideEffects: true},
+		{run: pf.checkPeers, hasSideEffects: true},
+	}
+}
+
+// checksWithSlot returns the steps whose results the change of another node would outdate.
+func (pf *preflight) checksWithSlot() []preflightCheck {
+	return []preflightCheck{
+		{run: pf.acquireSlot, hasSideEffects: true},
+		{run: pf.skew.recheckClusterSkew, hasSideEffects: true},
+		{run: pf.rehearse, hasSideEffects: true},
+		{run: pf.findLeaders, hasSideEffects: true},
+		{run: pf.probeCluster, hasSideEffects: true},
+		{run: pf.awaitTimeSlice, hasSideEffects: true},
+		{run: pf.checkSnapshotSpace, hasSideEffects: true},
+		{run: pf.takeSnapshots, hasSideEffects: true},
+	}
+}
+
+// rechecks returns the checks that are repeated at the end, because pulls, the slot and a snapshot may have taken hours.
+func (pf *preflight) rechecks() []preflightCheck {
+	return []preflightCheck{
+		{run: pf.recheckFleet, hasSideEffects: true},
+		{run: pf.checkNoRegression, hasSideEffects: true},
+		{run: pf.checkQuorum, hasSideEffects: true},
+		{run: pf.awaitTimeSlice, hasSideEffects: true}, // A snapshot may have outlasted the time slice.
+		{run: pf.standInChecker.checkStandIns, hasSideEffects: true},
+		{run: checkStillDesired, hasSideEffects: true},
+		{run: pf.recheckFleet, hasSideEffects: true}, // The poll may have been slow.
+		{run: pf.recheckDirectory, hasSideEffects: true},
+	}
 }
 
 // operatorChecks returns the checks that are repeated just before a change is recorded.

@@ -23,30 +23,29 @@ func (r *Rollout) checkReplaceable(next state.Revision, o Options) (lifecycle.Ou
 		return "", nil
 	}
 	if wasWaitingBefore(next, *change) && !o.Caller.IsAlone() {
-		if change.Problem() == "" {
+		if change.IsActive() {
 			return lifecycle.Failed, fmt.Errorf("commit %s waits until the change to revision %s has finished", next.ShortCommit(), change.To.Short())
 		}
 		return lifecycle.Degraded, fmt.Errorf("the node is unhealthy, and commit %s is no fix because it was already waiting; repair the node, push a fix, "+
 			"or run `perch sync --alone` to apply the commit now. Cause: %s", next.ShortCommit(), change.Problem())
 	}
 	stored := r.store.State()
-	isDegraded := change.Problem() != ""
 	isTarget := change.To.Digest == next.Digest
 	isRolledBackTarget := isTarget && change.IsRollingBack()
 	isRestoredRevision := change.IsRollingBack() && change.From.Digest == next.Digest
 	hasBackoffExpired := stored.Deferred.Has(next.Digest) && stored.Deferral(next.Digest, ledger.Now()) == nil
 	switch {
-	case !isDegraded && isRolledBackTarget: // A disk error has prevented the rollback from finishing.
+	case change.IsActive() && isRolledBackTarget: // A disk error has prevented the rollback from finishing.
 		return lifecycle.Failed, fmt.Errorf("revision %s is still being rolled back; the next sync continues the rollback. Cause: %s",
 			change.To.Short(), change.Rollback.Reason)
-	case isRolledBackTarget && change.Rollback.IsPostponed() && change.Rollback.Blamed: // A retry would break the restored Pods again.
-	case !isDegraded, !isTarget && !isRestoredRevision, isRolledBackTarget && hasBackoffExpired:
+	case isRolledBackTarget && change.IsPostponed() && change.Rollback.Blamed: // A retry would break the restored Pods again.
+	case change.IsActive(), !isTarget && !isRestoredRevision, isRolledBackTarget && hasBackoffExpired:
 		return "", nil
 	}
 	if err := r.checkDegradedHolds(*change); err != nil { // The hold would also delay a fix, so it is reported first.
 		return lifecycle.Degraded, err
 	}
-	if change.IsRollingBack() && change.Rollback.IsPostponed() {
+	if change.IsPostponed() {
 		return lifecycle.Degraded, newIncompleteRollbackError(*change, change.Rollback.AwaitsImages)
 	}
 	if isTarget && change.Kind == state.KindRestart {

@@ -121,7 +121,7 @@ func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 // checkRestartable delays a restart during any other change, and while there is drift, which the restart would undo.
 func (pf *preflight) checkRestartable(_ context.Context, p *plan) error {
 	switch {
-	case p.replaces != nil && (p.replaces.Kind != state.KindRestart || p.replaces.Problem() == ""):
+	case p.replaces != nil && (p.replaces.Kind != state.KindRestart || p.replaces.IsActive()):
 		return newWaitError(lifecycle.CheckRestartable, "the restart is waiting until the change to revision "+p.replaces.To.Short()+" has finished")
 	case p.restart.hasDrift:
 		return newWaitError(lifecycle.CheckRestartable, "the restart is waiting because it would undo manual edits; commit them, or run `perch sync --repair-drift`")

@@ -12,26 +12,15 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// startRollback records the decision to roll back, and whether the revision is to blame. Only a failed health check
-// counts against the revision. A full disk, an unavailable registry, an unresponsive kubelet or a crashing agent does not.
+// startRollback records the decision to roll back, and whether the revision is to blame.
 func (r *Rollout) startRollback(t *ledger.Change, cause error) {
-	var unhealthyErr *health.UnhealthyError
-	t.Rollback = &state.Rollback{
-		Reason:    cause.Error(),
-		Blamed:    errors.As(cause, &unhealthyErr) && !unhealthyErr.IsExternal,
-		Blameless: errors.As(cause, new(*ledger.BlamelessError)),
-		Attempt:   r.store.State().Attempt,
-		Time:      ledger.Now(),
+	t.Rollback = &state.Rollback{Reason: cause.Error(), Attempt: r.store.State().Attempt, Time: ledger.Now()}
+	if unhealthy, isUnhealthy := errors.AsType[*health.UnhealthyError](cause); isUnhealthy {
+		t.Rollback.Reason = withOutputHint(t.Rollback.Reason, unhealthy.Output)
+		t.Rollback.Output = unhealthy.Output
+		t.Rollback.Check = unhealthy.Check
 	}
-	if unhealthyErr != nil {
-		t.Rollback.Reason = withOutputHint(t.Rollback.Reason, unhealthyErr.Output)
-		t.Rollback.Output = unhealthyErr.Output
-		t.Rollback.Check = unhealthyErr.Check
-	}
-	if earlier := r.store.State().Deferred.Find(t.To.Digest); earlier != nil && earlier.Check != "" && earlier.Check == t.Rollback.Check {
-		// The cluster has failed in the same way after both attempts. Only a change of etcd can have cost it the quorum.
-		t.Rollback.Blamed = earlier.Check != state.CheckQuorum || changesEtcd(t)
-	}
+	assignBlame(t, cause, r.store.State().Deferred.Find(t.To.Digest))
 	ledger.WithOrigin(r.log, t.To).WithError(cause).Warn("rolling back: the node did not become healthy with this revision")
 	if err := r.ledger.SaveChange(t); err != nil { // The bad revision may have filled the disk, so the rollback must proceed.
 		r.log.WithError(err).Error("failed to record the rollback; continuing")

@@ -52,7 +52,7 @@ func (ins *installer) installRollbackTarget(ctx context.Context, t *ledger.Chang
 		set:              t.FromManifests,
 		leftover:         t.RemovableManifests(t.ToManifests, t.ReplacedManifests),
 		baseAttempt:      t.Rollback.Attempt,
-		hasTimedOut:      t.Rollback.DegradedReason != "" && !t.Rollback.IsPostponed(),
+		hasTimedOut:      t.IsDegraded(),
 		mayBeTerminating: t.IsResumed,
 		exemptFiles:      findExemptFiles(t),
 		unobservableErr:  unobservableErr,

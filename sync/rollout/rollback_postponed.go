@@ -94,7 +94,7 @@ func (ins *installer) waitToStopMember(ctx context.Context, in installation, cha
 		return false, err
 	}
 	// A rollback does not stop for a hold, but this write may come hours later, when an operator is at work on the cluster.
-	if err == nil && (in.hasPostponedWrites || in.Problem() != "") {
+	if err == nil && (in.hasPostponedWrites || !in.IsActive()) {
 		err = checkPostponedHolds(ins.store.Holds(), in.Transaction, change)
 	}
 	if err != nil {

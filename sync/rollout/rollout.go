@@ -222,9 +222,9 @@ func (r *Rollout) finishChange(ctx context.Context, t *ledger.Change, o Options)
 			return r.suspendChange(t)
 		case len(upgrades) > 0 && !t.HasRollbackTarget():
 			return r.abandonChange(t, upgraderepair.NewConcurrentError(upgrades))
-		case errors.As(installErr, new(*editedMeanwhileError)) && t.Policy().CanBeAbandoned && t.StuckReason == "":
+		case errors.As(installErr, new(*editedMeanwhileError)) && t.Policy().CanBeAbandoned && t.IsInstalling():
 			return r.postponeChange(t, installErr)
-		case waitErr != nil && t.Policy().CanBeAbandoned && t.StuckReason == "":
+		case waitErr != nil && t.Policy().CanBeAbandoned && t.IsInstalling():
 			return r.postponeChange(t, waitErr)
 		case !r.ledger.CanRollBack(t):
 			return r.markStuck(t, installErr)
@@ -303,7 +303,7 @@ func (r *Rollout) HasPendingWork() bool {
 	return r.ledger.OpenChange() != nil || r.images.IsRetryDue()
 }
 
-// Maintain checks the images between changes, and keeps the caller's stand-ins working during a pull. It reports whether
+// MaintainImages checks the images between changes, and keeps the caller's stand-ins working during a pull. It reports whether
 // it has attempted one.
 func (r *Rollout) MaintainImages(ctx context.Context, caller Caller) (hasPulled bool) {
 	defer r.waiter.useCaller(caller)()

@@ -24,7 +24,7 @@ type EtcdCluster struct {
 
 // IsStuckWithEtcdCluster reports whether a change cannot be rolled back, and ends only once etcd is in the recorded cluster.
 func (t Transaction) IsStuckWithEtcdCluster() bool {
-	return t.StuckReason != "" && t.EtcdCluster != nil
+	return t.IsStuck() && t.EtcdCluster != nil
 }
 
 // EtcdMember holds the identity and the client URLs of an etcd member.

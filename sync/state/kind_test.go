@@ -88,7 +88,7 @@ func TestChangeKind_IsDerivedForOlderTransaction(t *testing.T) {
 		"fix":                     {state.Transaction{From: a, To: b, ReplacedDigests: []string{"c"}}, state.KindFix, state.SourceGit, ""},
 		"fix by an operator":      {state.Transaction{From: a, To: b, ReplacedDigests: []string{"c"}, FromStore: true}, state.KindFix, state.SourceOperator, ""},
 		"revert":                  {state.Transaction{From: a, To: a, ReplacedDigests: []string{"c"}}, state.KindRevert, state.SourceGit, ""},
-		"upgrade of etcd alone":   {state.Transaction{From: b, To: b, PinnedRevision: &b}, state.KindUpdate, state.SourceGit, "a"},
+		"upgrade of etcd alone":   {state.Transaction{From: b, To: b, Inherited: state.Inherited{PinnedRevision: &b}}, state.KindUpdate, state.SourceGit, "a"},
 		"unknown kind and source": {state.Transaction{From: a, To: b, Kind: "Other", Source: "Other"}, state.KindUpdate, state.SourceGit, ""},
 		"stored values are kept":  {state.Transaction{From: a, To: b, Kind: state.KindFix, Source: state.SourceOperator}, state.KindFix, state.SourceOperator, ""},
 	} {

@@ -132,7 +132,7 @@ func (s State) IsConvergingTo(digest string) bool {
 	switch {
 	case change == nil:
 		return hasDigest(s.Confirmed, digest)
-	case change.Problem() != "":
+	case !change.IsActive():
 		return false
 	case change.IsRollingBack():
 		return s.IsRollbackTarget(digest)

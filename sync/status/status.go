@@ -214,7 +214,7 @@ func (n Node) hasWaitEnded(waits *state.Wait) bool {
 
 // IsChanging reports whether a change or a rollback is in progress. A change that has left the node degraded does not
 // count.
-func (n Node) IsChanging() bool { return n.InProgress != nil && n.InProgress.Problem() == "" }
+func (n Node) IsChanging() bool { return n.InProgress != nil && n.InProgress.IsActive() }
 
 // IsIdle reports whether the node needs no rollout slot, meaning that it is not changing, degraded, interrupted or in maintenance.
 func (n Node) IsIdle() bool {

@@ -216,7 +216,7 @@ func (l *Ledger) PendingChanges(change state.Transaction) ([]manifestdir.Change,
 // restoring it would only stop the remaining Pods. Neither does a Pod that is added manually while the first revision is
 // unhealthy.
 func (l *Ledger) CanRollBack(t *Change) bool {
-	if !t.HasRollbackTarget() || t.StuckReason != "" {
+	if !t.HasRollbackTarget() || t.IsStuck() {
 		return false
 	}
 	if len(t.FromManifests) > 0 {

@@ -132,7 +132,7 @@ func (v *Manager) WriteForChange(t *ledger.Change) {
 		installed = t.FromManifests
 	}
 	policy := driftPolicy{holds: v.config.Store.Holds(), reportOnly: v.config.ReportDrift}
-	if t.Kind != state.KindDriftRepair && t.Kind != state.KindRestart && t.Problem() == "" {
+	if t.Kind != state.KindDriftRepair && t.Kind != state.KindRestart && t.IsActive() {
 		policy.reportOnly = false
 		if hold := policy.holds.Node; hold != nil && isRevisionHold(*hold) {
 			policy.holds.Node = nil

@@ -50,7 +50,7 @@ func (i *Manager) Maintain(ctx context.Context) (hasPulled bool) {
 	if confirmed.Digest == i.digest && time.Since(i.checkedAt) < imageCheckInterval {
 		return false
 	}
-	if change := i.config.Ledger.OpenChange(); change != nil && change.Problem() == "" {
+	if change := i.config.Ledger.OpenChange(); change != nil && change.IsActive() {
 		return false // The change is about to be resumed.
 	}
 	warnings, hasPulled, err := i.checkImages(ctx)

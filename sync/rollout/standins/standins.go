@@ -100,7 +100,7 @@ func (s *Manager) Desired() render.Manifests {
 		owned, _ := s.ledger.OwnedRevision()
 		return manifestset.StandIns(owned.Manifests)
 	}
-	if change.Problem() == "" && !s.isDuringChange {
+	if change.IsActive() && !s.isDuringChange {
 		// A change with pending writes is about to be resumed. Without any, only a full disk keeps it open.
 		if pending, err := s.ledger.PendingChanges(*change); err != nil || len(pending) > 0 {
 			return nil

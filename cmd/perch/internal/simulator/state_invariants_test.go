@@ -80,7 +80,7 @@ func (n *simNode) learns(stored state.State) {
 		}
 		key := inProgress.To.Digest + inProgress.Started.String()
 		n.hopeless[key], n.called[key] = inProgress.Problem() != "", inProgress.Rollback.Blameless
-		n.wasPostponed[key] = inProgress.Rollback.IsPostponed()
+		n.wasPostponed[key] = inProgress.IsPostponed()
 	}
 	if stored.Confirmed == nil {
 		return
