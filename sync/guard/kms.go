@@ -98,8 +98,13 @@ func (o Objection) IsAboutKMSPlugin() bool { return strings.HasPrefix(o.Of, kmsS
 // withoutSettingsOf returns the Pods of a set whose settings none of the others has, whatever its name.
 func withoutSettingsOf(set, others render.Manifests) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
-		return slices.ContainsFunc(others, func(other render.Manifest) bool { return slices.Equal(listSettings(m.Pod), listSettings(other.Pod)) })
+		return slices.ContainsFunc(others, func(other render.Manifest) bool { return HasSameKMSSettings(m, other) })
 	})
+}
+
+// HasSameKMSSettings reports whether two versions of a KMS plugin are configured for the same key.
+func HasSameKMSSettings(a, b render.Manifest) bool {
+	return slices.Equal(listSettings(a.Pod), listSettings(b.Pod))
 }
 
 // listSettings returns whatever can select a key. The host path of a ConfigMap or a Secret has the digest of its files.

@@ -79,7 +79,8 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	change.HighestMinCompatibility = pf.skew.highestMinCompatibility(p)
 	if p.replaces != nil {
 		untouched := manifestset.WithoutFilesOf(p.inPlace, manifestset.Union(pf.ledger.LoadManifestSets(*p.replaces)...))
-		change.Baseline = new(pf.etcd.WithVolumes(manifestset.Union(pf.ledger.FindServedAPIServer(*p.replaces), p.from.Manifests, untouched)))
+		served := slices.Concat(pf.ledger.FindServedAPIServer(*p.replaces), manifestset.SelectFiles(p.inPlace, p.replaces.ServedPlugins))
+		change.Baseline = new(pf.etcd.WithVolumes(manifestset.Union(served, p.from.Manifests, untouched)))
 	}
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0

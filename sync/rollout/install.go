@@ -194,7 +194,7 @@ func (ins *installer) prepareWrite(ctx context.Context, in installation, change 
 		}
 		return ins.waitToWrite(ctx, in, change)
 	}
-	keepsEncryption := ins.encryption.pinServedEncryption(ctx, t, change) || ins.pinServingPlugin(ctx, t, change)
+	keepsEncryption := ins.encryption.pinServedEncryption(ctx, t, change) || ins.pinServingPlugin(ctx, in, change)
 	if keepsEncryption || (isEtcdChange(change) && ins.etcd.PinUpgradedEtcd(ctx, t)) {
 		return ledger.ErrPodPinned
 	}

@@ -41,10 +41,14 @@ func (w *outageWatch) sampleIfDue(ctx context.Context, installed render.Manifest
 }
 
 func (w *outageWatch) sample(ctx context.Context, installed render.Manifests) {
-	if slices.ContainsFunc(installed, func(m render.Manifest) bool { return manifestset.RunsEtcd(m) && w.etcd.LacksQuorum(ctx, m) }) {
+	if w.lacksQuorum(ctx, installed) {
 		w.lackedQuorumAt = time.Now()
 	}
 	w.sampledAt = time.Now()
+}
+
+func (w *outageWatch) lacksQuorum(ctx context.Context, installed render.Manifests) bool {
+	return slices.ContainsFunc(installed, func(m render.Manifest) bool { return manifestset.RunsEtcd(m) && w.etcd.LacksQuorum(ctx, m) })
 }
 
 // excuse returns the error of a health check, and marks it as external if an outage may have caused it.

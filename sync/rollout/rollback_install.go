@@ -32,7 +32,10 @@ func (ins *installer) restoreOldRevision(ctx context.Context, t *ledger.Change, 
 		if !t.IsRollingBack() {
 			return err
 		}
-		if !isPinned && len(ins.repairer.FindConcurrentUpgrades(t)) == 0 {
+		if isPinned || len(ins.repairer.FindConcurrentUpgrades(t)) > 0 {
+			continue
+		}
+		if err == nil || !ins.unpinPlugins(ctx, installation{Change: t, options: o}) {
 			return err
 		}
 	}

@@ -73,6 +73,8 @@ type Inherited struct {
 	ServedDigest string `json:"servedDigest,omitempty"`
 	// ServedPlugins lists the files of the changed KMS plugins that an API server has used. It is never modified.
 	ServedPlugins []string `json:"servedPlugins,omitempty"`
+	// OldPluginsDigest is the revision that a rollback was restoring before it kept a KMS plugin.
+	OldPluginsDigest string `json:"oldPluginsDigest,omitempty"`
 }
 
 // UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does
@@ -93,6 +95,8 @@ type Rollback struct {
 	Time    time.Time `json:"time"`
 	// KubeletRestarted is true once the rollback has restarted the kubelet.
 	KubeletRestarted bool `json:"revived,omitempty"`
+	// RestoresPlugins is true once the restored API server has stayed unready with the KMS plugins that the rollback has kept.
+	RestoresPlugins bool `json:"restoresPlugins,omitempty"`
 	// DegradedReason explains why the old revision is also unhealthy. It is empty until its health check fails.
 	DegradedReason string `json:"degraded,omitempty"`
 	// AwaitsImages is true if unavailable images have been the only reason for DegradedReason, so that the restored Pods

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -22,11 +23,30 @@ func (l *Ledger) KeepInRollback(t *Change, kept render.Manifests, explanation st
 	log := WithOrigin(l.log, t.To).WithField("pod", kept[0].String())
 	log.Warn(explanation)
 	t.Rollback.Reason += "; " + explanation
-	if manifestset.Union(kept, t.FromManifests).Digest() == t.Target().Digest() {
+	if t.ChangesOnly(kept) {
 		t.StuckReason = t.Rollback.Reason
 		t.Rollback = nil
 	}
 	if err := l.pinManifests(t, kept); err != nil {
+		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")
+	}
+}
+
+// ChangesOnly reports whether a rollback that keeps some manifests would have nothing left to restore.
+func (t *Change) ChangesOnly(kept render.Manifests) bool {
+	return manifestset.Union(kept, t.FromManifests).Digest() == t.Target().Digest()
+}
+
+// RestoreInRollback undoes KeepInRollback for the Pods whose old manifests are given.
+func (l *Ledger) RestoreInRollback(t *Change, old render.Manifests, explanation string) {
+	log := WithOrigin(l.log, t.To).WithField("pod", old[0].String())
+	log.Warn(explanation)
+	t.Rollback.Reason += "; " + explanation
+	subject := t.From.Subject
+	for _, manifest := range old {
+		subject = strings.Replace(subject, t.describePin(manifest), "", 1)
+	}
+	if err := l.mergeIntoRollbackTarget(t, old, subject); err != nil {
 		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")
 	}
 }
@@ -47,11 +67,20 @@ func (l *Ledger) PinHealthyEtcd(t *Change, healthy render.Manifests) error {
 	return nil
 }
 
-// pinManifests adds manifests to the revision that a rollback restores, and to the revision that it then confirms. The first
-// one names the result.
+// pinManifests makes a rollback keep manifests. The first one names the result.
 func (l *Ledger) pinManifests(t *Change, pinned render.Manifests) error {
-	manifest := pinned[0]
-	subject := fmt.Sprintf("%s (with Pod %s of commit %s)", t.From.Subject, manifest, t.To.ShortCommit())
+	if err := l.mergeIntoRollbackTarget(t, pinned, t.From.Subject+t.describePin(pinned[0])); err != nil {
+		return fmt.Errorf("record that Pod %s keeps its new version: %w", pinned[0], err)
+	}
+	return nil
+}
+
+func (t *Change) describePin(pinned render.Manifest) string {
+	return fmt.Sprintf(" (with Pod %s of commit %s)", pinned, t.To.ShortCommit())
+}
+
+// mergeIntoRollbackTarget adds manifests to the revision that a rollback restores, and to the revision that it then confirms.
+func (l *Ledger) mergeIntoRollbackTarget(t *Change, pinned render.Manifests, subject string) error {
 	from, fromErr := l.StageMergedRevision(t.From, t.FromManifests, pinned, subject)
 	if from.Digest == t.To.Digest && t.OriginalFrom == "" {
 		t.OriginalFrom = t.From.Digest
@@ -71,14 +100,10 @@ func (l *Ledger) pinManifests(t *Change, pinned render.Manifests) error {
 		confirmedErr = err
 	}
 	l.change = new(t.Clone())
-	err := errors.Join(fromErr, confirmedErr)
-	if err == nil { // The stored state must not refer to a revision that is missing from disk.
-		err = l.SaveChange(t)
+	if err := errors.Join(fromErr, confirmedErr); err != nil {
+		return err // The stored state must not refer to a revision that is missing from disk.
 	}
-	if err != nil {
-		return fmt.Errorf("record that Pod %s keeps its new version: %w", manifest, err)
-	}
-	return nil
+	return l.SaveChange(t)
 }
 
 // StageMergedRevision stages a copy of a revision in which some manifests are replaced.
