@@ -89,9 +89,17 @@ func (ins *installer) waitToStopMember(ctx context.Context, in installation, cha
 	if !etcddata.StopsMember(change) {
 		return false, context.Cause(ctx)
 	}
-	hasWaited, err = ins.gate.WaitForRemedy(ctx, newStop(change))
+	stop := newStop(change)
+	stop.AwaitsThirdVoter = in.awaitsThirdVoter()
+	hasWaited, err = ins.gate.WaitForRemedy(ctx, stop)
 	if err != nil && !errors.As(err, new(*stopgate.QuorumError)) {
 		return false, err
+	}
+	if err != nil && !in.KeepsMember {
+		in.KeepsMember = true
+		if err := ins.ledger.SaveChange(in.Change); err != nil {
+			ins.log.WithError(err).Error("failed to record that the rollback waits for etcd; continuing")
+		}
 	}
 	// A rollback does not stop for a hold, but this write may come hours later, when an operator is at work on the cluster.
 	if err == nil && (in.hasPostponedWrites || !in.IsActive()) {
@@ -100,7 +108,15 @@ func (ins *installer) waitToStopMember(ctx context.Context, in installation, cha
 	if err != nil {
 		return false, &postponedError{cause: fmt.Errorf("the manifest of Pod %s was left unchanged, because %w", change.Old, err)}
 	}
+	in.KeepsMember = false
 	return hasWaited, nil
+}
+
+// awaitsThirdVoter reports whether a rollback has been waiting, so that two voters mean that an operator has removed a dead
+// member. The wait then lasts until its replacement votes, unless an operator has accepted the outage.
+func (in installation) awaitsThirdVoter() bool {
+	acceptsOutage := in.options.Caller.IsAlone() || slices.Contains(in.Overrides, twoMembers)
+	return (in.KeepsMember || in.IsPostponed()) && !acceptsOutage
 }
 
 // applyPostponedWrites finishes a rollback once all other Pods have been restored. If a write still has to wait, the node is
@@ -136,7 +152,7 @@ func (ins *installer) isHealthyWithout(ctx context.Context, in installation, pos
 
 // newIncompleteRollbackError describes a rollback that is waiting for images, or else for etcd.
 func newIncompleteRollbackError(change state.Transaction, lacksImages bool) error {
-	condition := "etcd can spare this node's member; bring the missing member back, or push a fix that leaves etcd as it is"
+	condition := "etcd can spare this node's member; bring the missing member back, replace it, or push a fix that leaves etcd as it is"
 	if lacksImages {
 		condition = "its images are available; restore access to the registry, load the images manually or push a fix"
 	}

@@ -47,7 +47,7 @@ func (g Gate) checksEtcd(stop Stop) bool { return g.Etcd != nil && stop.StopsEtc
 func (g Gate) QueryQuorum(ctx context.Context, stop Stop) ([]guard.Objection, error) {
 	if stop.isRemedy {
 		votes, _ := g.CountVotes(ctx, stop) // No quorum is known to need a member whose cluster cannot be queried.
-		return nil, checkVotes(votes)
+		return nil, stop.checkVotes(votes)
 	}
 	objections, err := g.Etcd.CheckRestart(ctx, stop.Old, stop.Next)
 	for _, objection := range objections {

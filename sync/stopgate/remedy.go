@@ -2,13 +2,14 @@ package stopgate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
-// minRedundantVoters is the size of the smallest cluster that can spare a member. In a smaller one, a wait would never end.
+// minRedundantVoters is the size of the smallest cluster that can spare a member. In a smaller one, a wait may never end.
 const minRedundantVoters = 3
 
 // WaitForRemedy is like Wait for a stop that repairs this node, such as that of a rollback. Only a working etcd member waits,
@@ -16,11 +17,14 @@ const minRedundantVoters = 3
 // whether it has. If the quorum needs the member, the error is an immediate QuorumError.
 func (g Gate) WaitForRemedy(ctx context.Context, stop Stop) (hasWaited bool, err error) {
 	votes, _ := g.CountVotes(ctx, stop) // No quorum is known to need a member whose cluster cannot be queried.
-	if votes.Voters < minRedundantVoters || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	if err := checkVotes(votes); err != nil {
+	if err := stop.checkVotes(votes); err != nil {
 		return false, &QuorumError{Cause: err}
+	}
+	if votes.Voters < minRedundantVoters {
+		return false, nil
 	}
 	stop.isRemedy = true
 	return true, g.Wait(ctx, stop)
@@ -38,7 +42,10 @@ func (g Gate) CountVotes(ctx context.Context, stop Stop) (etcd.Votes, error) {
 	return g.Etcd.CountVotes(ctx, stop.Old, stop.Next, known)
 }
 
-func checkVotes(votes etcd.Votes) error {
+func (s Stop) checkVotes(votes etcd.Votes) error {
+	if s.AwaitsThirdVoter && votes.Voters == 2 {
+		return errors.New("only two voting members remain; add a third one, or run `perch sync --alone` to accept an outage of etcd while this one restarts")
+	}
 	if votes.Voters < minRedundantVoters || !votes.NeedsMember() {
 		return nil
 	}

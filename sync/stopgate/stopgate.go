@@ -67,6 +67,8 @@ type Stop struct {
 	HasSlot bool
 	// KeepsLeadership is true if the etcd member is expected to keep running after all.
 	KeepsLeadership bool
+	// AwaitsThirdVoter makes WaitForRemedy keep one of two voters running, because a dead member is being replaced.
+	AwaitsThirdVoter bool
 	// RenewsLock is true if the node may extend its own restart lock, instead of waiting for it to expire.
 	RenewsLock bool
 	// IsAlone reports whether an operator has requested that the node not wait for its peers. It may be nil, and its result

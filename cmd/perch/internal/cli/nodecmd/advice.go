@@ -173,8 +173,8 @@ func (v statusView) suggestNextStep() string {
 		return "check why the kubelet is not responding: `journalctl -u kubelet -e`"
 	case v.Live != nil && !v.Live.Runtime.Healthy:
 		return "check why the container runtime is not responding" + suggestRuntimeLog(v.Live.Runtime.Address)
-	case isDegraded && v.InProgress != nil && v.InProgress.IsRollingBack() && v.InProgress.Rollback.AwaitsQuorum:
-		return "bring the missing etcd member back, and the rollback continues by itself; to replace that member instead, first run `perch hold` here"
+	case isDegraded && v.InProgress != nil && v.InProgress.IsRollingBack() && (v.InProgress.Rollback.AwaitsQuorum || v.InProgress.KeepsMember):
+		return "bring the missing etcd member back or replace it, and the rollback continues by itself; if only two members are to remain, remove it, and run `perch sync --alone` here"
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}
