@@ -17,7 +17,7 @@ import (
 //	Verdict    Cause of the rollback                            Decided by                   The revision then
 //	Blameless  An operator's request                            Rollout.RollBack             may start again at once
 //	           A wait for etcd, or another tool's edit          a ledger.BlamelessError
-//	(neither)  A full disk, a lost image, a crashing agent      any other error              backs off
+//	(neither)  A full disk, a lost image, a crashing agent      other errors                 backs off
 //	           Unhealthy Pods while etcd had no quorum          outageWatch.excuse
 //	           The first failure of the endpoint or admission   package clusterchecks
 //	Blamed     Any other failed health check                    assignBlame                  is blocked if isToBlame,
@@ -32,8 +32,8 @@ func assignBlame(t *ledger.Change, cause error, earlier *state.Rejection) {
 	t.Rollback.Blamed = isUnhealthy && !unhealthy.IsExternal
 	t.Rollback.Blameless = errors.As(cause, new(*ledger.BlamelessError))
 	hasFailedTwice := earlier != nil && earlier.Check != "" && earlier.Check == t.Rollback.Check
-	if hasFailedTwice { // Only a change of etcd can have cost the cluster its quorum.
-		t.Rollback.Blamed = earlier.Check != state.CheckQuorum || changesEtcd(t)
+	if hasFailedTwice {
+		t.Rollback.Blamed = earlier.Check != state.CheckQuorum || mayCauseOutage(t)
 	}
 }
 

@@ -80,6 +80,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 	if p.replaces != nil {
 		r.replaceChange(&stored, *p.replaces, t)
 	}
+	t.HadExternalQuorum = t.HadExternalQuorum || p.hasExternalQuorum
 	for _, edit := range p.listRecordedEdits() {
 		if manifestset.Contains(p.from.Manifests, edit) { // It is new to Git, so its Pod must not count as untouched and exempt.
 			delete(t.Baseline, edit.File)

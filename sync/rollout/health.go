@@ -57,7 +57,7 @@ type healthChecker struct {
 func (ins *installer) newHealthChecker(in installation) *healthChecker {
 	return &healthChecker{in: in, timeout: ins.settings.HealthTimeout, dir: ins.dir, log: ins.log, node: ins.node, leases: ins.leases,
 		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer,
-		clients: ins.clusterChecks.NewWatch(in.Transaction), outage: outageWatch{etcd: ins.etcd, sampledAt: time.Now()}}
+		clients: ins.clusterChecks.NewWatch(in.Transaction), outage: outageWatch{etcd: ins.member, change: in.Change, readFile: ins.readFile, sampledAt: time.Now()}}
 }
 
 // waveCheck describes a health check between two writes.

@@ -43,6 +43,7 @@ type installer struct {
 	log      logrus.FieldLogger
 	node     Node
 	leases   Leases
+	member   etcddata.Member
 	readFile guard.FileReader
 
 	waiter     *waiter

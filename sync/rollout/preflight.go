@@ -144,6 +144,7 @@ func (pf *preflight) checksWithSlot() []preflightCheck {
 		{run: pf.rehearse, hasSideEffects: true},
 		{run: pf.findLeaders, hasSideEffects: true},
 		{run: pf.probeCluster, hasSideEffects: true},
+		{run: pf.probeExternalEtcd, hasSideEffects: true},
 		{run: pf.awaitTimeSlice, hasSideEffects: true},
 		{run: pf.checkSnapshotSpace, hasSideEffects: true},
 		{run: pf.takeSnapshots, hasSideEffects: true},

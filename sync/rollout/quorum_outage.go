@@ -1,12 +1,16 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
@@ -26,9 +30,32 @@ const (
 	crashReportDelay = 15 * time.Second
 )
 
-// outageWatch remembers when one of the node's etcd members last lacked a quorum during an installation.
+// probeExternalEtcd records whether an external etcd has a quorum before a change. Otherwise, its later silence proves nothing,
+// because perch may never have been able to reach it.
+func (pf *preflight) probeExternalEtcd(ctx context.Context, p *plan) error {
+	if storage := findExternalStorage(p.from.Manifests, p.inPlace, pf.planner.readFile); storage != nil && !p.hasSameEnds() {
+		p.hasExternalQuorum = pf.member.HasExternalQuorum(ctx, *storage)
+	}
+	return nil
+}
+
+// findExternalStorage returns the external etcd of a node, or nil. It prefers the confirmed API server to the installed one,
+// whose endpoints may be the mistake.
+func findExternalStorage(confirmed, installed render.Manifests, read guard.FileReader) *etcd.Storage {
+	set := manifestset.Union(confirmed, installed)
+	if !etcd.IsExternal(set) {
+		return nil
+	}
+	manifest := cmp.Or(manifestset.FindAPIServer(confirmed), manifestset.FindAPIServer(set))
+	server, _ := controlplane.Find(manifest.Pod, controlplane.APIServer)
+	return &etcd.ListStorage(nil, server, func(file string) ([]byte, error) { return read(*manifest, server.Container, file) })[0]
+}
+
+// outageWatch remembers when the node's etcd last lacked a quorum during an installation.
 type outageWatch struct {
-	etcd *etcddata.Protector
+	etcd     etcddata.Member
+	change   *ledger.Change
+	readFile guard.FileReader
 
 	sampledAt, lackedQuorumAt time.Time
 }
@@ -48,6 +75,11 @@ func (w *outageWatch) sample(ctx context.Context, installed render.Manifests) {
 }
 
 func (w *outageWatch) lacksQuorum(ctx context.Context, installed render.Manifests) bool {
+	if w.change.HadExternalQuorum {
+		if storage := findExternalStorage(w.change.FromManifests, installed, w.readFile); storage != nil && w.etcd.LacksExternalQuorum(ctx, *storage) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(installed, func(m render.Manifest) bool { return manifestset.RunsEtcd(m) && w.etcd.LacksQuorum(ctx, m) })
 }
 
@@ -67,13 +99,19 @@ func (w *outageWatch) excuse(ctx context.Context, installed render.Manifests, he
 	if time.Since(w.lackedQuorumAt) > period {
 		return healthErr
 	}
+	problem := "etcd on this node had no quorum"
+	if w.change.HadExternalQuorum {
+		problem = "the external etcd showed no quorum"
+	}
 	return &health.UnhealthyError{Check: state.CheckQuorum, IsExternal: true, Output: unhealthy.Output,
-		Reason: "etcd on this node had no quorum, so the cause may be the network or other nodes: " + unhealthy.Reason}
+		Reason: problem + ", so the cause may be the network or other nodes: " + unhealthy.Reason}
 }
 
-// changesEtcd reports whether the two ends of a change differ in an etcd member.
-func changesEtcd(t *ledger.Change) bool {
-	return slices.ContainsFunc(t.ToManifests, func(m render.Manifest) bool {
-		return manifestset.RunsEtcd(m) && !manifestset.Contains(t.FromManifests, m)
+// mayCauseOutage reports whether a change affects an etcd member, or a Pod that may be the proxy to an external etcd.
+func mayCauseOutage(t *ledger.Change) bool {
+	return slices.ContainsFunc(slices.Concat(t.FromManifests, t.ToManifests), func(m render.Manifest) bool {
+		isUnchanged := manifestset.Contains(t.FromManifests, m) && manifestset.Contains(t.Target(), m)
+		mayBeProxy := t.HadExternalQuorum && len(controlplane.Detect(m.Pod)) == 0
+		return !isUnchanged && (manifestset.RunsEtcd(m) || mayBeProxy)
 	})
 }

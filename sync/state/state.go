@@ -121,7 +121,7 @@ type AdmissionFailure struct {
 const (
 	CheckEndpoint  = "endpoint"  // The control-plane endpoint has stopped answering.
 	CheckAdmission = "admission" // The API server gets no verdict on a Pod.
-	CheckQuorum    = "quorum"    // The node was unhealthy while its etcd member reached no quorum.
+	CheckQuorum    = "quorum"    // The node was unhealthy while its etcd had no quorum.
 )
 
 // Rejection describes a revision that was rolled back on this node, or that failed its rehearsal.

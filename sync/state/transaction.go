@@ -73,6 +73,8 @@ type Inherited struct {
 	ServedDigest string `json:"servedDigest,omitempty"`
 	// ServedPlugins lists the files of the changed KMS plugins that an API server has used. It is never modified.
 	ServedPlugins []string `json:"servedPlugins,omitempty"`
+	// HadExternalQuorum is true if the node has no etcd member, and its API server's endpoints showed a quorum before the change.
+	HadExternalQuorum bool `json:"hadExternalQuorum,omitempty"`
 	// KeepsMember is true from when a rollback leaves the etcd member running for the sake of the quorum until it may stop it.
 	KeepsMember bool `json:"keepsMember,omitempty"`
 	// OldPluginsDigest is the revision that a rollback was restoring before it kept a KMS plugin.

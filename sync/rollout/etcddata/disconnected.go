@@ -25,6 +25,12 @@ func (Disconnected) IsDown(context.Context, render.Manifest) bool { return true 
 // LacksQuorum implements Member.
 func (Disconnected) LacksQuorum(context.Context, render.Manifest) bool { return false }
 
+// HasExternalQuorum implements Member.
+func (Disconnected) HasExternalQuorum(context.Context, etcd.Storage) bool { return false }
+
+// LacksExternalQuorum implements Member.
+func (Disconnected) LacksExternalQuorum(context.Context, etcd.Storage) bool { return false }
+
 // DatabaseSize implements Member.
 func (Disconnected) DatabaseSize(context.Context, render.Manifest) int64 { return 0 }
 

@@ -25,6 +25,9 @@ type Member interface {
 	IsDown(ctx context.Context, member render.Manifest) bool
 	// LacksQuorum reports whether the member is running, but reaches no quorum.
 	LacksQuorum(ctx context.Context, member render.Manifest) bool
+	// HasExternalQuorum and LacksExternalQuorum ask the etcd of an API server on a node without a member. In doubt, both are false.
+	HasExternalQuorum(ctx context.Context, s etcd.Storage) bool
+	LacksExternalQuorum(ctx context.Context, s etcd.Storage) bool
 	// DatabaseSize returns the size that the member reports, or zero.
 	DatabaseSize(ctx context.Context, member render.Manifest) int64
 
@@ -77,11 +80,6 @@ func (e *Protector) IsConnected() bool {
 // IsDown reports whether a member is known not to run. Without a connection to etcd, the caller's view of its Pod decides.
 func (e *Protector) IsDown(ctx context.Context, member render.Manifest) bool {
 	return e.member.IsDown(ctx, member)
-}
-
-// LacksQuorum reports whether a member is known to run without a quorum.
-func (e *Protector) LacksQuorum(ctx context.Context, member render.Manifest) bool {
-	return e.member.LacksQuorum(ctx, member)
 }
 
 // StopsMember reports whether a change replaces or removes an etcd member.
