@@ -68,6 +68,7 @@ type changeHooks struct {
 	LeaveDrift, ForceRepair bool
 
 	AcquireSlot    func(context.Context, state.Revision, bool) error
+	CheckFix       func(context.Context, state.Revision) error
 	ReadVersions   func(context.Context, time.Duration) ([]guard.ClusterNode, error)
 	FindRegression func(context.Context) (string, error)
 	CheckCurrent   func(context.Context, state.Revision) error
@@ -89,6 +90,13 @@ func (a hookedAgent) IsAlone() bool  { return a.hooks.IsAlone != nil && a.hooks.
 
 func (a hookedAgent) AcquireSlot(ctx context.Context, next state.Revision, changesEtcd bool) error {
 	return a.hooks.AcquireSlot(ctx, next, changesEtcd)
+}
+
+func (a hookedAgent) CheckFix(ctx context.Context, next state.Revision) error {
+	if a.hooks.CheckFix == nil {
+		return nil
+	}
+	return a.hooks.CheckFix(ctx, next)
 }
 
 func (a hookedAgent) ReadVersions(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error) {
@@ -115,6 +123,9 @@ func (a hookedAgent) CheckCurrent(ctx context.Context, next state.Revision) erro
 // etcdHooks lets a test answer for the node's etcd member at any time. A nil function answers like etcddata.Disconnected.
 type etcdHooks struct {
 	IsRunning bool
+	// LacksQuorum describes the member. ExternalQuorum, if not nil, reports whether some endpoints show a quorum.
+	LacksQuorum    bool
+	ExternalQuorum func(endpoints []string) bool
 
 	RunningVersion        func(ctx context.Context, member render.Manifest) (string, error)
 	DatabaseSize          func(ctx context.Context, member render.Manifest) int64
@@ -139,6 +150,16 @@ func (m hookedMember) RunningVersion(ctx context.Context, member render.Manifest
 }
 
 func (m hookedMember) IsDown(context.Context, render.Manifest) bool { return !m.hooks.IsRunning }
+
+func (m hookedMember) LacksQuorum(context.Context, render.Manifest) bool { return m.hooks.LacksQuorum }
+
+func (m hookedMember) HasExternalQuorum(_ context.Context, s etcd.Storage) bool {
+	return m.hooks.ExternalQuorum != nil && m.hooks.ExternalQuorum(s.Endpoints)
+}
+
+func (m hookedMember) LacksExternalQuorum(_ context.Context, s etcd.Storage) bool {
+	return m.hooks.ExternalQuorum != nil && !m.hooks.ExternalQuorum(s.Endpoints)
+}
 
 func (m hookedMember) DatabaseSize(ctx context.Context, member render.Manifest) int64 {
 	if m.hooks.DatabaseSize == nil {
