@@ -17,7 +17,7 @@ export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
 export PERCH ?= $(CURDIR)/bin/perch
 
 .DEFAULT_GOAL := help
-.PHONY: help sandbox release repositories release-check suites shard-names vulncheck build test test-product test-program test-servers test-long simulate robustness race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
+.PHONY: help sandbox release repositories release-check suites shard-names vulncheck build test test-product test-program test-servers test-long simulate mutants robustness race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -113,6 +113,9 @@ SEED ?= 0
 RUNS ?= 2000
 simulate: ## Run RUNS random event sequences on simulated nodes and fleets, or replay one SEED with a full trace
 	$(GO) test -count=1 -v -timeout 720m -run TestEveryOrderOfEvents ./cmd/perch/internal/simulator -simulate.seed $(SEED) -simulate.runs $(RUNS) $(SIMULATE)
+
+mutants: ## Remove each safeguard in turn, or those whose names match RUN, and expect a test to fail
+	GOGC=400 $(GO) run -C test ./framework/mutants -run '$(value RUN)'
 
 SHAPE ?= *
 robustness: needs-e2e build ## Play the jobs and faults of SEED on real clusters in use, or only on one SHAPE: stacked, external or single (requires root and Linux)

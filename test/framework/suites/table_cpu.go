@@ -105,6 +105,17 @@ func cpuShards() []Shard {
 	)
 }
 
+// mutantShards divide the mutants by the first letter of their package below sync, so that a new package needs no entry.
+func mutantShards() []Shard {
+	shard := func(name, full, smoke string) Shard {
+		return Shard{Name: name, kind: script, full: variant{args: "make mutants RUN='" + full + "'"}, smoke: variant{args: "make mutants RUN='" + smoke + "'"}}
+	}
+	return []Shard{
+		shard("mutants-1", "^sync/[a-f]", "^sync/fleet/rule IsWorker:"),
+		shard("mutants-2", "^sync/[^a-f]", "^sync/rollout needsSlot:"),
+	}
+}
+
 // simulatorShards explore new seeds at full size: each day has a million, which begin with its date. At quick size they play
 // fixed seeds that follow those of unit-long, and every seed that has failed before.
 func simulatorShards() []Shard {

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestProject_FindsEveryKindOfSafeguard(t *testing.T) {
+	mutants, err := project{root: "../../..", targets: targets, equivalents: equivalents}.findMutants()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"sync/rollout rechecks: without pf.checkQuorum",
+		"sync/rollout restartChecks: without pf.operatorChecks",
+		"sync/rollout checkGuards: without guard.Check",
+		"sync/rollout replaceChange: does not inherit ServedPlugins",
+		"sync/rollout findLeaders: does not inherit p.replaces.LeaderFiles",
+		"sync/rollout/ledger PolicyFor: Update.NeedsSlot is false",
+		"sync/rollout/ledger PolicyFor: Fix.NeedsSlot is true",
+		"sync/guard Check: without checkKMSPlugins",
+		"sync/fleet/rule rules: without checkPaused",
+	} {
+		if !slices.ContainsFunc(mutants, func(m *mutant) bool { return m.name == want }) {
+			t.Errorf("there is no mutant %q", want)
+		}
+	}
+}
+
+func TestRun_FailsUnlessEveryMutantIsAccountedFor(t *testing.T) {
+	const (
+		rule     = "func canSkip(isNew, isWorker bool) bool { return isNew && isWorker }"
+		tested   = "gate canSkip: isNew is true"
+		untested = "gate canSkip: isWorker is true"
+	)
+	for name, test := range map[string]struct {
+		source      string
+		equivalents map[string]string
+		wantErr     string
+	}{
+		"a survivor":                     {rule, nil, "survived: " + untested},
+		"a listed survivor":              {rule, map[string]string{untested: "a reason"}, ""},
+		"a listed mutant that is killed": {rule, map[string]string{tested: "a reason"}, "but TestOldWorker fails"},
+		"a listed mutant that is gone":   {rule, map[string]string{"gate other: x is true": "a reason"}, "there is no mutant"},
+		"a listed function that is gone": {"", nil, "has no function canSkip"},
+		"a test that always fails":       {strings.Replace(rule, "&&", "||", 1), nil, "fails without a mutant"},
+		"a mutant that does not compile": {strings.Replace(rule, "return", "const _ = true && true; return", 1), nil, "compile the mutants"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := project{root: t.TempDir(), targets: []target{{dir: "gate", conditions: []string{"canSkip"}}}, equivalents: test.equivalents}
+			err := os.CopyFS(p.root, fstest.MapFS{
+				"go.mod":            {Data: []byte("module github.com/perch-gitops/perch\ngo 1.26\n")},
+				"gate/gate.go":      {Data: []byte("package gate\n" + test.source + "\n")},
+				"gate/gate_test.go": {Data: []byte(`package gate; import "testing"; func TestOldWorker(t *testing.T) { if canSkip(false, true) { t.Fail() } }`)},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = run(t.Context(), t.Output(), p, "", false)
+			if (err == nil) != (test.wantErr == "") || (err != nil && !strings.Contains(err.Error(), test.wantErr)) {
+				t.Errorf("run() = %v, want %q", err, test.wantErr)
+			}
+		})
+	}
+}

@@ -1,0 +1,53 @@
+package main
+
+// target is a package with safeguards. Its checks, guards, policies and inherited facts need no entry.
+type target struct {
+	dir string
+	// testedBy lists the packages whose tests must notice its mutants. The default is the package itself.
+	testedBy []string
+	// conditions lists the functions and methods that exempt a change or a node from a slot, a vote or a blame.
+	conditions []string
+}
+
+func (t *target) listTestedDirs() []string {
+	if t.testedBy == nil {
+		return []string{t.dir}
+	}
+	return t.testedBy
+}
+
+var targets = []target{
+	{dir: "sync/rollout", conditions: []string{
+		// Slots
+		"classifyChange", "needsSlot", "isHeldAtTarget", "checkPause", "checkNotBlockedByFleet", "recheckFleet", "wasWaitingBefore",
+		"restartChecks", "checkNoPeerIsGone", "awaitTimeSlice", "isAwaitingCluster",
+		// Votes
+		"waitToWrite", "waitToStopMember", "awaitsThirdVoter", "checkPostponedHolds",
+		// Blame
+		"assignBlame", "isToBlame", "replaceChange", "markDegraded", "findExemptFiles", "recordUpdate", "checkInstalledPods",
+		"excuse", "lacksQuorum", "mayCauseOutage", "probeExternalEtcd", "pinServingPlugin", "unpinPlugins", "staysUnready",
+	}},
+	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
+	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
+		"BlameIfEndpointReturns",
+	}},
+	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
+	{dir: "sync/state"},
+	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
+		"CheckCluster", "isOverriddenBy",
+	}},
+	{dir: "sync/stopgate", testedBy: []string{"sync/stopgate", "sync/rollout"}, conditions: []string{
+		"WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",
+	}},
+	{dir: "sync/etcd", conditions: []string{
+		"CheckRestart", "checkRestart", "checkQuorum", "CountVotes", "countVotesLocally", "describeVotes", "NeedsMember",
+		"LacksQuorum", "LacksExternalQuorum", "probeEndpoints",
+	}},
+	{dir: "sync/fleet/rule", conditions: []string{
+		"needsPart", "findUnavailable", "isPastWorkerFailure", "IsWorker", "CountsAtBarriers",
+	}},
+	{dir: "sync/route", conditions: []string{"selectVoters"}},
+	{dir: "sync/agent", conditions: []string{
+		"canSkipSlot", "canFix", "noteFix", "rolloutOptions", "restartOptions", "findUpdate", "canAffect",
+	}},
+}
