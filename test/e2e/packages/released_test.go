@@ -12,7 +12,7 @@ import (
 )
 
 // lastRelease and lastReleaseVersion are the commit and the version of the newest release.
-const lastRelease, lastReleaseVersion = "bc21bfa1", "v0.7.0"
+const lastRelease, lastReleaseVersion = "80940664", "v0.8.0"
 
 func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	released := buildReleasedDeb(t)

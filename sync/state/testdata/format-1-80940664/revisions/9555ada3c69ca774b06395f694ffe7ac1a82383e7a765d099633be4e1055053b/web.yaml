@@ -1,0 +1,12 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  labels:
+    component: web
+  name: web
+  namespace: kube-system
+spec:
+  containers:
+  - image: registry.example/web:v1
+    name: main
+  hostNetwork: true
