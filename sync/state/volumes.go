@@ -69,6 +69,9 @@ func (s *Store) LoadVolume(digest string) (configmap.Directory, error) {
 func (s *Store) WithVolumes(manifests render.Manifests) render.Manifests {
 	manifests = slices.Clone(manifests)
 	for i, manifest := range manifests {
+		if len(manifest.Volumes) > 0 { // It was rendered.
+			continue
+		}
 		for _, digest := range configmap.ReferencedDigests(manifest.Data) {
 			if volume, err := s.LoadVolume(digest); err == nil {
 				manifests[i].Volumes = append(manifests[i].Volumes, volume)

@@ -14,7 +14,6 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
-	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -63,8 +62,9 @@ func (c *Checker) mayProvideEndpoint(p Plan, endpoint health.Endpoint) bool {
 	}
 	// A proxy on the node itself may listen on all addresses, and so name none.
 	isLocal := endpoint.IsNodeAddress || slices.ContainsFunc(endpoint.Addresses, netip.Addr.IsLoopback)
-	return slices.ContainsFunc(c.withVolumes(changed), func(m render.Manifest) bool {
-		return guard.NamesHost(m, endpoint.Host(), endpoint.Addresses) || (isLocal && guard.NamesPort(m, endpoint.Port()))
+	return slices.ContainsFunc(c.store.WithVolumes(changed), func(m render.Manifest) bool {
+		mayBeProxy := isLocal && (guard.NamesPort(m, endpoint.Port()) || mayListenOn(m, endpoint.Port()))
+		return mayBeProxy || guard.NamesHost(m, endpoint.Host(), endpoint.Addresses)
 	})
 }
 
@@ -111,7 +111,7 @@ func (c *Checker) FindDroppedEndpoint(ctx context.Context, p Plan, change guard.
 	if err != nil || endpoint.IsNodeAddress {
 		return nil
 	}
-	objections := guard.CheckEndpointAddress(c.withVolumes(change.Before), c.withVolumes(change.After), endpoint.Host(), endpoint.Addresses)
+	objections := guard.CheckEndpointAddress(c.store.WithVolumes(change.Before), c.store.WithVolumes(change.After), endpoint.Host(), endpoint.Addresses)
 	// A commit that was refused stays so, because it must not slip through while the endpoint is down for another reason.
 	if len(objections) == 0 || c.digestDroppingEndpoint == p.Next.Digest {
 		return objections
@@ -129,14 +129,6 @@ func (c *Checker) ForgetRefusal() {
 	c.digestDroppingEndpoint = ""
 	c.digestCuttingOffEtcd = ""
 	c.digestChangingKMS = ""
-}
-
-func (c *Checker) withVolumes(set render.Manifests) render.Manifests {
-	set = slices.Clone(set)
-	for i, manifest := range set {
-		set[i] = mounts.WithVolumes(c.store, manifest)
-	}
-	return set
 }
 
 // CheckEndpointIsBack refuses the automatic retry of a revision with which the endpoint was lost, while the endpoint is down.

@@ -268,15 +268,7 @@ func (v *Manager) Attach(changes []manifestdir.Change) []manifestdir.Change {
 // WithVolumes returns a manifest with the content of its volumes, which one that was read from disk lacks. It omits volumes
 // that the store does not have.
 func WithVolumes(store *state.Store, m render.Manifest) render.Manifest {
-	if len(m.Volumes) > 0 {
-		return m
-	}
-	for _, digest := range configmap.ReferencedDigests(m.Data) {
-		if volume, err := store.LoadVolume(digest); err == nil {
-			m.Volumes = append(m.Volumes, volume)
-		}
-	}
-	return m
+	return store.WithVolumes(render.Manifests{m})[0]
 }
 
 // pruneInterval is the time between removals of unused volumes.
