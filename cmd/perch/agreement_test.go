@@ -168,6 +168,8 @@ func (examined) Report(context.Context, render.Manifests) (health.Report, error)
 func (examined) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	return nil, nil
 }
+func (examined) HasJoined(context.Context) bool { return false }
+
 func (examined) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) { return "", nil }
 
 func (s *site) push(image string) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
@@ -39,7 +40,23 @@ func FindEndpoint(kubeletKubeconfig string) (Endpoint, bool) {
 		return Endpoint{}, false
 	}
 	dir := filepath.Dir(kubeletKubeconfig)
-	for _, file := range []string{filepath.Join(dir, "admin.conf"), filepath.Join(dir, "super-admin.conf"), kubeletKubeconfig} {
+	return readEndpoint(filepath.Join(dir, "admin.conf"), filepath.Join(dir, "super-admin.conf"), kubeletKubeconfig)
+}
+
+// IsServerAnswering reports whether the API server in a kubeconfig answers with a valid certificate, even if it is not ready.
+func IsServerAnswering(ctx context.Context, file string) bool {
+	endpoint, exists := readEndpoint(file)
+	if !exists {
+		return false
+	}
+	endpoint, _ = endpoint.Resolve(ctx) // Check fails without an address.
+	err := endpoint.Check(ctx)
+	return err == nil || StatusCode(err) == http.StatusInternalServerError
+}
+
+// readEndpoint returns the endpoint in the first kubeconfig that can be read.
+func readEndpoint(files ...string) (Endpoint, bool) {
+	for _, file := range files {
 		cluster, err := readCluster(file)
 		if err != nil {
 			continue

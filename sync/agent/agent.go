@@ -101,6 +101,7 @@ type Node interface {
 	Report(ctx context.Context, installed render.Manifests) (health.Report, error)
 	StartTimes(ctx context.Context, installed render.Manifests) (map[string]health.ContainerStart, error)
 	ReadKubeadmVersion(ctx context.Context, installed render.Manifests) (string, error)
+	HasJoined(ctx context.Context) bool
 }
 
 // New returns an Agent. It panics if a dependency is missing, because that would turn a safeguard off.
@@ -125,7 +126,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.kubeadm = &kubeadmWatch{node: d.Node, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	a.files = &fileWatch{host: d.Host, dir: r.Dir(), stateDir: d.Store.Dir(), log: d.Log, warnings: a.warnings.newSource()}
 	a.endpoint = newEndpointWatch(r, a.warnings)
-	a.contact = &contactWatch{fleet: a.fleet, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
+	a.contact = &contactWatch{node: d.Node, kubeconfig: s.KubeletKubeconfig, fleet: a.fleet, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	a.faultWarnings = a.warnings.newSource()
 	a.maintenance = &maintenanceKeeper{requests: &a.Requests, rollout: r, fleet: a.fleet, store: d.Store, log: d.Log, onChange: a.PublishProgress,
 		newCaller: func(isAlone bool) rollout.Caller { return caller{agent: a, isAlone: func() bool { return isAlone }} }}
@@ -144,6 +145,8 @@ type Settings struct {
 	RenewalDir string
 	// OtherCertificates lists the certificates of the kubelet and of perch, whose expiry is a warning too.
 	OtherCertificates []certificates.ExtraFile
+	// KubeletKubeconfig shows whether a worker has joined its cluster if the node is Unobserved.
+	KubeletKubeconfig string
 	// Alarms are the limits beyond which the newest commit counts as stale.
 	Alarms Alarms
 	// Faults, if not nil, is shared with the services around the agent, whose faults then become warnings too.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -15,11 +16,13 @@ import (
 // contactWatch follows a new worker until its cluster responds. The worker has started at the newest commit, which may have broken
 // the Pod through which it reaches the cluster, and then no rollout slot can be had for the fix.
 type contactWatch struct {
-	fleet    *fleetLink
-	dir      *manifestdir.Dir
-	store    *state.Store
-	log      logrus.FieldLogger
-	warnings *warningSource
+	node       Node
+	kubeconfig string
+	fleet      *fleetLink
+	dir        *manifestdir.Dir
+	store      *state.Store
+	log        logrus.FieldLogger
+	warnings   *warningSource
 	// hasResponded outlasts a failure to save the state.
 	hasResponded bool
 }
@@ -32,7 +35,7 @@ var awaitingClusterAdvice = lifecycle.Advice{
 // check asks the cluster if the node still awaits it, and records a response.
 func (w *contactWatch) check(ctx context.Context) {
 	stored := w.store.State()
-	if stored.IsAwaitingCluster && !w.hasResponded && !w.fleet.hasPublished && !w.fleet.IsReachable(ctx) {
+	if stored.IsAwaitingCluster && !w.hasResponded && !w.hasContact(ctx) {
 		w.warnings.replace(state.NewWarnings(state.WarningCoordination, awaitingClusterAdvice))
 		return
 	}
@@ -44,6 +47,19 @@ func (w *contactWatch) check(ctx context.Context) {
 	stored.IsAwaitingCluster = false
 	if err := w.store.Save(stored); err != nil {
 		w.log.WithError(err).Debug("failed to record that the cluster has responded")
+	}
+}
+
+// hasContact reports whether the cluster has answered the agent or the kubelet. If only the agent is cut off, the node may run
+// workloads, and its proxy needs no fix.
+func (w *contactWatch) hasContact(ctx context.Context) bool {
+	switch {
+	case w.fleet.hasPublished, w.fleet.IsReachable(ctx):
+		return true
+	case w.node == Unobserved:
+		return kubeapi.IsServerAnswering(ctx, w.kubeconfig)
+	default:
+		return w.node.HasJoined(ctx)
 	}
 }
 

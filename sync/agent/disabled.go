@@ -50,6 +50,8 @@ var errUnobserved = errors.New("health checks are disabled")
 
 type unobserved struct{}
 
+func (unobserved) HasJoined(context.Context) bool { return false }
+
 func (unobserved) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) {
 	return "", nil
 }

@@ -90,7 +90,10 @@ func (f normalPodsFunc) InspectNormalPods(ctx context.Context, rule standin.Rule
 type observedNode struct {
 	startTimes     map[string]time.Time
 	kubeadmVersion func() (string, error)
+	hasJoined      bool
 }
+
+func (n *observedNode) HasJoined(context.Context) bool { return n.hasJoined }
 
 func (*observedNode) ObservePods(context.Context, render.Manifests) ([]health.PodObservation, error) {
 	return nil, errors.ErrUnsupported

@@ -297,6 +297,7 @@ func (kubelet) FindURLConflicts(context.Context, render.Manifests) (render.Manif
 func (kubelet) StopPod(context.Context, render.Manifest) error   { return nil }
 func (kubelet) ObserveKubelet(context.Context, render.Manifests) {}
 
+func (kubelet) HasJoined(context.Context) bool                                       { return false }
 func (kubelet) ReadKubeadmVersion(context.Context, render.Manifests) (string, error) { return "", nil }
 func (kubelet) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	return nil, nil

@@ -138,6 +138,7 @@ func (n *Node) assemble() (err error) {
 		ReportDrift:         c.Drift == config.DriftReport,
 		RestartAfterRenewal: c.Certificates.Restart,
 		RenewalDir:          certificates.RenewalDir,
+		KubeletKubeconfig:   c.Kubelet.KubeconfigPath,
 		OtherCertificates:   listOtherCertificates(c),
 		Faults:              o.Faults,
 		Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
