@@ -8,6 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/perch-gitops/perch/internal/wait"
+	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -49,16 +51,45 @@ func (j judge) findMissingLeader() Verdict {
 
 // findSilentNodes reports the nodes that lack a commit long after another node that follows the same has fetched it.
 func (v *view) findSilentNodes(j judge) Verdict {
-	age := map[string]time.Duration{}
+	byRef := map[string][]fleet.Member{}
+	isHead := map[string]bool{}
 	for _, m := range v.Members {
-		if p := m.Overview.Polling; m.DesiredCommit == v.commit && !p.TargetSince.IsZero() {
-			age[p.Follows] = max(age[p.Follows], v.Time.Sub(p.TargetSince))
+		byRef[m.Overview.Follows] = append(byRef[m.Overview.Follows], m)
+		isHead[m.Newest] = true
+	}
+	isLate := map[string]bool{}
+	for _, members := range byRef {
+		arrivals := findArrivals(members)
+		latest := findTargetCommit(members, arrivals)
+		arrival, isKnown := arrivals[latest]
+		for _, m := range members {
+			gap := time.Duration(m.Overview.PollGapSeconds) * time.Second
+			hasFetched := m.DesiredCommit == latest || m.Newest != "" || isHead[m.DesiredCommit]
+			isOverdue := isKnown && gap > 0 && v.Time.Sub(arrival)-gap > fetchTolerance
+			isLate[m.Name] = isOverdue && !hasFetched
 		}
 	}
 	return j.findNodes("has not fetched the latest commit long after the others", "have not fetched the latest commit long after the others", func(n Node) bool {
-		gap := time.Duration(n.polling.PollGapSeconds) * time.Second
-		return n.State == StateBehind && gap > 0 && age[n.polling.Follows]-gap > fetchTolerance
+		return isLate[n.Name] && (n.State == StateBehind || n.State == StateDone)
 	})
+}
+
+// findArrivals returns the earliest time at which any member is known to have had each commit. A commit that changes nothing on a
+// node leaves no other trace of its order there. A restart of the agent resets TargetSince, but not RunningSince.
+func findArrivals(members []fleet.Member) map[string]time.Time {
+	arrivals := map[string]time.Time{}
+	add := func(commit string, at time.Time) {
+		if !at.IsZero() {
+			arrivals[commit] = wait.Earliest(arrivals[commit], at)
+		}
+	}
+	for _, m := range members {
+		add(m.Commit, m.RunningSince)
+		if m.Overview.FetchFailingSince.IsZero() {
+			add(m.DesiredCommit, m.Overview.TargetSince)
+		}
+	}
+	return arrivals
 }
 
 // findStalledRollout reports the waiting nodes of a rollout that has stalled, although no window, soak or poll is to come.

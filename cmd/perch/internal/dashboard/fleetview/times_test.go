@@ -98,3 +98,46 @@ func TestReport_ShowsOnlyTheStepOfTheCurrentSlot(t *testing.T) {
 		}
 	}
 }
+
+func TestVerdict_TellsTheFirstNodeFromALateOne(t *testing.T) {
+	// diverge gives w-3 another commit than the other nodes have had for a day. No history shows the order of the two.
+	diverge := func(running, desired time.Duration) fleetEdit {
+		return combine(leaveBehind(24*time.Hour, ""), func(f *fleet.Fleet) {
+			f.Members[3].RunningSince = f.Time.Add(-running)
+			f.Members[3].Overview.TargetSince = f.Time.Add(-desired)
+		})
+	}
+	first, alone := diverge(time.Minute, time.Minute), diverge(2*time.Hour, 2*time.Hour)
+	addBranch := func(f *fleet.Fleet) { f.Members[0].Overview.Follows = "stable" }
+	addBarrier := func(f *fleet.Fleet) {
+		for i := range 3 {
+			f.Members[i].Newest = "c0"
+		}
+	}
+	checkVerdicts(t, map[string]verdictCase{
+		"the first node":                     {first, "^Changing"},
+		"the first node of its branch":       {combine(first, addBranch), "^Changing"},
+		"all others are late":                {alone, "^NeedsAttention.*cp-1 has not fetched"},
+		"all others of its branch are late":  {combine(alone, addBranch), "^NeedsAttention.*w-1.*have not fetched"},
+		"a late node has restarted":          {diverge(48*time.Hour, time.Minute), "^NeedsAttention: node w-3 has not fetched"},
+		"a new worker is ahead of a step":    {combine(alone, addBarrier), "^Changing"},
+		"it was there before the step began": {combine(diverge(48*time.Hour, 48*time.Hour), addBarrier), "^Changing"},
+	})
+	for name, test := range map[string]verdictCase{
+		"the target is the commit that arrived last": {first, "c0"},
+		"but not across branches":                    {combine(first, addBranch), "c1"},
+		"nor during a step":                          {combine(first, addBarrier), "c1"},
+		"nor after a restart without Git": {combine(first, func(f *fleet.Fleet) {
+			f.Members[3].Commit = "older"
+			f.Members[3].Overview.FetchFailingSince = f.Time
+		}), "c1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newMixedFleet()
+			test.edit(&f)
+			if got := NewReport(f).Commit; got != test.want {
+				t.Errorf("the target is %s, want %s", got, test.want)
+			}
+		})
+	}
+}

@@ -35,7 +35,15 @@ type groupSpec struct {
 }
 
 func newView(f fleet.Fleet) *view {
-	v := &view{Fleet: f, commit: findTargetCommit(f.Members)}
+	// The time of a commit's arrival says nothing across branches, and a new worker gets the newest commit before a step ends.
+	var arrivals map[string]time.Time
+	isIncomparable := func(m fleet.Member) bool {
+		return m.Newest != "" || m.Overview.Follows == "" || m.Overview.Follows != f.Members[0].Overview.Follows
+	}
+	if !slices.ContainsFunc(f.Members, isIncomparable) {
+		arrivals = findArrivals(f.Members)
+	}
+	v := &view{Fleet: f, commit: findTargetCommit(f.Members, arrivals)}
 	var blocked []rule.Node
 	nodes := make([]rule.Node, len(f.Members))
 	membersByGroup := map[string][]fleet.Member{}
@@ -81,8 +89,8 @@ func parseGroup(m fleet.Member) nodeselect.Group {
 
 // findTargetCommit returns the newest commit that any member targets. The Git history is not available here, so a
 // commit is considered superseded if a node ran it before moving on to another target. Ties go to the commit that
-// more nodes target, and then to the lower hash.
-func findTargetCommit(members []fleet.Member) string {
+// arrived last, then to the one that more nodes target, and then to the lower hash.
+func findTargetCommit(members []fleet.Member, arrivals map[string]time.Time) string {
 	targetCounts := map[string]int{}
 	superseded := map[string]int{}
 	for _, m := range members {
@@ -100,6 +108,7 @@ func findTargetCommit(members []fleet.Member) string {
 	for commit, count := range targetCounts {
 		order := cmp.Or(
 			cmp.Compare(superseded[best], superseded[commit]),
+			arrivals[commit].Compare(arrivals[best]),
 			cmp.Compare(count, targetCounts[best]),
 			strings.Compare(best, commit),
 		)
