@@ -27,6 +27,8 @@ const (
 	// AnnotationPlanned holds the abbreviated desired commit on the nodes whose agents leave unrelated commits out of their
 	// plans. A released agent leaves it outdated after a downgrade.
 	AnnotationPlanned = "perch/planned"
+	// AnnotationFirstCommit holds rule.Node.FirstCommit.
+	AnnotationFirstCommit = "perch/first-commit"
 )
 
 const (

@@ -54,3 +54,15 @@ func TestMember_Route(t *testing.T) {
 		}
 	})
 }
+
+func TestCluster_PublishesItsFirstCommit(t *testing.T) {
+	c := newCluster(t, "a", "b")
+	dir := t.TempDir()
+	for _, commit := range []string{c1, c2, c3} {
+		c.agent("a", dir).SyncStatus(t.Context(), in(cp, commit).ran().node(true))
+		peers, err := c.agent("b", t.TempDir()).SamplePeers(t.Context(), nil)
+		if err != nil || len(peers) != 1 || peers[0].FirstCommit != c1 {
+			t.Errorf("at commit %s, SamplePeers() = %+v, %v; want the first commit %s", commit, peers, err, c1)
+		}
+	}
+}

@@ -199,6 +199,7 @@ func parseMember(n *corev1.Node) Member {
 	m.Versions = parseVersions(annotations[AnnotationVersions])
 	m.Backups = parseBackups(annotations[AnnotationBackups])
 	m.UpgradeWarnings = parseUpgradeWarnings(annotations[AnnotationUpgradeWarnings])
+	m.FirstCommit = annotations[AnnotationFirstCommit]
 	m.KubeletVersion = n.Status.NodeInfo.KubeletVersion
 	m.KnowsBarriers = m.DesiredCommit != "" && n.Labels[LabelStep] == m.DesiredCommit
 	if m.KnowsBarriers {

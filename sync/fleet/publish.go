@@ -50,6 +50,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	if running != "" {
 		annotations[AnnotationRunningSince] = c.trackRunningSince(running, node.Facts.LastConfirmed, node.RecoveredAt, time.Now()).Format(time.RFC3339)
 	}
+	annotations[AnnotationFirstCommit] = cmp.Or(c.record.FirstCommit, running)
 	rollbacks := c.updateRollbacks(running, block, time.Now())
 	if block != nil && !block.Replaced {
 		current := truncateReason(*block)

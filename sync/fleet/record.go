@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -22,6 +23,8 @@ type record struct {
 	RunningCommit string `json:"runs"`
 	// RunningSince is the time at which the node started running that commit.
 	RunningSince time.Time `json:"since"`
+	// FirstCommit is the earliest value of RunningCommit. It is empty until that changes, and older releases drop it.
+	FirstCommit string `json:"first,omitempty"`
 
 	// RolledBack lists the rollbacks on this node, newest first.
 	RolledBack []rule.Rollback `json:"rolledBack,omitempty"`
@@ -73,6 +76,7 @@ func (c *Cluster) trackRunningSince(commit string, lastConfirmed state.Change, r
 	if c.record.RunningCommit == commit && !confirmedAgain && !isNew(recoveredAt) {
 		return c.record.RunningSince
 	}
+	c.record.FirstCommit = cmp.Or(c.record.FirstCommit, c.record.RunningCommit)
 	c.record.RunningCommit = commit
 	c.record.RunningSince = now.UTC().Truncate(time.Second)
 	if err := c.record.save(); err != nil {

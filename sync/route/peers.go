@@ -91,16 +91,44 @@ func (p *planner) isFinished(step Step) bool {
 	if len(p.voters) == 0 {
 		return false
 	}
-	return 2*len(p.listUnpassed(p.describeBarrier(step))) < len(p.voters)
+	barrier := p.describeBarrier(step)
+	return 2*len(p.listUnpassed(barrier)) < p.countVotes(barrier)
+}
+
+// countVotes counts the voters at a barrier, without the workers that began beyond it. Those started at the newest commit,
+// whether or not the barrier was open. They count only for a node without a position, which has no order to keep.
+func (p *planner) countVotes(barrier rule.Barrier) (count int) {
+	for _, peer := range p.voters {
+		if p.position == "" || !p.hasPeerPassed(peer, barrier) || !p.mayBeNewWorker(peer, barrier) {
+			count++
+		}
+	}
+	return count
+}
+
+// mayBeNewWorker reports whether a peer that is beyond a barrier is a worker that may have begun there.
+func (p *planner) mayBeNewWorker(peer rule.Node, barrier rule.Barrier) bool {
+	switch {
+	case !peer.IsWorker():
+		return false
+	case peer.Commit == "":
+		return true
+	case peer.FirstCommit == "": // A released agent does not tell, so it votes only if no control plane can.
+		return slices.ContainsFunc(p.voters, func(voter rule.Node) bool { return voter.IsControlPlane })
+	default:
+		return p.contains(p.name(peer.FirstCommit), barrier.Commit)
+	}
 }
 
 // listUnpassed returns the voters that are not known to have passed a barrier.
 func (p *planner) listUnpassed(barrier rule.Barrier) []rule.Node {
-	return slices.DeleteFunc(slices.Clone(p.voters), func(peer rule.Node) bool {
-		// A merge may have moved the step since a node ran the parent. That node only seems to skip it, until it polls again.
-		isSkipping := barrier.IsSkippedBy(peer) && peer.Commit != p.firstParent(barrier.Commit)
-		return p.contains(peer.Commit, barrier.Commit) || isSkipping
-	})
+	return slices.DeleteFunc(slices.Clone(p.voters), func(peer rule.Node) bool { return p.hasPeerPassed(peer, barrier) })
+}
+
+func (p *planner) hasPeerPassed(peer rule.Node, barrier rule.Barrier) bool {
+	// A merge may have moved the step since a node ran the parent. That node only seems to skip it, until it polls again.
+	isSkipping := barrier.IsSkippedBy(peer) && peer.Commit != p.firstParent(barrier.Commit)
+	return p.contains(peer.Commit, barrier.Commit) || isSkipping
 }
 
 // findUnplacedPeer returns the name of a node that may have passed the barrier of a step in another version of the history,
@@ -113,7 +141,7 @@ func (p *planner) findUnplacedPeer(step Step) string {
 		mayBeBeyond := slices.Contains(barrier.Beyond, peer.DesiredCommit) || isForeign(peer.DesiredCommit)
 		return !mayBeBeyond || !isForeign(peer.Commit)
 	})
-	if len(unplaced) == 0 || 2*(len(unpassed)-len(unplaced)) >= len(p.voters) {
+	if len(unplaced) == 0 || 2*(len(unpassed)-len(unplaced)) >= p.countVotes(barrier) {
 		return ""
 	}
 	return unplaced[0].Name

@@ -76,6 +76,8 @@ type Node struct {
 	Group     string
 	// Commit is the commit of the confirmed revision.
 	Commit string
+	// FirstCommit is the earliest commit that the node is known to have run. Releases up to 0.8.0 do not publish it.
+	FirstCommit string
 	// RunningSince is the time at which the node started running Commit.
 	RunningSince time.Time
 	// DesiredCommit is the newest commit that the node has evaluated.
