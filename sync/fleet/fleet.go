@@ -43,6 +43,8 @@ type Config struct {
 	Faults *faults.Set
 	// EtcdRank, if not nil, returns the value for rule.Node.EtcdRank. It must be safe for concurrent use.
 	EtcdRank func() int
+	// MayBeEtcdHost keeps an agent without rollout slots from removing LabelEtcdHost.
+	MayBeEtcdHost bool
 
 	// Random is the source of jitter and must not be shared. If it is nil, the global source is used.
 	Random *rand.Rand

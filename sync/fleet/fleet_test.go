@@ -3,6 +3,7 @@ package fleet
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"runtime"
 	"strings"
@@ -35,8 +36,11 @@ func TestWhatTheClusterIsAsked(t *testing.T) {
 	if err := json.Unmarshal([]byte("{"+patch), &node); err != nil {
 		t.Fatal(err)
 	}
+	for _, values := range node.Metadata {
+		maps.DeleteFunc(values, func(key, value string) bool { return value == "" && strings.HasPrefix(key, "perch/") }) // The patch removes these.
+	}
 	got := node.Metadata["annotations"]
-	if len(node.Metadata) != 1 || len(got) != 5 || got[AnnotationOutcome] != "RolledBack" || got[AnnotationCommit] != "c-RolledBack" || got[AnnotationDigest] != "d" ||
+	if len(node.Metadata) != 2 || len(node.Metadata["labels"]) != 0 || len(got) != 5 || got[AnnotationOutcome] != "RolledBack" || got[AnnotationCommit] != "c-RolledBack" || got[AnnotationDigest] != "d" ||
 		got[AnnotationSince] != "2026-03-01T10:00:00Z" || !strings.HasPrefix(got[AnnotationMessage], "etcd [31mcrashes ä") || len(got[AnnotationMessage]) > maxMessageBytes {
 		t.Errorf("got %v", node)
 	}

@@ -111,9 +111,11 @@ func (c *Cluster) pendingReports() (nodeMetadata, []Event) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	c.events = slices.DeleteFunc(c.events, func(e Event) bool { return time.Since(e.Time) > maxEventAge })
-	next := nodeMetadata{"annotations": statusAnnotations(c.standing)}
-	usesSlots := c.stateDir != ""
-	if usesSlots || len(next["annotations"]) == 0 || c.isPublished(next) {
+	if usesSlots := c.stateDir != ""; usesSlots || c.standing.Outcome == "" {
+		return nil, slices.Clone(c.events)
+	}
+	next := c.buildMetadataWithoutSlots(c.standing)
+	if c.isPublished(next) {
 		next = nil
 	}
 	return next, slices.Clone(c.events)

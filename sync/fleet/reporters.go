@@ -36,7 +36,7 @@ func IsActiveReporter(ctx context.Context, c Config) (bool, error) {
 			if reporter.Name >= c.Node {
 				return true, nil
 			}
-			if reporter.Ready {
+			if reporter.Ready && !reporter.IsAgentStopped { // The label outlasts an agent that is removed.
 				ahead++
 			}
 			if ahead == maxActiveReporters {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/commitstatus"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
@@ -35,6 +36,8 @@ func (n *Node) openCluster(tracker *peers.Tracker, follows string) agent.Fleet {
 	}
 	fleetConfig := n.newFleetConfig()
 	if !n.isCoordinated() {
+		scan, err := n.newManifestDir().Scan()
+		fleetConfig.MayBeEtcdHost = err != nil || controlplane.IsEtcdHost(scan.Pods().ListPods())
 		n.cluster = fleet.New(fleetConfig, "")
 		return agent.NoFleet
 	}
