@@ -88,7 +88,7 @@ func findExemptFiles(t *ledger.Change) []string {
 	for _, manifest := range t.ToManifests {
 		required := maxLayer(requiredLayers, manifest)
 		hasExemptDependency := required > changedLayer && required <= unhealthyLayer
-		if hasExemptDependency && isUntouched(manifest) && !slices.Contains(files, manifest.File) {
+		if hasExemptDependency && isUntouched(manifest) {
 			files = append(files, manifest.File)
 		}
 	}

@@ -42,14 +42,13 @@ func isToBlame(t *ledger.Change, confirmed *state.Origin) bool {
 	if !t.Rollback.Blamed || t.IsDegraded() {
 		return false
 	}
-	from := manifestset.WithoutFilesOf(t.FromManifests, manifestset.StandIns(t.FromManifests)) // An inactive stand-in is no evidence of health.
-	isTargetConfirmed := confirmed != nil && confirmed.Digest == t.To.Digest
-	if len(from) == 0 || isTargetConfirmed {
+	if isTargetConfirmed := confirmed != nil && confirmed.Digest == t.To.Digest; isTargetConfirmed {
 		return false
 	}
 	wasChangedPodUnhealthy := slices.ContainsFunc(t.ToManifests, func(m render.Manifest) bool {
 		return t.Baseline[m.File] != "" && !manifestset.Contains(t.FromManifests, m)
 	})
+	from := manifestset.WithoutFilesOf(t.FromManifests, manifestset.StandIns(t.FromManifests)) // An inactive stand-in is no evidence of health.
 	// If every Pod was unhealthy before the change, the same cause may have affected a new Pod.
 	wasAnyPodHealthy := slices.ContainsFunc(from, func(m render.Manifest) bool { return t.Baseline[m.File] == "" })
 	return !wasChangedPodUnhealthy && wasAnyPodHealthy

@@ -161,8 +161,7 @@ func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction,
 	}
 	t.Inherited = replaced.Inherited
 	hasFailed := replaced.IsRollingBack() && !replaced.Rollback.Blameless
-	isRetry := replaced.To.Digest == t.To.Digest
-	if hasFailed && !isRetry && !stored.Deferred.Has(replaced.To.Digest) {
+	if hasFailed && !stored.Deferred.Has(replaced.To.Digest) {
 		stored.Defer(newRejection(replaced))
 	}
 	t.ReplacedDigests = r.ledger.FilterLoadable(append(replaced.ReplacedDigests, replaced.To.Digest))

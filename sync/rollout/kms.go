@@ -93,13 +93,10 @@ func (ins *installer) pinServingPlugin(ctx context.Context, in installation, cha
 // decrypt the stored objects still passes the API server's check of its providers, and only keeps the next API server from
 // becoming ready. A plugin with other settings stays, because it may have another key.
 func (ins *installer) unpinPlugins(ctx context.Context, in installation) bool {
-	if in.OldPluginsDigest == "" {
-		return false
-	}
-	before, _ := ins.ledger.LoadRevision(in.OldPluginsDigest) // A lost revision has no plugin to restore.
+	before, _ := ins.ledger.LoadRevision(cmp.Or(in.OldPluginsDigest, in.From.Digest)) // A lost revision has no plugin to restore.
 	plugins := slices.DeleteFunc(guard.FindKMSPlugins(before, ins.readFile), func(old render.Manifest) bool {
-		kept := in.FromManifests.Of(old.File)
-		return kept == nil || kept.Digest == old.Digest || !guard.HasSameKMSSettings(*kept, old)
+		kept := cmp.Or(in.FromManifests.Of(old.File), &old)
+		return kept.Digest == old.Digest || !guard.HasSameKMSSettings(*kept, old)
 	})
 	isHeld := func(old render.Manifest) bool {
 		return checkPostponedHolds(ins.store.Holds(), in.Transaction, manifestdir.Change{New: &old}) != nil

@@ -10,8 +10,10 @@ import (
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -102,6 +104,17 @@ func TestRollback_RestoresAPluginThatKeepsTheAPIServerUnready(t *testing.T) {
 		n.degradeInOutage()
 		n.mustApply(n.newBrokenRevision("level=1", "level=2"), lifecycle.RolledBack)
 		n.wantImage("plugin.yaml", "plugin:one")
+	})
+	runBrokenPlugin(t, "on a node without a member", func(_ *testing.T, n *brokenPluginNode) {
+		n.mustApply(n.kmsNode.newRevision(), lifecycle.Confirmed)
+		n.UnhealthyPods = func(_ context.Context, set render.Manifests) (map[string]string, error) {
+			unhealthy := map[string]string{}
+			for _, unknown := range manifestset.WithoutFilesOf(set, n.first.Manifests) {
+				unhealthy[unknown.File] = "the kubelet does not list it"
+			}
+			return unhealthy, nil
+		}
+		n.mustApply(n.kmsNode.newRevision("plugin:one", "plugin:broken", "kube-apiserver:one", "kube-apiserver:two"), lifecycle.RolledBack)
 	})
 	runBrokenPlugin(t, "only once if that does not help", func(_ *testing.T, n *brokenPluginNode) {
 		n.degradeInOutage()

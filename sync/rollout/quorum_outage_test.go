@@ -160,12 +160,28 @@ func TestRollback_BlamesACommitWithoutEvidenceOfAnExternalOutage(t *testing.T) {
 }
 
 func TestDriftRepair_DoesNotWaitForAnExternalEtcd(t *testing.T) {
-	runExternalEtcd(t, "it has no commit to blame", func(t *testing.T, n *externalEtcdNode) {
-		n.Etcd.ExternalQuorum = func([]string) bool {
-			t.Error("etcd was asked")
-			return true
-		}
+	runExternalEtcd(t, "it has no commit to blame", func(_ *testing.T, n *externalEtcdNode) {
+		n.forbidRequests()
 		n.write("proxy.yaml", pod("proxy", "proxy:edited"))
 		n.mustApply(n.newRevision("c1", externalEndpoint, "proxy=proxy:1"), lifecycle.Confirmed)
 	})
+}
+
+func TestRollback_DoesNotWaitForAnExternalEtcd(t *testing.T) {
+	runExternalEtcd(t, "the blame has been decided", func(_ *testing.T, n *externalEtcdNode) {
+		n.degrade(n.newRevision("c2", externalEndpoint))
+		n.forbidRequests()
+		n.judge = func(ctx context.Context, want health.DesiredState) error {
+			time.Sleep(want.Timeout)
+			return cmp.Or[error](want.OnUnhealthy(ctx), &health.UnhealthyError{Reason: "nothing starts"})
+		}
+		n.wantResume(lifecycle.Degraded)
+	})
+}
+
+func (n *externalEtcdNode) forbidRequests() {
+	n.Etcd.ExternalQuorum = func([]string) bool {
+		n.t.Error("etcd was asked, which takes a timeout during an outage")
+		return true
+	}
 }

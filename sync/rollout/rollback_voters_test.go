@@ -39,7 +39,9 @@ func runPostponed(t *testing.T, name string, test func(*testing.T, *postponedNod
 // removeDeadMember postpones the rollback, and then leaves two voters.
 func (n *postponedNode) removeDeadMember() {
 	n.t.Helper()
-	n.mustApply(n.bad, lifecycle.Degraded)
+	for range 2 { // The second error comes from the stored state.
+		n.mustApply(n.bad, lifecycle.Degraded, "bring the missing member back")
+	}
 	n.votes = etcd.Votes{Voters: 2}
 }
 
@@ -50,6 +52,9 @@ func (n *postponedNode) postponeForImage() {
 	images.contactRegistry = registryDown
 	n.onceInPlace("s:bad", func() { images.collect("etcd:3.6.1") })
 	n.mustApply(n.bad, lifecycle.Degraded, "its images are available")
+	if n.Store.State().InProgress.Rollback.AwaitsQuorum {
+		n.t.Error("the status would ask for a missing member instead of the image")
+	}
 	images.contactRegistry = registryUp
 }
 

@@ -112,9 +112,13 @@ func (f *finder) returnsList(callee ast.Expr) bool {
 // findInheritedFacts finds the values that are assigned, returned or extended from a replaced change.
 func (f *finder) findInheritedFacts(node ast.Node) {
 	var values []ast.Expr
+	var variable string
 	switch node := node.(type) {
 	case *ast.AssignStmt:
 		values = node.Rhs
+		if node.Tok == token.ASSIGN && len(values) == 1 {
+			variable = f.file.quote(node.Lhs[0])
+		}
 	case *ast.ReturnStmt:
 		values = node.Results
 	case *ast.CallExpr:
@@ -129,6 +133,8 @@ func (f *finder) findInheritedFacts(node ast.Node) {
 			for _, field := range f.listFields("state", "Inherited") {
 				f.add(value, "does not inherit "+field, "Edit", fmt.Sprintf("func(i *state.Inherited) { i.%s = state.Inherited{}.%[1]s }", field))
 			}
+		case variable != "":
+			f.add(value, "does not inherit "+text, "Replace", variable)
 		default:
 			f.add(value, "does not inherit "+text, "Zero")
 		}
