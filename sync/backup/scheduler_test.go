@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -132,6 +134,20 @@ func TestConfig_DoesNotWarnAboutKeysThatAnEtcdHostCannotTest(t *testing.T) {
 		record := &state.Backups{Drill: &state.Drill{Verdict: "Inconclusive", LacksOnlyServer: lacksOnlyServer}}
 		if advice := (Config{}).Advise(record); len(advice) != want {
 			t.Errorf("with LacksOnlyServer %t, the advice is %v", lacksOnlyServer, advice)
+		}
+	}
+}
+
+func TestScheduler_EndsItsWarningsOnAWorker(t *testing.T) {
+	for program, want := range map[string]int{"etcd": 1, "kube-apiserver": 1, "proxy": 0} {
+		s := newScheduler(t, RecommendedSchedule)
+		s.Manager.ManifestDir = t.TempDir()
+		pod := "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: a, image: a, command: [" + program + "]}]}\n"
+		if err := os.WriteFile(filepath.Join(s.Manager.ManifestDir, "a.yaml"), []byte(pod), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if advice := s.Advise(&state.Backups{Omitted: []string{"/data"}}); len(advice) != want {
+			t.Errorf("with %s, advice = %v, want %d", program, advice, want)
 		}
 	}
 }
