@@ -72,7 +72,7 @@ func New(c Config) *Client {
 // other members are healthy and form a quorum without it, and no member's patch release is too old for next, the
 // replacement Pod, which may be nil. An error means that the member cannot be queried and must not be stopped.
 //
-// No quorum depends on a member that is down, or on any member while there is no leader. Such a member may be changed,
+// No quorum depends on a member that is down or cut off, or on any member while there is no leader. Such a member may be changed,
 // since the change may repair it. However, that state must last for Config.Timeout, so that it is not confused with an
 // election or a restart. The call takes at most a few such timeouts.
 func (e *Client) CheckRestart(ctx context.Context, old, next *corev1.Pod) ([]guard.Objection, error) {
@@ -93,11 +93,18 @@ func (e *Client) CheckRestart(ctx context.Context, old, next *corev1.Pod) ([]gua
 		return nil, nil
 	}
 	c, err := e.inspectCluster(ctx, a)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	successor, _ := controlplane.Find(next, controlplane.Etcd)
+	if state == stateNoLeader {
+		if confirmed, isCutOff := e.inspectWithoutMember(ctx, a, c); isCutOff {
+			log.Info("the local etcd member has no leader, and the others have a quorum without it")
+			return append(confirmed.checkData(successor.Version()), confirmed.checkForcedCluster(next)...), nil
+		}
+	}
+	switch {
 	case c.leaderID() != 0:
-		successor, _ := controlplane.Find(next, controlplane.Etcd)
 		return append(c.checkRestart(successor.Version()), c.checkForcedCluster(next)...), nil
 	case state == stateNoLeader:
 		log.Info("etcd has already lost its quorum")

@@ -32,10 +32,18 @@ func newAdvisedObjection(of, problem, fix string) []guard.Objection {
 func (c cluster) checkRestart(next *version.Version) []guard.Objection {
 	objections := c.checkHealth()
 	if len(objections) == 0 && c.quorumErr != nil && len(c.members) > 1 {
-		objections = newAdvisedObjection("", fmt.Sprintf("the member list could not be confirmed by a quorum in time (%v)", c.quorumErr),
-			"check the members' disk and network latency")
+		fix := "check the members' disk and network latency"
+		if self, _ := c.findLocalMember(); self.status.GetLeader() == 0 {
+			fix = "this node's member has no leader; run `perch etcd status` on another node to see whether it is still a member"
+		}
+		objections = newAdvisedObjection("", fmt.Sprintf("the member list could not be confirmed by a quorum in time (%v)", c.quorumErr), fix)
 	}
-	return slices.Concat(objections, c.checkVersions(next), c.checkPatchVersions(next), c.checkAlarms(), c.checkQuorum())
+	return slices.Concat(objections, c.checkData(next), c.checkQuorum())
+}
+
+// checkData returns the objections that apply even if no quorum depends on the local member.
+func (c cluster) checkData(next *version.Version) []guard.Objection {
+	return slices.Concat(c.checkVersions(next), c.checkPatchVersions(next), c.checkAlarms())
 }
 
 // checkForcedCluster objects to starting a member with force-new-cluster while its cluster has a leader and other members.
@@ -117,7 +125,7 @@ func (c cluster) checkAlarms() (objections []guard.Objection) {
 				"run `perch etcd defrag`; if this change raises --quota-backend-bytes, override this guard")...)
 		} else {
 			objections = append(objections, newAdvisedObjection("", "alarm "+name+" is active: the members' data may be inconsistent",
-				"identify the affected member before making changes (etcdctl alarm list)")...)
+				"run `perch etcd status` to find the damaged member")...)
 		}
 	}
 	return objections

@@ -45,6 +45,8 @@ type Config struct {
 	EtcdRank func() int
 	// MayBeEtcdHost keeps an agent without rollout slots from removing LabelEtcdHost.
 	MayBeEtcdHost bool
+	// IsMemberOut, if not nil, reports whether the node's etcd member is down or has no leader.
+	IsMemberOut func() bool
 
 	// Random is the source of jitter and must not be shared. If it is nil, the global source is used.
 	Random *rand.Rand

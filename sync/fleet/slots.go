@@ -97,6 +97,7 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 	want.IsControlPlane = node.ControlPlane != nil
 	want.HasRun = node.HasRun
 	want.HasRegression = node.Regression != nil
+	want.RevertsLostMember = c.revertsLostMember(node, changesEtcd)
 	addMaintenance(&want, node)
 	// A node that requests a rolled-back commit again was only backing off from it.
 	if want.IsRetry && block.Until.IsZero() {
@@ -125,6 +126,16 @@ func (c *Cluster) acquire(ctx context.Context, node status.Node, changesEtcd boo
 		c.config.Log.WithField("group", want.Place.Group.Name).WithField("commit", sanitize.ShortHash(want.Commit)).Info("acquired rollout slot")
 	}
 	return nil
+}
+
+// revertsLostMember returns the value for rule.Request.RevertsLostMember. A member that merely cannot be queried does not get here,
+// because the quorum check precedes the request for a slot.
+func (c *Cluster) revertsLostMember(node status.Node, changesEtcd bool) bool {
+	if node.Confirmed == nil || c.config.IsMemberOut == nil {
+		return false
+	}
+	isRevert := node.Desired.Digest == node.Facts.Revision(node.Confirmed.Digest).Previous
+	return isRevert && changesEtcd && c.config.IsMemberOut()
 }
 
 // claimSlot acquires a slot, provided that it has not changed since it was read. A slot that this node already holds is

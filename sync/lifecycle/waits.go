@@ -90,3 +90,6 @@ var WaitReasons = map[string]WaitReason{
 		NeedsFix: true,
 	},
 }
+
+// EtcdFixAdvice accompanies the waits for etcd that have no override.
+const EtcdFixAdvice = `if an earlier commit has harmed etcd, see "A fix waits for etcd" in docs/special-cases.md`

@@ -113,3 +113,7 @@ func (t *Tracker) Membership() etcd.Membership { return t.record.Membership }
 
 // EtcdRank returns the last observed result of etcd.Client.RolloutRank. It is safe for concurrent use.
 func (t *Tracker) EtcdRank() int { return int(t.etcdRank.Load()) }
+
+// IsMemberOut reports whether the local etcd member, which is one of several, showed no leader when it was last queried. It is
+// safe for concurrent use.
+func (t *Tracker) IsMemberOut() bool { return t.isMemberOut.Load() }

@@ -35,3 +35,27 @@ func TestTracker_Lock(t *testing.T) {
 		c.wantLock(true, peers.ErrLockNotNeeded)
 	})
 }
+
+func TestTracker_IsMemberOut(t *testing.T) {
+	for name, test := range map[string]struct {
+		nodes  int
+		broken []int
+		want   bool
+	}{
+		"a member with a leader is not out": {3, []int{1}, false},
+		"a member that is down is out":      {3, []int{0}, true},
+		"a member without a leader is out":  {3, []int{1, 2}, true},
+		"the only member is not out":        {1, nil, false},
+	} {
+		runCluster(t, name, test.nodes, func(t *testing.T, c *cluster) {
+			c.wantUnready()
+			for _, node := range test.broken {
+				c.kubelets[node].Break("", time.Hour)
+			}
+			c.wantUnready()
+			if got := c.tracker.IsMemberOut(); got != test.want {
+				t.Errorf("IsMemberOut() = %t, want %t", got, test.want)
+			}
+		})
+	}
+}

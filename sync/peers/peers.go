@@ -94,6 +94,7 @@ type Tracker struct {
 	// lockedUntil is the earliest time at which this node's restart lock expires.
 	lockedUntil time.Time
 	etcdRank    atomic.Int64
+	isMemberOut atomic.Bool
 }
 
 // New returns a Tracker that continues from the observations in its file.
@@ -251,6 +252,7 @@ func (t *Tracker) updateMembership(ctx context.Context, member *corev1.Pod) erro
 	default:
 		return errEtcdDown
 	}
+	t.isMemberOut.Store(rank == 0 && len(t.record.Membership.Members) > 1)
 	return nil
 }
 

@@ -102,8 +102,8 @@ func (pf *preflight) takeSnapshots(ctx context.Context, p *plan) error {
 		case p.policy().Snapshot == ledger.SnapshotBestEffort && ctx.Err() == nil:
 			ledger.WithOrigin(pf.log, p.next.Origin).WithError(err).Warn("continuing without a snapshot, because this node is unhealthy")
 		default:
-			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it %s and there is no snapshot of its data: %v",
-				p.next.Short(), pf.describeRisk(p, member), err))
+			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it %s and there is no snapshot of its data: %v; %s",
+				p.next.Short(), pf.describeRisk(p, member), err, lifecycle.EtcdFixAdvice))
 		}
 	}
 	return nil

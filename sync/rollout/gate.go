@@ -106,6 +106,8 @@ func (pf *preflight) checkQuorum(ctx context.Context, p *plan) error {
 		objections, err := pf.gate.QueryQuorum(ctx, newStop(member))
 		if err == nil {
 			err = p.checkObjections(objections...)
+		} else {
+			err = fmt.Errorf("%w; %s", err, lifecycle.EtcdFixAdvice)
 		}
 		if err != nil {
 			return newEtcdWaitError(fmt.Sprintf("%s is waiting because it changes Pod %s, and continues automatically once etcd can spare it: %v",

@@ -56,10 +56,12 @@ func checkLaggingNodes(w Request, f *Fleet, d *Decision) error {
 }
 
 // checkNodeUpdated waits for one node in an earlier group. A node that is retrying the commit does not wait for a node
-// that is waiting for a slot, because that node is itself waiting for the retry.
+// that is waiting for a slot, because that node is itself waiting for the retry. Likewise, a node that waits for etcd
+// cannot go before the revert of a lost member. Any other commit is untested, so only an operator lets it skip a group.
 func checkNodeUpdated(w Request, group nodeselect.Group, node *Node) error {
 	isWaitingForRetry := w.IsRetry && node.DesiredCommit == w.Commit && node.WaitingFor == lifecycle.CheckSlot
-	if !node.Ready || node.Commit == w.Commit || isWaitingForRetry {
+	isWaitingForMember := w.RevertsLostMember && node.DesiredCommit == w.Commit && node.WaitingFor == lifecycle.CheckEtcd
+	if !node.Ready || node.Commit == w.Commit || isWaitingForRetry || isWaitingForMember {
 		return nil
 	}
 	return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting for earlier group %q: node %s is not running it yet%s", w.Commit, group.Name, node.Name, describeDelay(node, w.Commit))
@@ -75,6 +77,8 @@ func describeDelay(node *Node, commit string) string {
 	// A node reports this reason until its change has finished.
 	case node.WaitingFor == lifecycle.CheckSlot:
 		return " (it is changing or waiting for a rollout slot)"
+	case node.WaitingFor == lifecycle.CheckEtcd:
+		return " (waiting for: etcd); " + lifecycle.EtcdFixAdvice
 	case node.WaitingFor != "":
 		return " (waiting for: " + node.WaitingFor + ")"
 	case node.Outcome != "":

@@ -49,6 +49,9 @@ type Request struct {
 	// HasRegression is true if the node's own revision is suspect. It then ignores the regressions of other nodes, since two
 	// failing nodes would otherwise hold back each other's fix.
 	HasRegression bool
+	// RevertsLostMember is true if the commit changes an etcd member that is down or has no leader, and returns the node to its
+	// previous revision.
+	RevertsLostMember bool
 
 	// IsFix is true if the commit replaces a failed change. A fix ignores slots, pauses and earlier groups, and is
 	// subject only to other nodes' blocks.

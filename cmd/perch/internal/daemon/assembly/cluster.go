@@ -43,6 +43,7 @@ func (n *Node) openCluster(tracker *peers.Tracker, follows string) agent.Fleet {
 	}
 	fleetConfig.Follows = follows
 	fleetConfig.EtcdRank = tracker.EtcdRank
+	fleetConfig.IsMemberOut = tracker.IsMemberOut
 	n.cluster = fleet.New(fleetConfig, n.config.State.Dir)
 	return n.cluster
 }
