@@ -26,6 +26,8 @@ type Etcd struct {
 	Database []byte
 	// OnSnapshot, if not nil, is called while a node's member streams a snapshot. The stream fails with its error.
 	OnSnapshot func(ctx context.Context, node int) error
+	// HasPeerPorts enables WrongPeerPort, which makes every request slower.
+	HasPeerPorts atomic.Bool
 
 	members []*member
 	// removed is the member that has been removed from the cluster, or nil.
@@ -89,9 +91,30 @@ func (m *member) isPartitioned() bool {
 	return time.Now().Before(m.partitionedUntil)
 }
 
+// WrongPeerPort is the behavior of a member that accepts no connection from the others. It works as long as it can connect to
+// the leader, and so until the leadership is transferred to another such member.
+const WrongPeerPort = "peerport"
+
+func (m *member) hasWrongPeerPort() bool {
+	running, err := m.kubelet.RunningManifest(m.file)
+	return err == nil && behaviorOf(running.Pod.Spec.Containers[0]) == WrongPeerPort
+}
+
+// IsCutOff reports whether a node's member cannot reach the leader, because of a partition or of WrongPeerPort.
+func (e *Etcd) IsCutOff(node int) bool { return e.members[node].isCutOff() }
+
+func (m *member) isCutOff() bool {
+	leader := m.etcd.preferredLeader.Load()
+	isFollower := leader != nil && leader != m
+	return m.isPartitioned() || (m.etcd.HasPeerPorts.Load() && isFollower && m.hasWrongPeerPort() && leader.hasWrongPeerPort())
+}
+
+// SetLeader transfers the leadership to a node's member.
+func (e *Etcd) SetLeader(node int) { e.preferredLeader.Store(e.members[node]) }
+
 // findLeader returns the leader that the member follows, or zero.
 func (m *member) findLeader() uint64 {
-	if m.isPartitioned() {
+	if m.isCutOff() {
 		return 0
 	}
 	return m.etcd.findLeader()
@@ -127,11 +150,11 @@ func (e *Etcd) IsNeededForQuorum(node int) bool {
 	own := e.members[node]
 	running := 0
 	for _, m := range voters {
-		if m.checkRunning() == nil && m != own && !m.isPartitioned() {
+		if m.checkRunning() == nil && m != own && !m.isCutOff() {
 			running++
 		}
 	}
-	isRunningVoter := len(voters) > 1 && slices.Contains(voters, own) && own.checkRunning() == nil && !own.isPartitioned()
+	isRunningVoter := len(voters) > 1 && slices.Contains(voters, own) && own.checkRunning() == nil && !own.isCutOff()
 	othersHaveQuorum := running > len(voters)/2
 	return isRunningVoter && e.HasLeader() && !othersHaveQuorum
 }
@@ -148,7 +171,7 @@ func (e *Etcd) findLeader() uint64 {
 	var first, running int
 	voters := e.listVoters()
 	for _, m := range voters {
-		if m.checkServing() == nil && !m.isPartitioned() {
+		if m.checkServing() == nil && !m.isCutOff() {
 			running++
 			if first == 0 || m == e.preferredLeader.Load() {
 				first = m.id
@@ -206,7 +229,7 @@ func (e *Etcd) connect(node int, hasLeases bool) func(address string) (grpc.Clie
 			{&etcdserverpb.Maintenance_ServiceDesc, e.members[index]},
 			{&etcdserverpb.Cluster_ServiceDesc, e.members[index]},
 		}
-		if hasLeases && !e.IsPartitioned(node) {
+		if hasLeases && !e.IsCutOff(index) {
 			services = append(services, connection{{&etcdserverpb.Lease_ServiceDesc, e.leases}}...)
 		}
 		return services, nil

@@ -157,9 +157,9 @@ func simulatorShards() []Shard {
 		full:  variant{args: today(0) + "-simulate.failed -simulate.repairs=4000"},
 		smoke: variant{args: "-simulate.repairs=10"},
 	}, Shard{
-		Name: "simulate-partitions", tests: []string{"TestFleet_SurvivesPartitions"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.partitions=2000"},
-		smoke: variant{args: "-simulate.partitions=10"},
+		Name: "simulate-partitions", tests: []string{"TestFleet_SurvivesPartitions", "TestFleet_RevertsACommitThatCutsAMemberOff"},
+		full:  variant{args: today(0) + "-simulate.failed -simulate.partitions=2000 -simulate.cutoffs=500"},
+		smoke: variant{args: "-simulate.partitions=10 -simulate.cutoffs=6"},
 	}, Shard{
 		Name: "simulate-workers", tests: []string{"TestFleet_OutlastsItsWorkers"},
 		full:  variant{args: today(0) + "-simulate.failed -simulate.workers=2000"},

@@ -173,6 +173,7 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 	if w.begin.lacksRestartLock[n.index] {
 		options.Dependencies.ConnectEtcd = w.etcd.ConnectWithoutLeases(n.index)
 	}
+	options.Dependencies.ConnectEtcd = n.recordLostMember(options.Dependencies.ConnectEtcd)
 	if w.inodes {
 		options.Caches.CountManifestChanges = n.kubelet.CountChanges
 	}
@@ -214,6 +215,7 @@ func (p *process) store() *state.Store            { return p.agent.Store }
 func (p *process) state() state.State             { return p.store().State() }
 func (p *process) failing() *rollout.RollbackInfo { return p.agent.Rollout.ActiveRollback() }
 func (p *process) recheckHolds()                  { p.agent.Requests.RecheckHolds() }
+func (p *process) skipSlot()                      { p.agent.Requests.SkipSlot() }
 func (p *process) retryImages()                   { p.agent.Requests.RetryImages() }
 
 // clusterTransport gives Events another latency than the requests of the agent's loop, so that their order is fixed.

@@ -16,7 +16,7 @@ import (
 
 // isNext sees that a node which begins a change is one that may, by what the other nodes have made of the commit.
 func (n *simNode) isNext(inProgress state.Transaction) {
-	if n.world.begin.noKubeconfig {
+	if n.world.begin.noKubeconfig || n.isSyncingAlone.Load() {
 		return
 	}
 	n.checkUpgradeStep(inProgress)
@@ -154,7 +154,7 @@ func (w *world) warned(n *simNode, until time.Time) bool {
 func (n *simNode) comes(inProgress state.Transaction) {
 	first := n.world.nodes[0]
 	stored, err := first.stores()
-	if n.world.begin.groups != oneFirst || n.name == "n1" || n.isFix(inProgress) || err != nil {
+	if n.world.begin.groups != oneFirst || n.name == "n1" || n.isFix(inProgress) || n.revertsLostMember(inProgress) || err != nil {
 		return
 	}
 	tried := func(r state.Record) bool { // by this or another commit that makes the same of the node

@@ -42,6 +42,9 @@ type simNode struct {
 
 	wasWorking bool // wasWorking is true if the Pod of the last write was healthy before it.
 
+	sawLostMember  atomic.Int64 // sawLostMember is when the agent last found its etcd member down or without a leader, in Unix seconds.
+	isSyncingAlone atomic.Bool  // isSyncingAlone is true while an operator waits for `perch sync --alone`.
+
 	sawUnreadyPeer atomic.Int64 // when a probe of another node's API server last failed, in Unix nanoseconds
 
 	mutex     sync.Mutex

@@ -51,7 +51,7 @@ func (n *simNode) partition(duration time.Duration) {
 
 // checkDependencies fails etcd and the API server of a node that is cut off, as kubeadm's readiness probes do.
 func (n *simNode) checkDependencies(m render.Manifest) error {
-	if (m.Name == "etcd" || m.Name == "kube-apiserver") && n.world.etcd.IsPartitioned(n.index) {
+	if (m.Name == "etcd" || m.Name == "kube-apiserver") && n.world.etcd.IsCutOff(n.index) {
 		return errPartitioned
 	}
 	return n.world.needs(m)
