@@ -14,6 +14,8 @@ import (
 const (
 	// AlarmNoSpace is the alarm of a database that has reached its quota.
 	AlarmNoSpace = "NOSPACE"
+	// AlarmCorrupt is the alarm of members whose data differs. An undo raises it too.
+	AlarmCorrupt = "CORRUPT"
 	// MinRevisionBump is the least by which a restore raises the revision. It covers a week at 1,500 writes a second
 	// (https://etcd.io/docs/v3.7/op-guide/recovery/).
 	MinRevisionBump = 1_000_000_000
@@ -30,6 +32,8 @@ type ClusterStatus struct {
 	Alarms []string `json:"alarms"`
 	// MemberAlarms lists them again, once for each member that they name.
 	MemberAlarms []Alarm `json:"memberAlarms,omitempty"`
+	// Hashes is set by CompareHashes.
+	Hashes HashComparison `json:"hashes,omitzero"`
 
 	// source is the member that was asked first, and sourceID its ID.
 	source   localMember

@@ -49,11 +49,16 @@ func Advise(o *state.EtcdObservation) (advice []lifecycle.Advice) {
 	}
 	for _, a := range AdviseOnUsage(o.EtcdUsage) {
 		if o.IsExternal {
-			a.Fix = "on an etcd host, " + a.Fix + "; if perch does not run there, see " + page
+			a.Fix = ReferToEtcdHost(a.Fix)
 		}
 		advice = append(advice, a)
 	}
 	return advice
+}
+
+// ReferToEtcdHost adapts a fix for a node whose etcd is external.
+func ReferToEtcdHost(fix string) string {
+	return "on an etcd host, " + fix + "; if perch does not run there, see docs/external-etcd.md"
 }
 
 // AdviseOnUsage returns the problems of a member's database.
@@ -63,7 +68,7 @@ func AdviseOnUsage(usage state.EtcdUsage) (advice []lifecycle.Advice) {
 		if alarm == etcd.AlarmNoSpace {
 			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm NOSPACE, and rejects all writes", Fix: spaceFix})
 		} else {
-			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm " + alarm, Fix: "run `perch etcd remove-member` for the member that `perch etcd status` names, or restore a backup as docs/disaster.md describes"})
+			advice = append(advice, lifecycle.Advice{Problem: "etcd has the alarm " + alarm, Fix: "run `perch etcd status` to find the damaged member, because the alarm may name a healthy one"})
 		}
 	}
 	if usage.QuotaBytes > 0 && usage.SizeBytes >= usage.QuotaBytes/100*quotaWarningPercent {

@@ -23,6 +23,9 @@ func newRemoveMemberCommand(o *cli.Options) *cobra.Command {
 retire its node. Run it on a node that stays. The command is refused if the other
 members would have no quorum.
 
+Under the alarm CORRUPT, it refuses to remove a member of the majority while another
+one has different data. Removing that one ends the alarm, if the others agree.
+
 With --delete-node, it also deletes the Node and its agent's permissions, with
 kubeadm's admin.conf. That is refused while the member responds or the Node is ready.
 Repeat the command to finish an interrupted removal, or to see the steps again.`,

@@ -26,7 +26,10 @@ func newStatusCommand(o *cli.Options) *cobra.Command {
 		Long: `Query every member of this node's etcd cluster, and show its role, version,
 revision, size, size in use and quota, and the cluster's alarms. An asterisk
 marks the member on this node, which must be running. A node without one queries
-the etcd of its API server.`,
+the etcd of its API server.
+
+The alarm CORRUPT may name a healthy member, so the command then compares the
+hashes of the members' data, and names the member that differs from the majority.`,
 		Example: `  perch etcd status
 
   # Print the name of the leader
@@ -41,6 +44,7 @@ the etcd of its API server.`,
 			if err != nil {
 				return toExitError(err)
 			}
+			status.CompareHashes(cmd.Context())
 			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
 				return printStatus(out, status, width)
 			})))
@@ -60,6 +64,7 @@ func printStatus(out io.Writer, status etcd.ClusterStatus, width int) error {
 		alarms = append(alarms, sanitize.Text(alarm.String(), maxCellBytes))
 	}
 	w.PrintField("Alarms", cmp.Or(strings.Join(alarms, ", "), "none"))
+	w.PrintField("Hashes", sanitize.Text(status.DescribeHashes(), maxLineBytes))
 	rows := [][]string{{" ", "MEMBER", "ID", "ROLE", "VERSION", "REVISION", "SIZE", "IN USE", "QUOTA"}}
 	fullest := state.EtcdUsage{}
 	for _, m := range status.Members {
@@ -71,8 +76,15 @@ func printStatus(out io.Writer, status etcd.ClusterStatus, width int) error {
 			fullest = m.EtcdUsage
 		}
 	}
-	fullest.Alarms = status.Alarms
+	fullest.Alarms = slices.DeleteFunc(slices.Clone(status.Alarms), func(name string) bool { return name == etcd.AlarmCorrupt })
 	isExternal := !slices.ContainsFunc(status.Members, func(m etcd.MemberStatus) bool { return m.IsLocal })
+	if slices.Contains(status.Alarms, etcd.AlarmCorrupt) {
+		fix := sanitize.Text(status.AdviseOnCorruption(), maxLineBytes)
+		if isExternal {
+			fix = monitor.ReferToEtcdHost(fix)
+		}
+		w.PrintColoredField("Warning", "etcd rejects all writes; "+fix, colors.Yellow)
+	}
 	for _, advice := range monitor.Advise(&state.EtcdObservation{EtcdUsage: fullest, IsExternal: isExternal}) {
 		w.PrintColoredField("Warning", advice.String(), colors.Yellow)
 	}

@@ -19,14 +19,23 @@ import (
 // (server/etcdserver/server.go, mayRemoveMember).
 const removalTimeout = 15 * time.Second
 
-// RemoveMember removes the member with the given name or ID, unless that would cost the quorum.
+// RemoveMember removes the member with the given name or ID, unless that would cost the quorum, or keep a damaged
+// member in place of a healthy one.
 func (c Cluster) RemoveMember(ctx context.Context, name string) error {
-	target, remaining, err := c.planRemoval(ctx, name)
-	if err != nil && c.hasLeftAlarm(ctx, name) {
+	status, err := c.readComparedStatus(ctx)
+	if err != nil {
+		return err
+	}
+	c.Operator.PrintField("Hashes", status.DescribeHashes())
+	target, remaining, err := selectRemoval(status, name)
+	if err != nil && hasLeftAlarm(status, name) {
+		if status.Hashes.Result == etcd.HashesDiffer {
+			return operator.Refuse("the member has already been removed, but its alarms stay while the others differ; %s", status.AdviseOnCorruption())
+		}
 		if isConfirmed, err := c.Operator.Approve("The member has already been removed. Disarm its alarms?"); !isConfirmed {
 			return err
 		}
-		return c.disarmAlarms(ctx, name)
+		return c.disarmAlarms(ctx, name, false)
 	}
 	if err != nil {
 		return err
@@ -35,7 +44,7 @@ func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 	if isConfirmed, err := c.Operator.Approve("Remove the member? It can return only with empty data."); !isConfirmed {
 		return err
 	}
-	if err := c.removeMember(ctx, target); err != nil {
+	if err := c.removeMember(ctx, target, status.Hashes); err != nil {
 		return err
 	}
 	name = cmp.Or(target.Name, "NODE") // A member that has never started has no name.
@@ -67,10 +76,11 @@ func (c Cluster) printRemoval(target etcd.MemberStatus, remaining []string) {
 	}
 }
 
-func (c Cluster) removeMember(ctx context.Context, target etcd.MemberStatus) error {
+// removeMember carries out a plan that has shown these hashes.
+func (c Cluster) removeMember(ctx context.Context, target etcd.MemberStatus, hashes etcd.HashComparison) error {
 	err := c.Operator.Await(ctx, removalTimeout, func() error {
 		// The cluster may have changed while the operator read the plan.
-		if _, _, err := c.planRemoval(ctx, target.ID); err != nil {
+		if err := c.checkRemoval(ctx, target.ID); err != nil {
 			return operator.Permanent(err)
 		}
 		err := c.Etcd.RemoveMember(ctx, c.Member.Pod, target)
@@ -85,15 +95,15 @@ func (c Cluster) removeMember(ctx context.Context, target etcd.MemberStatus) err
 	if err != nil {
 		return fmt.Errorf("remove member %s: %w; see `perch etcd status` for whether it is still listed", target.Name, err)
 	}
-	return c.disarmAlarms(ctx, target.ID)
+	return c.disarmAlarms(ctx, target.ID, slices.Contains(hashes.Damaged, target.ID))
 }
 
-func (c Cluster) planRemoval(ctx context.Context, name string) (target etcd.MemberStatus, remaining []string, err error) {
-	status, err := c.Etcd.Status(ctx, c.Member.Pod)
-	if err != nil {
-		return target, nil, err
+func (c Cluster) checkRemoval(ctx context.Context, name string) error {
+	status, err := c.readComparedStatus(ctx)
+	if err == nil {
+		_, _, err = selectRemoval(status, name)
 	}
-	return selectRemoval(status, name)
+	return err
 }
 
 // selectRemoval returns the member to remove, and the names of the voting members that remain.
@@ -120,6 +130,8 @@ func selectRemoval(status etcd.ClusterStatus, name string) (target etcd.MemberSt
 	switch {
 	case !status.HasQuorum:
 		err = operator.Refuse("the cluster has no quorum, so it cannot change its members; start the others, or run `perch etcd restore --from-member`")
+	case len(status.Hashes.Damaged) > 0 && slices.Contains(status.Hashes.Majority, target.ID):
+		err = operator.Refuse("%s has the same hash as the majority, and another member does not; %s", target.Name, status.AdviseOnCorruption())
 	case len(remaining) == 0:
 		err = operator.Refuse("%s is the only member", target.Name)
 	case healthy <= len(remaining)/2:

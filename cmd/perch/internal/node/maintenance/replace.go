@@ -33,6 +33,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 		return err
 	}
 	if plan.member.ID != "" {
+		c.Operator.PrintField("Hashes", plan.status.DescribeHashes())
 		c.printRemoval(plan.member, plan.remaining)
 	}
 	if plan.hasNode {
@@ -49,7 +50,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 		return err
 	}
 	if plan.member.ID != "" {
-		if err := c.removeMember(ctx, plan.member); err != nil {
+		if err := c.removeMember(ctx, plan.member, plan.status.Hashes); err != nil {
 			return err
 		}
 	}
@@ -70,13 +71,15 @@ type deletion struct {
 	member    etcd.MemberStatus
 	remaining []string
 	hasNode   bool
+	status    etcd.ClusterStatus
 }
 
 func (c Cluster) planDeletion(ctx context.Context, name string, admin fleet.Config) (plan deletion, err error) {
-	status, err := c.Etcd.Status(ctx, c.Member.Pod)
+	status, err := c.readComparedStatus(ctx)
 	if err != nil {
 		return plan, err
 	}
+	plan.status = status
 	if slices.ContainsFunc(status.Members, func(m etcd.MemberStatus) bool { return m.Name == name || m.ID == name }) {
 		if plan.member, plan.remaining, err = selectRemoval(status, name); err != nil {
 			return plan, err
