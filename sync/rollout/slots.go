@@ -69,7 +69,7 @@ func (pf *preflight) checkNotBlockedByFleet(ctx context.Context, p *plan) error 
 // recheckFleet asks the other nodes again if a poll, a rehearsal, a snapshot or a wait has outlasted their approval. A node
 // that changes at the same time may have blocked the commit since, or an operator may have paused the rollout.
 func (pf *preflight) recheckFleet(ctx context.Context, p *plan) error {
-	if p.fleetApprovedAt.IsZero() || time.Since(p.fleetApprovedAt) < fleetApprovalLifetime {
+	if time.Since(p.fleetApprovedAt) < fleetApprovalLifetime {
 		return nil
 	}
 	if err := pf.checkNotBlockedByFleet(ctx, p); err != nil {

@@ -29,7 +29,7 @@ var targets = []target{
 	}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
-		"BlameIfEndpointReturns",
+		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/state"},
@@ -41,13 +41,16 @@ var targets = []target{
 	}},
 	{dir: "sync/etcd", conditions: []string{
 		"CheckRestart", "checkRestart", "checkQuorum", "CountVotes", "countVotesLocally", "describeVotes", "NeedsMember",
-		"LacksQuorum", "LacksExternalQuorum", "probeEndpoints",
+		"LacksQuorum", "LacksExternalQuorum", "probeEndpoints", "isLocalMemberCutOff", "inspectWithoutMember",
 	}},
 	{dir: "sync/fleet/rule", conditions: []string{
-		"needsPart", "findUnavailable", "isPastWorkerFailure", "IsWorker", "CountsAtBarriers",
+		"needsPart", "findUnavailable", "isPastWorkerFailure", "IsWorker", "CountsAtBarriers", "checkNodeUpdated", "isHeldBackBy",
 	}},
-	{dir: "sync/route", conditions: []string{"selectVoters"}},
+	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
+	{dir: "sync/fleet", conditions: []string{"revertsLostMember"}},
+	{dir: "sync/health", conditions: []string{"HasJoined"}},
+	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "sync/agent", conditions: []string{
-		"canSkipSlot", "canFix", "noteFix", "rolloutOptions", "restartOptions", "findUpdate", "canAffect",
+		"canSkipSlot", "hasContact", "canFix", "noteFix", "rolloutOptions", "restartOptions", "findUpdate", "canAffect",
 	}},
 }

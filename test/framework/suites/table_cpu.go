@@ -111,7 +111,7 @@ func mutantShards() []Shard {
 		return Shard{Name: name, kind: script, full: variant{args: "make mutants RUN='" + full + "'"}, smoke: variant{args: "make mutants RUN='" + smoke + "'"}}
 	}
 	return []Shard{
-		shard("mutants-1", "^sync/[a-f]", "^sync/fleet/rule IsWorker:"),
+		shard("mutants-1", "^(cmd/|sync/[a-f])", "^sync/fleet/rule IsWorker:"),
 		shard("mutants-2", "^sync/[^a-f]", "^sync/rollout needsSlot:"),
 	}
 }
