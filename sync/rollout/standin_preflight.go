@@ -115,7 +115,7 @@ func (s standInChecker) checkNormalPodAbsent(ctx context.Context, p *plan, stand
 		return err
 	}
 	return newNormalPodWaitError(fmt.Sprintf("revision %s is waiting because it makes %s a static Pod again, and a regular Pod with %s runs on this node; "+
-		"delete that Pod and its controller in the cluster", p.next.Short(), added, rule.Selector))
+		"delete that Pod and its controller in the cluster; if that Pod has cut the kubelet off, then reboot this node", p.next.Short(), added, rule.Selector))
 }
 
 func newNormalPodWaitError(reason string) error {

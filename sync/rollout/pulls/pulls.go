@@ -99,7 +99,7 @@ func (b *pullBackoff) recordFailure(next state.Revision, err error) error {
 	}
 	b.retryAt = time.Now().Add(b.delays.NextBackOff())
 	b.err = fmt.Errorf("revision %s of commit %s was not started: %w; nothing was changed on this node; "+
-		"it will be retried automatically within a few minutes", next.Short(), next.ShortCommit(), err)
+		"it will be retried automatically within a few minutes; if the registry stays out of reach, load the image into the runtime, and run `perch retry`", next.Short(), next.ShortCommit(), err)
 	return b.err
 }
 

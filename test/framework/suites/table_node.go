@@ -54,7 +54,7 @@ func nodeShards() []Shard {
 		Shard{
 			Name: "node-stand-ins",
 			tests: []string{
-				"TestAStandIn", "TestAStandInOfAnOlderKubelet", "TestAStandInThroughOutages", "TestAStandInForALoadBalancer",
+				"TestAStandIn", "TestAStandInOfAnOlderKubelet", "TestAStandInThroughOutages", "TestAStandInForALoadBalancer", "TestStandIn_BecomesStaticDespiteAHungPod",
 				"TestASelfHostedControlPlane", "TestASelfHostedControlPlaneOfAnOlderKubelet",
 			},
 			full:  variant{nodes: 4},
