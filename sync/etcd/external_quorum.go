@@ -17,7 +17,7 @@ func (e *Client) HasExternalQuorum(ctx context.Context, s Storage) bool {
 }
 
 // LacksExternalQuorum reports whether none of an API server's endpoints shows a quorum for Config.Timeout, which outlasts an
-// election. A credential that is rejected or unreadable says nothing about the quorum.
+// election. A credential that is rejected or unreadable says nothing about the quorum, nor does a URL that perch cannot dial.
 func (e *Client) LacksExternalQuorum(ctx context.Context, s Storage) bool {
 	for end := time.Now().Add(e.config.Timeout); ; {
 		if hasQuorum, isKnown := e.probeEndpoints(ctx, s); hasQuorum || !isKnown {
@@ -42,10 +42,11 @@ func (e *Client) probeEndpoints(ctx context.Context, s Storage) (hasQuorum, isKn
 	for i, endpoint := range s.Endpoints {
 		requests.Go(func() {
 			u, err := toDialableURL(endpoint)
-			if err == nil {
-				_, err = remote.listMembers(ctx, u.String(), true)
+			if err != nil {
+				errs[i] = ErrNoEndpoint
+				return
 			}
-			if errs[i] = err; err == nil {
+			if _, errs[i] = remote.listMembers(ctx, u.String(), true); errs[i] == nil {
 				cancel() // The remaining requests are no longer needed.
 			}
 		})
@@ -55,5 +56,5 @@ func (e *Client) probeEndpoints(ctx context.Context, s Storage) (hasQuorum, isKn
 		return true, true
 	}
 	err = errors.Join(errs...)
-	return false, !errors.Is(err, errTLS) && !errors.Is(err, errAccessDenied)
+	return false, !errors.Is(err, errTLS) && !errors.Is(err, errAccessDenied) && !errors.Is(err, ErrNoEndpoint)
 }
