@@ -14,15 +14,23 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// leaders maps the ID of each member that responds to that of its leader.
+type leaders = map[uint64]uint64
+
 // splitCluster is a cluster whose members disagree. The local member has the ID 1.
 type splitCluster struct {
-	// leaders holds the leader of each member that responds.
-	leaders map[uint64]uint64
+	leaders leaders
 	// staleIDs is the member list of the local member, and ids is that of the others.
 	staleIDs, ids []uint64
 	learner       uint64
 	isUnconfirmed bool
 	alarms        []string
+	// errs holds the error with which all requests to a member fail.
+	errs map[uint64]error
+	// lagging is the ID of a member that is far behind the others.
+	lagging uint64
+	// closedAddress is an advertised address on which no member listens.
+	closedAddress string
 	// onList, if not nil, is called when a member confirms its list, or fails to.
 	onList func(id uint64)
 }
@@ -36,7 +44,7 @@ type splitMember struct {
 func (c *splitCluster) connect(address string) (grpc.ClientConnInterface, error) {
 	id := uint64(1)
 	_, _ = fmt.Sscanf(address, "192.0.2.%d:2379", &id)
-	if _, responds := c.leaders[id]; !responds {
+	if _, responds := c.leaders[id]; !responds || address == c.closedAddress {
 		return nil, syscall.ECONNREFUSED
 	}
 	return splitMember{cluster: c, id: id}, nil
@@ -44,12 +52,19 @@ func (c *splitCluster) connect(address string) (grpc.ClientConnInterface, error)
 
 func (m splitMember) Invoke(_ context.Context, _ string, request, response any, _ ...grpc.CallOption) error {
 	c := m.cluster
+	if err := c.errs[m.id]; err != nil {
+		return err
+	}
 	switch response := response.(type) {
 	case *etcdserverpb.StatusResponse:
 		response.Header = &etcdserverpb.ResponseHeader{MemberId: m.id}
 		response.Leader = c.leaders[m.id]
 		response.Version = "3.6.16"
 		response.Errors = c.alarms
+		if m.id != c.lagging {
+			response.RaftIndex = 2 * maxLagEntries
+			response.RaftAppliedIndex = response.RaftIndex
+		}
 	case *etcdserverpb.MemberListResponse:
 		if request.(*etcdserverpb.MemberListRequest).GetLinearizable() {
 			if c.onList != nil {
@@ -74,7 +89,6 @@ func (m splitMember) Invoke(_ context.Context, _ string, request, response any, 
 
 func TestClient_RestartsAMemberThatIsCutOff(t *testing.T) {
 	const unconfirmed = "this node's member has no leader"
-	type leaders = map[uint64]uint64
 	five := []uint64{1, 2, 3, 4, 5}
 	for name, test := range map[string]struct {
 		cluster splitCluster
@@ -88,6 +102,7 @@ func TestClient_RestartsAMemberThatIsCutOff(t *testing.T) {
 		"the others have a quorum":             {},
 		"two of five are cut off":              {cluster: splitCluster{leaders: leaders{1: 0, 2: 0, 3: 3, 4: 3, 5: 3}, staleIDs: five, ids: five}},
 		"a member has been replaced since":     {cluster: splitCluster{leaders: leaders{1: 0, 2: 4, 4: 4}, ids: []uint64{1, 2, 4}}},
+		"the advertised URL is wrong too":      {cluster: splitCluster{closedAddress: "192.0.2.1:2379"}},
 		"no member has a leader":               {cluster: splitCluster{leaders: leaders{1: 0, 2: 0, 3: 0}}},
 		"only the stale list shows a quorum":   {cluster: splitCluster{ids: five}, want: unconfirmed},
 		"the member has been removed":          {cluster: splitCluster{ids: []uint64{2, 3}}, want: unconfirmed},

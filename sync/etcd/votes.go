@@ -102,7 +102,7 @@ func (e *Client) LacksQuorum(ctx context.Context, member render.Manifest) bool {
 	}
 	for end := time.Now().Add(e.config.Timeout); ; {
 		_, members, quorumErr, err := e.queryLocalMember(ctx, local)
-		isCutOff := err == nil && quorumErr != nil && len(members) > 1
+		isCutOff := quorumErr != nil && len(members) > 1 // There are no members after an error.
 		hasStartedAlone := errors.Is(err, errNoResponse) && local.reportsNoLeader(ctx)
 		if !isCutOff && !hasStartedAlone {
 			return false

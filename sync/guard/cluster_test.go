@@ -34,6 +34,7 @@ func TestCheckCluster(t *testing.T) {
 	unready.IsReady = false
 	downgrading := newControlPlaneNode("1.36", "")
 	downgrading.Published.Desired = server("1.35")
+	queued := downgrading
 	downgrading.HoldsSlot = true
 
 	for name, test := range map[string]struct {
@@ -48,6 +49,7 @@ func TestCheckCluster(t *testing.T) {
 		"a lagging node may catch up":           {server("1.34"), server("1.35"), newControlPlaneNode("1.37", "1.37"), ""},
 		"an unready node only warns":            {server("1.36"), server("1.37"), unready, "warning: kube-apiserver 1.37 conflicts"},
 		"the target of a slot holder counts":    {server("1.36"), server("1.37"), downgrading, "waits: "},
+		"the target of a queued node does not":  {server("1.36"), server("1.37"), queued, ""},
 		"unknown versions only warn":            {server("1.36"), server("1.37"), ClusterNode{Name: "cp-2", IsReady: true, IsControlPlane: true}, "warning: the version skew with node cp-2"},
 		"one step below the highest is allowed": {server("1.37"), server("1.36"), newControlPlaneNode("1.37", "1.37"), ""},
 		"two steps below the highest are refused": {

@@ -71,3 +71,21 @@ func TestError_RollbackPrintsTheWholeCommand(t *testing.T) {
 		t.Errorf("got:\n%s", text)
 	}
 }
+
+func TestRemoveOverridden_IgnoresAnOverrideWithoutASubject(t *testing.T) {
+	objection := KubeletNotReadyObjection("it is starting")
+	if len(RemoveOverridden([]Objection{objection}, []nodeselect.Override{{Guard: objection.Guard}})) == 0 {
+		t.Error("an override without a subject disables the guard")
+	}
+}
+
+func TestOverrideWarnings_ReportsAnOverrideThatStillAllowsRemovingEtcd(t *testing.T) {
+	server := apiServerWithFlags(t, "--etcd-servers=http://localhost:2379")
+	overrides := []nodeselect.Override{{Guard: nodeselect.LastControlPlanePod, Of: "kube-system/etcd 3.6.11 used by kube-system/api"}}
+	if warnings := OverrideWarnings(overrides, server); len(warnings) != 0 {
+		t.Errorf("warnings without etcd = %v, want none", warnings)
+	}
+	if warnings := OverrideWarnings(overrides, append(server, podWithFlags(t, "etcd", etcd, "3.6.11-0", ""))); len(warnings) != 1 {
+		t.Errorf("warnings with etcd = %v, want one", warnings)
+	}
+}

@@ -204,8 +204,8 @@ func (w *waiter) canSkipTimeSlice(ctx context.Context) bool {
 	if hasPriority := w.stop.HasSlot || w.stop.isRemedy; !hasPriority || w.needsTimeSlice {
 		return false
 	}
-	pods, err := w.gate.ListPods()
-	return err == nil && w.gate.Peers.AllUseLock(ctx, pods) // The next step reports the error.
+	pods, _ := w.gate.ListPods() // AllUseLock is false without the member's Pod, and the next step reports the error.
+	return w.gate.Peers.AllUseLock(ctx, pods)
 }
 
 // shouldRetryLock reports whether another node may hold the lock.

@@ -40,6 +40,8 @@ type cluster struct {
 
 	// These functions of the elapsed time describe the other nodes.
 	isPeerDown, isMemberNeeded func(time.Duration) bool
+	// onLock, if not nil, is called when etcd receives a request for the restart lock. The request fails with its error.
+	onLock func() error
 }
 
 func (c *cluster) RoundTrip(request *http.Request) (*http.Response, error) {
@@ -80,7 +82,7 @@ func runCluster(t *testing.T, name string, test func(*testing.T, *cluster)) {
 				kubelet := fakes.NewKubelet(dir)
 				kubelet.CountStaticPods()
 				members.Add(kubelet, member.File)
-				c.addGate(etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: members.Connect(node)}))
+				c.addGate(etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: c.watchLock(members.Connect(node))}))
 			}
 			time.Sleep(2*sliceRound - time.Duration(time.Now().UnixNano())%sliceRound)
 			c.start = time.Now()
@@ -94,7 +96,7 @@ func (c *cluster) addGate(client *etcd.Client) {
 	log.SetOutput(io.Discard)
 	c.gates = append(c.gates, stopgate.Gate{
 		Cluster: stopgate.Cluster{
-			Etcd:  &stopgate.Etcd{CheckRestart: c.checkRestart, TimeSliceDelay: client.TimeSliceDelay},
+			Etcd:  &stopgate.Etcd{CheckRestart: c.checkRestart, CountVotes: client.CountVotes, TimeSliceDelay: client.TimeSliceDelay},
 			Peers: peers.New(peers.Config{Etcd: client, Transport: c, File: filepath.Join(c.t.TempDir(), "peers.json")}),
 		},
 		Log:            log,
@@ -142,10 +144,26 @@ func TestGate_KeepsTheQuorum(t *testing.T) {
 		c.isMemberNeeded = between(time.Second, 30*time.Second)
 		c.wantOpenAfter(1, stopgate.Stop{Old: c.member}, sliceRound+sliceRound/3)
 	})
+	runCluster(t, "an objection that cannot be overridden is an error, so that no override is suggested", func(t *testing.T, c *cluster) {
+		c.gates[0].Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
+			return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Reason: "a member is down"}}, nil
+		}
+		if objections, err := c.gates[0].QueryQuorum(t.Context(), stopgate.Stop{Old: c.member}); err == nil {
+			t.Errorf("QueryQuorum() = %v, want an error", objections)
+		}
+	})
+	runCluster(t, "an API server does not wait for etcd", func(_ *testing.T, c *cluster) {
+		c.isMemberNeeded = between(0, time.Minute)
+		c.wantOpenAfter(0, stopgate.Stop{Old: c.apiServer}, 0)
+	})
+	runCluster(t, "a gate without the checks of etcd opens", func(_ *testing.T, c *cluster) {
+		c.gates[0].Etcd = nil
+		c.wantOpenAfter(0, stopgate.Stop{Old: c.member}, 0)
+	})
 	runCluster(t, "other Pods do not wait", func(t *testing.T, c *cluster) {
 		c.isMemberNeeded = between(0, time.Hour)
 		c.isPeerDown = between(0, time.Hour)
-		c.wantOpenAfter(1, stopgate.Stop{Old: parsePod(t, "kube-scheduler", "--v=1").Pod}, 0)
+		c.wantOpenAfter(2, stopgate.Stop{Old: parsePod(t, "kube-scheduler", "--v=1").Pod}, 0)
 	})
 }
 
@@ -167,7 +185,12 @@ func TestGate_WaitsForPeers(t *testing.T) {
 	})
 	runCluster(t, "an operator can skip the wait", func(_ *testing.T, c *cluster) {
 		c.isPeerDown = between(0, time.Hour)
-		c.wantOpenAfter(1, stopgate.Stop{Old: c.apiServer, IsAlone: func() bool { return true }}, 0)
+		c.wantOpenAfter(2, stopgate.Stop{Old: c.apiServer, IsAlone: func() bool { return true }}, 0)
+		c.wantOpenAfter(0, stopgate.Stop{Old: c.member, IsAlone: func() bool { return true }}, 0)
+	})
+	runCluster(t, "the wait lasts while no operator has asked to skip it", func(_ *testing.T, c *cluster) {
+		c.isPeerDown = between(0, 20*time.Second)
+		c.wantOpenAfter(0, stopgate.Stop{Old: c.apiServer, IsAlone: func() bool { return false }}, sliceRound)
 	})
 	runCluster(t, "an operator cannot skip the time slice of etcd", func(_ *testing.T, c *cluster) {
 		c.wantOpenAfter(1, stopgate.Stop{Old: c.member, IsAlone: func() bool { return true }}, sliceRound/3)
@@ -201,6 +224,10 @@ func TestGate_UsesTheRestartLock(t *testing.T) {
 	runCluster(t, "it does not if one agent is not known to", func(_ *testing.T, c *cluster) {
 		c.register(1, 2)
 		c.wantOpenAfter(2, stopgate.Stop{Old: c.apiServer, HasSlot: true}, 2*sliceRound/3)
+	})
+	runCluster(t, "a node without a slot waits for its time slice", func(_ *testing.T, c *cluster) {
+		c.register(0, 1, 2)
+		c.wantOpenAfter(2, stopgate.Stop{Old: c.apiServer}, 2*sliceRound/3)
 	})
 	runCluster(t, "a second stop waits until the lock has expired", func(_ *testing.T, c *cluster) {
 		c.register(0, 1, 2)
