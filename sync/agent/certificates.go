@@ -74,7 +74,7 @@ func (c *certificateWatch) check(ctx context.Context, force bool) bool {
 		c.log.WithError(err).Debug("failed to record which certificates the Pods have started with")
 	}
 	return !slices.EqualFunc(previous, c.outdated, func(a, b certificates.OutdatedPod) bool {
-		return a.Pod == b.Pod && a.Obstacle == b.Obstacle && slices.Equal(a.Files, b.Files)
+		return a.Pod == b.Pod && a.Obstacle == b.Obstacle && a.AwaitsRotation == b.AwaitsRotation && slices.Equal(a.Files, b.Files)
 	})
 }
 
@@ -108,7 +108,7 @@ func (c *certificateWatch) observeValidity(all []certificates.Certificate) {
 // wait, so that a renewal causes one restart of the node rather than several.
 func (c *certificateWatch) findRenewedPods() (pods []string, obstacle string) {
 	for _, outdated := range c.outdated {
-		if !c.restartsAutomatically(outdated.Pod) {
+		if !c.restartsAutomatically(outdated) {
 			continue
 		}
 		pods = append(pods, outdated.Pod)
@@ -119,8 +119,13 @@ func (c *certificateWatch) findRenewedPods() (pods []string, obstacle string) {
 	return pods, obstacle
 }
 
-func (c *certificateWatch) restartsAutomatically(pod string) bool {
-	return c.settings.RestartAfterRenewal && c.rollout.OwnsPod(pod)
+func (c *certificateWatch) restartsAutomatically(outdated certificates.OutdatedPod) bool {
+	return c.settings.RestartAfterRenewal && c.rollout.OwnsPod(outdated.Pod) && !outdated.AwaitsRotation
+}
+
+// isRotatingCA reports whether a Pod has yet to load a changed CA, which a restart for another purpose would do out of turn.
+func (c *certificateWatch) isRotatingCA() bool {
+	return slices.ContainsFunc(c.outdated, func(outdated certificates.OutdatedPod) bool { return outdated.AwaitsRotation })
 }
 
 // warn raises the problems of recent renewals, the next expiry, and a warning for each outdated Pod that only an operator will
@@ -132,14 +137,20 @@ func (c *certificateWatch) warn() {
 	}
 	warnings = append(warnings, state.NewWarnings(state.WarningCertificates, c.invalid...)...)
 	for _, outdated := range c.outdated {
-		if c.restartsAutomatically(outdated.Pod) {
+		if c.restartsAutomatically(outdated) {
 			continue
 		}
 		advice := lifecycle.Advice{Problem: fmt.Sprintf("Pod %s started with an older version of %s", outdated.Pod, strings.Join(outdated.Files, ", ")), Fix: "restart it"}
 		var restartPod string
 		if c.rollout.OwnsPod(outdated.Pod) {
 			restartPod = outdated.Pod
-			advice.Fix = "run `perch restart --pod " + outdated.Pod + "`, or set certificates.restart in the agent configuration"
+			advice.Fix = "run `perch restart --pod " + outdated.Pod + "`"
+		}
+		if outdated.AwaitsRotation {
+			advice.Detail = "a changed CA starts no automatic restart"
+			advice.Fix += " when the rotation has reached this Pod; see \"Rotate a CA\" in docs/operations.md"
+		} else if restartPod != "" {
+			advice.Fix += ", or set certificates.restart in the agent configuration"
 		}
 		warning := state.NewWarning(state.WarningCertificates, advice)
 		warning.RestartPod = restartPod

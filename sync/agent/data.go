@@ -48,7 +48,7 @@ func (a *Agent) refreshDataStatus() bool {
 // in the same sync, and leaves an unhealthy node alone.
 func (a *Agent) planDefragmentation(synced Result) *rollout.Restart {
 	data := a.dataSource.ReadDataStatus()
-	if data.PodToDefragment == "" || !a.Rollout.OwnsPod(data.PodToDefragment) || a.Store.State().InProgress != nil {
+	if data.PodToDefragment == "" || !a.Rollout.OwnsPod(data.PodToDefragment) || a.Store.State().InProgress != nil || a.certificates.isRotatingCA() {
 		return nil
 	}
 	if synced.hasChangedNode() {

@@ -7,6 +7,9 @@ import "time"
 const ExpiredKubeletAdvice = "give the kubelet a new kubeconfig, because it cannot rotate an expired certificate, and no renewal covers it; see " +
 	"https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/troubleshooting-kubeadm/#kubelet-client-cert"
 
+// RotationAdvice is for a CA that expires.
+const RotationAdvice = "rotate the CA as \"Rotate a CA\" in docs/operations.md describes, because kubeadm does not renew it"
+
 // IsPremature reports whether a certificate is not valid yet, which means that a clock is or was wrong.
 func (c Certificate) IsPremature(now time.Time) bool { return now.Before(c.NotBefore) }
 
@@ -20,6 +23,8 @@ func (c Certificate) Advise(now time.Time) string {
 
 func (c Certificate) adviseOnRenewal(now time.Time) string {
 	switch {
+	case c.IsCA: // Even if its file has been replaced, a restart is only one step.
+		return RotationAdvice
 	case c.NeedsRestart && !c.IsPremature(now):
 		return "the file has been replaced since the Pod started; run `perch restart --pod " + c.UsedBy + "`"
 	case c.UsedBy == "kubelet" && now.After(c.NotAfter):
@@ -28,8 +33,6 @@ func (c Certificate) adviseOnRenewal(now time.Time) string {
 		return "find out why the kubelet has not rotated its certificate: `journalctl -u kubelet`"
 	case c.UsedBy == "perch":
 		return "replace the agent's kubeconfig, or switch to the kubelet's credential"
-	case c.IsCA:
-		return "rotate the CA manually, because kubeadm does not renew it"
 	}
 	return "run `perch renew-certificates --force`, or the tool that issued the certificate, then `perch restart`"
 }

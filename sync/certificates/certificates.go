@@ -27,10 +27,12 @@ type Certificate struct {
 	UsedBy string `json:"usedBy"`
 	// NotBefore is the start of the validity. For a CA bundle, it is the earliest one.
 	NotBefore time.Time `json:"starts,omitzero"`
-	// NotAfter is the expiration time. It is zero if Problem is set.
+	// NotAfter is the expiration time. It is zero if Problem is set. For a CA bundle, see selectAuthority.
 	NotAfter time.Time `json:"ends,omitzero"`
 	// RenewBy is the time from which perch warns about the expiration.
 	RenewBy time.Time `json:"renewBy,omitzero"`
+	// RotateFrom is the time from which perch announces the expiration of a CA.
+	RotateFrom time.Time `json:"rotateFrom,omitzero"`
 	// IsCA is true for the certificate of a certificate authority.
 	IsCA bool `json:"authority,omitempty"`
 	// NeedsRestart is true if the file was replaced after the Pod in UsedBy started. NotAfter and RenewBy then describe the
@@ -38,6 +40,9 @@ type Certificate struct {
 	NeedsRestart bool `json:"needsRestart,omitempty"`
 	// Problem explains why the expiration time could not be determined.
 	Problem string `json:"problem,omitempty"`
+
+	// content is nil if Problem is set.
+	content *content
 }
 
 // ExtraFile is a certificate file that is used by a component other than a Pod.
@@ -56,6 +61,7 @@ func Find(manifests render.Manifests, extraFiles ...ExtraFile) []Certificate {
 	for _, manifest := range manifests {
 		c.collectFromMounts(manifest)
 	}
+	setAuthorityDates(c.found, nil)
 	sortByUrgency(c.found)
 	return c.found
 }
@@ -80,6 +86,7 @@ func (c *collector) collectFromFlags(m render.Manifest) {
 			if certificateFlagPattern.MatchString(name) {
 				// The value of --tls-sni-cert-key has the key file after a comma.
 				file, _, _ := strings.Cut(values[name], ",")
+				ref.isAuthority = authorityFlagPattern.MatchString(name)
 				c.collectFile(ref, file)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -32,6 +33,10 @@ type reference struct {
 	resolveHostPath func(file string) (string, error)
 	// expectsCertificate is true if the file is referenced as a certificate, and false if it is merely mounted.
 	expectsCertificate bool
+	// isAuthority is true if a flag names the file as a CA.
+	isAuthority bool
+	// serverCAs holds the CAs of the kubeconfig through which the file is referenced.
+	serverCAs []*x509.Certificate
 }
 
 // collector accumulates certificates. It reads each file at most once.
@@ -47,38 +52,48 @@ func (c *collector) collectFile(ref reference, file string) {
 		// The file is not on the host.
 		return
 	}
+	if i := slices.IndexFunc(c.found, func(found Certificate) bool { return found.File == path }); i >= 0 {
+		c.found[i].addRole(ref)
+	}
 	if c.seen[path] || len(c.seen) == maxFiles {
 		return
 	}
 	c.seen[path] = true
 	data, err := readRegularFile(path)
 	if isKubeconfig(data) {
-		var certificateFile string
-		data, certificateFile, err = currentUserCertificate(data)
-		if certificateFile != "" {
-			// Like client-go, resolve a relative path against the kubeconfig's directory.
-			if !filepath.IsAbs(certificateFile) {
-				certificateFile = filepath.Join(filepath.Dir(file), certificateFile)
-			}
-			c.collectFile(ref, certificateFile)
-		}
+		data, err = c.collectKubeconfig(&ref, file, data)
 	}
 	if data == nil && err == nil {
 		return
 	}
 	certificate := Certificate{File: path, UsedBy: ref.usedBy}
 	if err == nil {
-		err = certificate.decodePEM(data)
+		err = certificate.decodePEM(data, ref.serverCAs)
 	}
 	// A file that is merely mounted may be unrelated, such as a log or an unused CA bundle.
-	isLeaf := err == nil && !certificate.IsCA
+	isLeaf := err == nil && !certificate.content.certificates[0].IsCA
 	if !ref.expectsCertificate && !isLeaf {
 		return
 	}
 	if err != nil {
 		certificate.Problem = sanitize.Message(err.Error(), 500)
 	}
+	certificate.addRole(ref)
 	c.found = append(c.found, certificate)
+}
+
+// addRole records whether a reference uses the certificate as a CA or as a leaf.
+func (c *Certificate) addRole(ref reference) {
+	if c.content == nil {
+		return
+	}
+	all := c.content.certificates
+	switch isBundle := all[0].IsCA && len(all) > 1; {
+	case ref.isAuthority, isBundle:
+		c.IsCA = true
+	case ref.expectsCertificate, !c.IsCA: // A mount does not make a leaf of a CA.
+		c.content.isLeaf = true
+	}
 }
 
 // readRegularFile returns the content of a file, or nil if the path is missing or is not a regular file. A flag may
@@ -102,38 +117,35 @@ func readRegularFile(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, maxFileBytes))
 }
 
-// decodePEM sets the expiration from PEM data. For a chain, it uses the first certificate, which is the leaf. For a CA
-// bundle, it uses the latest expiration, because one valid CA is sufficient and the bundle also contains the old CA
-// during a rotation.
-func (c *Certificate) decodePEM(data []byte) error {
+// decodePEM sets the content, and the dates of the first certificate, which is the leaf of a chain.
+func (c *Certificate) decodePEM(data []byte, serverCAs []*x509.Certificate) error {
+	all, err := parsePEM(data)
+	if err != nil {
+		return err
+	}
+	c.content = &content{certificates: all, serverCAs: serverCAs}
+	c.NotBefore = all[0].NotBefore
+	c.NotAfter = all[0].NotAfter
+	c.RenewBy = renewalDeadline(all[0])
+	return nil
+}
+
+// parsePEM returns at least one certificate, or an error.
+func parsePEM(data []byte) (all []*x509.Certificate, err error) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
-		parsed, err := x509.ParseCertificate(block.Bytes)
-		isFirst := c.NotAfter.IsZero()
-		switch {
-		case err != nil && isFirst:
-			return fmt.Errorf("parse the first certificate: %w", err)
-		case err != nil:
-			// A bundle may contain certificates that Go cannot parse.
-			continue
-		case isFirst || parsed.NotAfter.After(c.NotAfter):
-			c.NotAfter = parsed.NotAfter
-			c.RenewBy = renewalDeadline(parsed)
-		}
-		if isFirst || parsed.NotBefore.Before(c.NotBefore) {
-			c.NotBefore = parsed.NotBefore
-		}
-		c.IsCA = c.IsCA || parsed.IsCA
-		if !c.IsCA {
-			return nil
+		if parsed, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, parsed)
+		} else if len(all) == 0 { // The rest of a bundle may contain certificates that Go cannot parse.
+			return nil, fmt.Errorf("parse the first certificate: %w", err)
 		}
 	}
-	if c.NotAfter.IsZero() {
-		return errors.New("file contains no certificate")
+	if len(all) == 0 {
+		return nil, errors.New("file contains no certificate")
 	}
-	return nil
+	return all, nil
 }
 
 // maxRenewalLeadTime is how long before its expiration a long-lived certificate, such as kubeadm's one-year
@@ -151,16 +163,25 @@ func isKubeconfig(data []byte) bool {
 	return bytes.Contains(data, []byte("clusters")) && !bytes.Contains(data, []byte("-----BEGIN"))
 }
 
-// currentUserCertificate returns either the embedded client certificate of a kubeconfig's current user or the path of
-// its file. Both are empty if the user authenticates with a token.
-func currentUserCertificate(data []byte) (certificate []byte, file string, err error) {
+// collectKubeconfig adds the CAs of a kubeconfig to ref. It returns the embedded client certificate of the current user, or else
+// collects the file with that certificate. A user with a token has neither.
+func (c *collector) collectKubeconfig(ref *reference, file string, data []byte) (certificate []byte, err error) {
 	config, err := kubeconfig.Parse(data)
 	if err != nil {
-		return nil, "", fmt.Errorf("file is %w", err)
+		return nil, fmt.Errorf("file is %w", err)
 	}
-	_, user, _ := config.Current() //nolint:errcheck // The certificate expires even if the context has no cluster.
+	config.ResolvePaths(filepath.Dir(file))
+	cluster, user, _ := config.Current() //nolint:errcheck // The certificate expires even if the context has no cluster.
+	authorities := cluster.CertificateAuthorityData
+	if path, err := ref.resolveHostPath(cluster.CertificateAuthority); err == nil && len(authorities) == 0 {
+		authorities, _ = readRegularFile(path) // An unreadable file has no CAs.
+	}
+	ref.serverCAs, _ = parsePEM(authorities) // A kubeconfig needs none.
 	if len(user.ClientCertificateData) > 0 {
-		return user.ClientCertificateData, "", nil
+		return user.ClientCertificateData, nil
 	}
-	return nil, user.ClientCertificate, nil
+	if user.ClientCertificate != "" {
+		c.collectFile(*ref, user.ClientCertificate)
+	}
+	return nil, nil
 }

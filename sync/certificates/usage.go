@@ -2,6 +2,7 @@ package certificates
 
 import (
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"maps"
@@ -62,6 +63,38 @@ type fileVersion struct {
 	SHA256   string    `json:"sha256"`
 	NotAfter time.Time `json:"notAfter,omitzero"`
 	RenewBy  time.Time `json:"renewBy,omitzero"`
+
+	// Releases up to 0.8.0 store none of the following fields.
+
+	RotateFrom time.Time `json:"rotateFrom,omitzero"`
+	// ServerCAs is the hash of the CAs in the kubeconfig that uses the certificate.
+	ServerCAs string `json:"serverCAs,omitempty"`
+	// Chain holds a leaf and its chain in DER form, which show the CA that a Pod still needs after the file is replaced.
+	Chain []byte `json:"chain,omitempty"`
+}
+
+// isOutdated also covers a kubeconfig that has its CAs and its certificate in different files.
+func (f fileUsage) isOutdated() bool {
+	return f.Loaded.SHA256 != f.Observed.SHA256 || (f.Loaded.ServerCAs != "" && f.Loaded.ServerCAs != f.Observed.ServerCAs)
+}
+
+// hasChangedCA reports whether an outdated, readable file would give its Pod other CAs.
+func (f fileUsage) hasChangedCA(c Certificate, start Start) bool {
+	if c.IsCA {
+		return true
+	}
+	if f.Loaded.ServerCAs != "" {
+		return f.Loaded.ServerCAs != f.Observed.ServerCAs
+	}
+	// The loaded CAs were not recorded. A rotation shows as a bundle, or as a CA that is younger than the Pod.
+	isYounger := func(ca *x509.Certificate) bool { return ca.NotBefore.After(start.Time) }
+	return len(c.content.serverCAs) > 1 || slices.ContainsFunc(c.content.serverCAs, isYounger)
+}
+
+// hasOverdueLeaf reports whether the Pod has loaded a leaf that is due for renewal, and a restart would load one that lasts longer.
+func (f fileUsage) hasOverdueLeaf(c Certificate, now time.Time) bool {
+	isDue := !f.Loaded.RenewBy.IsZero() && now.After(f.Loaded.RenewBy)
+	return c.content.isLeaf && isDue && f.Observed.NotAfter.After(f.Loaded.NotAfter)
 }
 
 // OutdatedPod is a running Pod that started before some of its certificates were replaced.
@@ -70,6 +103,9 @@ type OutdatedPod struct {
 	Files []string
 	// Obstacle explains why a restart would not help or is premature. It is empty if the Pod can be restarted.
 	Obstacle string
+	// AwaitsRotation is true if only an operator may restart the Pod, because a CA has changed and a rotation has an order that perch
+	// does not know. It ends when a replaced leaf that the Pod has loaded is due for renewal.
+	AwaitsRotation bool
 }
 
 // ReadUsage reads the usage from a state directory. A missing or corrupt file yields an empty result, and modification
@@ -116,6 +152,7 @@ func (u Usage) Observe(manifests render.Manifests, starts map[string]Start, now 
 func (previous podUsage) observe(manifest render.Manifest, start Start, now time.Time) (podUsage, OutdatedPod) {
 	usage := podUsage{StartedAt: start.Time.UTC(), ContainerID: start.ID, Files: map[string]fileUsage{}}
 	pod := OutdatedPod{Pod: manifest.String()}
+	var hasChangedCA, hasOverdueLeaf bool
 	for _, certificate := range Find(render.Manifests{manifest}) {
 		before, isKnown := previous.Files[certificate.File]
 		current, modifiedAt := readVersion(certificate)
@@ -123,23 +160,27 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 		switch {
 		case isKnown && previous.isOf(start):
 			file.Loaded = before.Loaded
-		case isKnown && before.Observed == current:
+		case isKnown && before.Observed.SHA256 == current.SHA256:
 			// The Pod has restarted since this version was first seen. No clock is involved, so a modification time in
 			// the future cannot cause restarts forever.
 		case modifiedAt.After(start.Time):
 			file.Loaded = before.Observed
 		}
-		usage.Files[certificate.File] = file
-		if file.Loaded.SHA256 != current.SHA256 {
+		if file.isOutdated() {
 			pod.Files = append(pod.Files, certificate.File)
+		} else {
+			file.Loaded = current // This completes the entry of an older release.
 		}
-		switch {
+		usage.Files[certificate.File] = file
+		if file.isOutdated() && certificate.Problem == "" {
+			hasChangedCA = hasChangedCA || file.hasChangedCA(certificate, start)
+			hasOverdueLeaf = hasOverdueLeaf || file.hasOverdueLeaf(certificate, now)
+		}
+		switch invalidity := certificate.DescribeInvalidity(now); {
 		case certificate.Problem != "":
 			pod.Obstacle = certificate.File + " is unusable: " + certificate.Problem
-		case now.After(certificate.NotAfter):
-			pod.Obstacle = certificate.File + " has expired"
-		case certificate.IsPremature(now):
-			pod.Obstacle = certificate.File + " is not valid yet"
+		case invalidity != "":
+			pod.Obstacle = invalidity
 		case pod.Obstacle == "" && now.Sub(modifiedAt).Abs() < settleDuration:
 			pod.Obstacle = "its files have only just changed"
 		}
@@ -150,6 +191,7 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 			pod.Obstacle = path + " is missing"
 		}
 	}
+	pod.AwaitsRotation = hasChangedCA && !hasOverdueLeaf
 	slices.Sort(pod.Files)
 	return usage, pod
 }
@@ -160,13 +202,33 @@ func readVersion(certificate Certificate) (version fileVersion, modifiedAt time.
 	if info, err := os.Stat(certificate.File); err == nil {
 		modifiedAt = info.ModTime()
 	}
-	return fileVersion{SHA256: hex.EncodeToString(sum[:]), NotAfter: certificate.NotAfter.UTC(), RenewBy: certificate.RenewBy.UTC()}, modifiedAt
+	version = fileVersion{SHA256: hex.EncodeToString(sum[:]), NotAfter: certificate.NotAfter.UTC(), RenewBy: certificate.RenewBy.UTC()}
+	version.RotateFrom = certificate.RotateFrom.UTC()
+	if content := certificate.content; content != nil && content.isLeaf {
+		version.ServerCAs = hashAuthorities(content.serverCAs)
+		for _, link := range content.certificates {
+			version.Chain = append(version.Chain, link.Raw...)
+		}
+	}
+	return version, modifiedAt
+}
+
+// listLoadedChains returns the leaves with which the Pods have started.
+func (u Usage) listLoadedChains() (chains [][]*x509.Certificate) {
+	for _, pod := range u {
+		for _, file := range pod.Files {
+			chain, _ := x509.ParseCertificates(file.Loaded.Chain) // A corrupt entry names no leaf.
+			chains = append(chains, chain)
+		}
+	}
+	return chains
 }
 
 // ReportLoaded returns the certificates with the expiration of the versions that running Pods still use, sorted like the
 // result of Find.
 func (u Usage) ReportLoaded(onDisk []Certificate) []Certificate {
 	reported := slices.Clone(onDisk)
+	setAuthorityDates(reported, u.listLoadedChains())
 	for i := range reported {
 		certificate := &reported[i]
 		if len(u) == 0 || certificate.Problem != "" {
@@ -185,6 +247,7 @@ func (u Usage) ReportLoaded(onDisk []Certificate) []Certificate {
 			if expiresEarlier {
 				certificate.NotAfter = file.Loaded.NotAfter
 				certificate.RenewBy = file.Loaded.RenewBy
+				certificate.RotateFrom = file.Loaded.RotateFrom
 			}
 			certificate.NeedsRestart = true
 		}

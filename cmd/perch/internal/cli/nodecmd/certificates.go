@@ -10,21 +10,24 @@ import (
 // defaultRenewalAdvice explains how to renew a certificate that needs no special handling.
 const defaultRenewalAdvice = "Renew it with the tool that issued it, for example kubeadm certs renew all. Then run perch restart"
 
-// printCertificates prints the certificate that is due for renewal first, and any certificates that could not be read.
+// printCertificates prints the certificate that is due for renewal first, the CAs that expire soon, and any certificates that could not be read.
 func (v statusView) printCertificates() {
 	due := 0
-	var problems []string
+	var problems, notes []string
 	for _, c := range v.Certificates {
 		switch {
 		case c.Problem != "":
 			problems = append(problems, "failed to read "+describeCertificate(c)+": "+c.Problem)
 		case v.now.After(c.RenewBy):
 			due++
+		case c.NeedsRotationSoon(v.now):
+			notes = append(notes, "the CA "+describeCertificate(c)+" expires "+v.formatTime(c.NotAfter)+"; "+certificates.RotationAdvice)
 		}
 	}
 	if len(v.Certificates) > len(problems) {
 		v.printNextRenewal(v.Certificates[0], due)
 	}
+	v.PrintField("Certificate", strings.Join(notes, "\n"))
 	v.PrintColoredField("Certificate", strings.Join(problems, "\n"), v.colors.Yellow)
 }
 
@@ -60,7 +63,7 @@ func describeCertificate(c certificates.Certificate) string {
 // suggestRenewal returns advice on how to renew c.
 func suggestRenewal(c certificates.Certificate) string {
 	switch {
-	case c.NeedsRestart:
+	case c.NeedsRestart && !c.IsCA:
 		return "The file has been replaced since the Pod started; run perch restart --pod " + c.UsedBy
 	case c.UsedBy == "kubelet":
 		return "The kubelet should have rotated it automatically; check journalctl -u kubelet"

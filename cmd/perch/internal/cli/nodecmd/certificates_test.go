@@ -23,6 +23,8 @@ func TestTheScreenSaysWhenACertificateEnds(t *testing.T) {
 	}
 	authority := ending("/pki/ca.crt", "kube-system/kube-apiserver", 29*day)
 	authority.IsCA = true
+	announced := ending("/pki/ca.crt", "kube-system/etcd", 300*day)
+	announced.RotateFrom = golden.Now.Add(-day)
 	renewed := apiServer(19 * day)
 	renewed.NeedsRestart = true
 	for name, tt := range map[string]struct {
@@ -48,6 +50,9 @@ func TestTheScreenSaysWhenACertificateEnds(t *testing.T) {
 		"perch's, of systemd": {[]certificates.Certificate{ending("/run/credentials/perch.service/kubeconfig", "perch", 10*day)},
 			"Certificate: /run/credentials/perch.service/kubeconfig (used by perch) expires 2026-03-11T03:00:00Z (in 10d). Replace the kubeconfig that LoadCredential= in the perch unit refers to " +
 				"(see examples/cluster/README.md in the perch documentation), then run systemctl restart perch\n"},
+		"a CA in its last year": {[]certificates.Certificate{apiServer(200 * day), announced},
+			"Certificate: next expiry is 2026-09-17T03:00:00Z (in 200d): /pki/apiserver.crt (used by kube-system/kube-apiserver)\n" +
+				"Certificate: the CA /pki/ca.crt (used by kube-system/etcd) expires 2026-12-26T03:00:00Z (in 300d); " + certificates.RotationAdvice + "\n"},
 		"an authority": {[]certificates.Certificate{authority},
 			"Certificate: /pki/ca.crt (used by kube-system/kube-apiserver) expires 2026-03-30T03:00:00Z (in 29d). kubeadm does not renew CA certificates; see https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/\n"},
 	} {

@@ -3,6 +3,7 @@ package checks
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
@@ -24,8 +25,12 @@ func checkCertificates(ctx context.Context, n *Node) Result {
 		return combine(problems, skip("this node's Pods refer to no certificates"))
 	}
 	first := all[0]
+	var notes []string
 	for _, c := range all {
 		name := fmt.Sprintf("%s (used by %s)", c.File, c.UsedBy)
+		if c.NeedsRotationSoon(now) {
+			notes = append(notes, "the CA "+name+" expires on "+formatDate(c.NotAfter)+"; "+certificates.RotationAdvice)
+		}
 		switch {
 		case c.Problem != "":
 			problems = append(problems, warn("failed to read "+name+": "+c.Problem, "repair the file, so that perch can monitor its expiration"))
@@ -39,5 +44,7 @@ func checkCertificates(ctx context.Context, n *Node) Result {
 			first = c
 		}
 	}
-	return combine(problems, pass("the next one expires on %s: %s", formatDate(first.NotAfter), first.File))
+	result := combine(problems, pass("the next one expires on %s: %s", formatDate(first.NotAfter), first.File))
+	result.Message = strings.Join(append([]string{result.Message}, notes...), "\n")
+	return result
 }
