@@ -100,6 +100,7 @@ it restores no data, and starts the control plane only if its etcd is external.`
 	set.StringSliceVar(&request.ConfirmedOff, "confirm-off", nil, "confirm that the unreachable members with these `names` are off")
 	set.StringArrayVar(&request.AllowedPaths, "allow-path", nil, "let a new machine receive the backup's files at or below this `path` (repeatable)")
 	set.BoolVar(&request.IgnoresDrill, "ignore-drill", false, "restore the data even if it fails the drill")
+	set.BoolVar(&request.AcceptsOldCA, "accept-old-ca", false, "restore data from before a CA rotation, and keep this node's certificates")
 	set.BoolVar(&request.IsFilesOnly, "files-only", false, "give a new machine the files of its own backup, and restore no data")
 	for _, other := range []string{"members", "join"} {
 		cmd.MarkFlagsMutuallyExclusive("files-only", "from-member", "undo", "cancel-undo", other)

@@ -46,6 +46,11 @@ func (r *Runner) hasAbandonedInstallation() bool {
 	return !exists(filepath.Join(p.journal.DataDir, memberDir)) && len(listKeptDirs(p.journal)) == 0
 }
 
+// needsFiles is false for a backup with an old CA if the machine has received the files of a later one.
+func (r *Runner) needsFiles() bool {
+	return r.isNewMachine() || (r.hasAbandonedInstallation() && !r.request.AcceptsOldCA)
+}
+
 // installation sorts the files of a backup by what happens to them.
 type installation struct {
 	// files are written to their paths, and manifests are parked.
@@ -112,6 +117,9 @@ func (r *Runner) installFiles(ctx context.Context) error {
 	if err := writeManifests(r.dir, plan.manifests); err != nil || !etcd.IsExternal(plan.manifests) {
 		return err
 	}
+	if err := r.checkCertificates(plan.manifests); err != nil {
+		return err
+	}
 	return r.startWithExternalEtcd(ctx, plan.manifests, description)
 }
 
@@ -171,8 +179,9 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 		case isMissing(file.Path):
 			plan.skipped = append(plan.skipped, file.Path)
 		case hasContent(file.Path, file.Data):
-		case isAllowed && filepath.Ext(file.Path) == ".key":
-			return plan, operator.Refuse("%s differs from the key in the backup, so this machine has been part of another cluster; run `kubeadm reset` first, and move the file away if it remains", file.Path)
+		case isAllowed && filepath.Ext(file.Path) == ".key" && !isRenewedKey(file.Path, contents):
+			return plan, operator.Refuse("%s differs from the key in the backup, so this machine has been part of another cluster; run `kubeadm reset` first, and move the file away if it remains; "+
+				"if the backup is from before a CA rotation, see \"Restore an old backup\" in docs/disaster.md", file.Path)
 		default:
 			plan.kept = append(plan.kept, file.Path)
 		}

@@ -99,6 +99,9 @@ func (r *Runner) appendOptions(words ...string) []string {
 	if len(r.request.ConfirmedOff) > 0 {
 		words = append(words, "--confirm-off", strings.Join(r.request.ConfirmedOff, ","))
 	}
+	if r.request.AcceptsOldCA {
+		words = append(words, "--accept-old-ca")
+	}
 	if r.request.IgnoresDrill {
 		words = append(words, "--ignore-drill")
 	}

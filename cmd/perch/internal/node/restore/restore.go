@@ -53,6 +53,8 @@ type Request struct {
 	// CommandLine holds the words of the command, for a message that repeats it.
 	CommandLine  []string
 	IgnoresDrill bool
+	// AcceptsOldCA accepts data from before a CA rotation, which perch cannot tell from that of another cluster.
+	AcceptsOldCA bool
 }
 
 // identify returns the arguments that make two requests the same. The confirmations may grow while a restore waits.
@@ -120,8 +122,14 @@ func (r *Runner) Run(ctx context.Context, request Request) error {
 	if request.IsFilesOnly {
 		return r.installOnlyFiles(ctx)
 	}
-	if request.Backup != "" && (r.isNewMachine() || r.hasAbandonedInstallation()) {
+	if request.Backup != "" && r.needsFiles() {
 		if err := r.installFiles(ctx); err != nil || r.Operator.IsDryRun {
+			return err
+		}
+	}
+	if !request.Undo && !request.CancelUndo {
+		manifests, _, _ := r.listManifests() // The restore reports the error.
+		if err := r.checkCertificates(manifests); err != nil {
 			return err
 		}
 	}

@@ -125,6 +125,12 @@ func (r *Runner) checkCA(p *plan, ids []string) error {
 	if len(own) == 0 || len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(own, id) }) {
 		return nil
 	}
+	if r.request.AcceptsOldCA {
+		r.Operator.Reportf("Warning: the data is from a cluster with another CA. This node keeps its certificates. After the restore, update the " +
+			"objects that contain the old CA, such as the ConfigMap kube-public/cluster-info.")
+		return nil
+	}
 	return operator.Refuse("%s is from a cluster with another CA, whose kubelets and tokens would not work here; choose a backup of cluster %.8s, "+
-		"or restore it on a machine without a control plane as docs/disaster.md describes", p.source.Location, own[0])
+		"or restore it on a machine without a control plane as docs/disaster.md describes; if it is from this cluster before a CA rotation, "+
+		"add --accept-old-ca", p.source.Location, own[0])
 }
