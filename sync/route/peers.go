@@ -96,10 +96,16 @@ func (p *planner) isFinished(step Step) bool {
 }
 
 // countVotes counts the voters at a barrier, without the workers that began beyond it. Those started at the newest commit,
-// whether or not the barrier was open. They count only for a node without a position, which has no order to keep.
+// whether or not the barrier was open. They count only for a node without a position, which has no order to keep, and once
+// the control plane shows that the barrier has opened.
 func (p *planner) countVotes(barrier rule.Barrier) (count int) {
+	controlPlane := slices.DeleteFunc(slices.Clone(p.voters), func(peer rule.Node) bool { return !peer.IsControlPlane })
+	beyond := slices.DeleteFunc(slices.Clone(controlPlane), func(peer rule.Node) bool { return !p.contains(peer.Commit, barrier.Commit) })
+	if p.position == "" || 2*len(beyond) > len(controlPlane) {
+		return len(p.voters)
+	}
 	for _, peer := range p.voters {
-		if p.position == "" || !p.hasPeerPassed(peer, barrier) || !p.mayBeNewWorker(peer, barrier) {
+		if !p.hasPeerPassed(peer, barrier) || !p.mayBeNewWorker(peer, barrier) {
 			count++
 		}
 	}
