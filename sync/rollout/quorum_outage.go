@@ -107,11 +107,11 @@ func (w *outageWatch) excuse(ctx context.Context, installed render.Manifests, he
 		Reason: problem + ", so the cause may be the network or other nodes: " + unhealthy.Reason}
 }
 
-// mayCauseOutage reports whether a change affects an etcd member, or a Pod that may be the proxy to an external etcd.
+// mayCauseOutage reports whether a change affects an etcd member, or a Pod with a container that may be the proxy to an external etcd.
 func mayCauseOutage(t *ledger.Change) bool {
 	return slices.ContainsFunc(slices.Concat(t.FromManifests, t.ToManifests), func(m render.Manifest) bool {
 		isUnchanged := manifestset.Contains(t.FromManifests, m) && manifestset.Contains(t.Target(), m)
-		mayBeProxy := t.HadExternalQuorum && len(controlplane.Detect(m.Pod)) == 0
+		mayBeProxy := t.HadExternalQuorum && len(controlplane.LongRunningContainers(m.Pod.Spec)) > len(controlplane.Detect(m.Pod))
 		return !isUnchanged && (manifestset.RunsEtcd(m) || mayBeProxy)
 	})
 }

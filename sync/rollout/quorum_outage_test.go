@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -130,6 +131,15 @@ func TestRollback_BlamesNoCommitForAnExternalEtcd(t *testing.T) {
 			wantErrorText(t, errors.New(n.lastRecord().Reason), "the external etcd showed no quorum")
 		})
 	}
+	runExternalEtcd(t, "the API server has a sidecar", func(t *testing.T, n *externalEtcdNode) {
+		text := strings.Replace(string(n.newRevision("c2", externalEndpoint).Manifests[0].Data), "]}]}", "]}, {name: proxy, image: haproxy}]}", 1)
+		next := withPods(revisionOfText(t, "c2", "kube-apiserver", text), "proxy=proxy:1")
+		for _, fate := range []string{fateBackoff, fateBlocked} {
+			n.failInOutage(next, n.setOutage)
+			n.wantFate(next, fate)
+			time.Sleep(time.Hour)
+		}
+	})
 	runExternalEtcd(t, "a fix begins during the outage", func(_ *testing.T, n *externalEtcdNode) {
 		n.degrade(n.newRevision("c2", externalEndpoint))
 		n.isOut = true
