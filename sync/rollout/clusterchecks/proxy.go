@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -23,6 +24,8 @@ const (
 	maxConfigBytes = 256 << 10
 	// maxConfigEntries limits the search of a directory, which may hold a Pod's data.
 	maxConfigEntries = 1000
+	// mountSearchTimeout limits the search of one mount, which may be on a network file system that is gone.
+	mountSearchTimeout = 2 * time.Second
 )
 
 // nonConfigPattern matches the paths of the kernel's files, of logs and of kubeconfigs.
@@ -45,10 +48,21 @@ func mayListenOn(m render.Manifest, port string) bool {
 	return false
 }
 
-// mayMountNamePort also counts a single file that cannot be read. The agent's service cannot read the private files of other
-// users, and its sandbox hides some paths.
+// mayMountNamePort also counts a mount that hangs, and a single file that cannot be read. The agent's service cannot read the
+// private files of other users, and its sandbox hides some paths.
 func mayMountNamePort(volume corev1.HostPathVolumeSource, subPath, port string) bool {
-	isNamed, err := searchConfig(filepath.Join(volume.Path, subPath), port, 0)
+	var isNamed bool
+	var err error
+	done := make(chan struct{})
+	go func() { // A blocked system call cannot be canceled, so this goroutine may be left behind.
+		defer close(done)
+		isNamed, err = searchConfig(filepath.Join(volume.Path, subPath), port, 0)
+	}()
+	select {
+	case <-done:
+	case <-time.After(mountSearchTimeout):
+		return true
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return *cmp.Or(volume.Type, new(corev1.HostPathUnset)) == corev1.HostPathFile
 	}
