@@ -64,7 +64,8 @@ type EtcdHostReplacement EtcdHostSteps
 // String starts with the edit of the repository, because kubeadm's guide gives every host --initial-cluster-state=new.
 func (r EtcdHostReplacement) String() string {
 	steps := EtcdHostSteps(r)
-	return fmt.Sprintf(`Give %[1]s --initial-cluster-state=existing, and the present members and itself in --initial-cluster. To do so, run this in a clone, commit and push:
+	return fmt.Sprintf(`The new host installs what Git has, so first revert any commit that has failed, and cancel the barriers that are still pending.
+Give %[1]s --initial-cluster-state=existing, and the present members and itself in --initial-cluster. To do so, run this in a clone, commit and push:
 
   perch node add %[1]s --ip %[2]s --replaces %[1]s
 
