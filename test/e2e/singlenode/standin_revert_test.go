@@ -30,7 +30,7 @@ func TestStandIn_BecomesStaticDespiteAHungPod(t *testing.T) {
 	_, err = r.n.MountVolumes(t.Context())
 	must(err)
 	b := balancer{address: fmt.Sprintf("%s:%d", r.n.IP, r.freePort()), haproxy: haproxy}
-	r.bootstrap()
+	r.sub("Bootstrap", (*rig).bootstrap)
 	b.isAPod(r)
 	b.getsAStandIn(r)
 	r.edit("standins/haproxy/pod.yaml", "    perch/stands-in-until: ready\n", "")
