@@ -55,11 +55,11 @@ func run(ctx context.Context, out io.Writer, p project, pattern string, onlyList
 		return err
 	}
 	defer os.RemoveAll(dir)
-	r := &runner{root: p.root, dir: dir, out: out}
+	r := &runner{root: p.root, dir: dir, out: out, hints: readHints(p.root)}
 	if err := r.prepare(ctx, all, selected); err != nil {
 		return err
 	}
-	if err := runConcurrently(ctx, selected, r.tryMutant); err != nil {
+	if err := errors.Join(runConcurrently(ctx, selected, r.tryMutant), r.hints.save(p.root)); err != nil {
 		return err
 	}
 	return report(out, selected)

@@ -49,8 +49,9 @@ type runner struct {
 	root, dir string
 	tests     []*test
 
-	mutex sync.Mutex // It protects out, and the kills of the tests.
+	mutex sync.Mutex // It protects out, hints, and the kills of the tests.
 	out   io.Writer
+	hints hints
 }
 
 // prepare compiles the tests of the selected mutants, and runs each of them without a mutant.
@@ -124,7 +125,7 @@ func (r *runner) tryMutant(ctx context.Context, m *mutant) error {
 	return nil
 }
 
-// selectTests returns the tests of a package that reach a mutant. Those that have killed its neighbors come first, then fast ones.
+// selectTests returns the tests of a package that reach a mutant. Those that have killed it or its neighbors come first, then fast ones.
 func (r *runner) selectTests(m *mutant, dir string) []*test {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -134,6 +135,9 @@ func (r *runner) selectTests(m *mutant, dir string) []*test {
 	slices.SortFunc(tests, func(a, b *test) int {
 		return cmp.Or(cmp.Compare(b.kills[m.scope], a.kills[m.scope]), cmp.Compare(a.duration, b.duration))
 	})
+	if i := slices.IndexFunc(tests, func(t *test) bool { return t.name == r.hints[m.name] }); i > 0 {
+		return slices.Concat(tests[i:i+1], tests[:i], tests[i+1:])
+	}
 	return tests
 }
 
@@ -147,6 +151,7 @@ func (r *runner) recordKill(m *mutant, batch []*test, output []byte) {
 	for _, t := range batch {
 		if t.name == m.killedBy {
 			t.kills[m.scope]++
+			r.hints[m.name] = t.name
 		}
 	}
 	fmt.Fprintf(r.out, "killed: %s, by %s\n", m.name, m.killedBy)
