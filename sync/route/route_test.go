@@ -365,3 +365,18 @@ func TestPlan_IgnoresTheVotesOfNewWorkers(t *testing.T) {
 	}
 	runCases(t, cases)
 }
+
+func TestPlan_FollowsWorkersOnlyWithoutBetterVoters(t *testing.T) {
+	const rotation = "a:1 b:2 c:3! d:4!"
+	onEtcdHost := func(in *route.Input) {
+		in.IsControlPlane = false
+		in.IsEtcdHost = true
+	}
+	workersAt := func(commit string) []rule.Node { return []rule.Node{newNode(commit, worker), newNode(commit, worker)} }
+	runCases(t, map[string]routeCase{
+		"a new control-plane node follows the control plane": {history: rotation, running: "new", peers: append(workersAt("d"), newNode("a")), want: "b c d"},
+		"it follows workers if there are no other nodes":     {history: rotation, running: "new", peers: workersAt("a"), want: "b c d"},
+		"an etcd host follows nodes that publish no role":    {history: rotation, change: onEtcdHost, peers: workersAt("d"), want: "d"},
+		"the only control-plane node takes every step":       {history: rotation, peers: workersAt("d"), want: "b c d"},
+	})
+}

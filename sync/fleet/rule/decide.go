@@ -112,9 +112,8 @@ var rules = []struct {
 	{PartNearestGroups, checkEarlierGroups},
 	{PartSlots, checkNothing},
 	{PartMembers, checkOwnGroup},
-	{PartOtherGroups, checkEarlierGroups},
-	{PartOtherGroups, checkExclusiveChanges},
-	{PartRecheck, checkNothing}, // The first four rules evaluate the refreshed data.
+	{PartOtherGroups, checkExclusiveChanges}, // The rule checkEarlierGroups evaluates the other groups too, once they are read.
+	{PartRecheck, checkNothing},              // The first four rules evaluate the refreshed data.
 }
 
 func checkNothing(Request, *Fleet, *Decision) error { return nil }

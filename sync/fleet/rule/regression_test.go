@@ -53,6 +53,23 @@ func TestDecide_HoldsBackOnlyASuspectRevision(t *testing.T) {
 			s.nodes[0].Name = "d" // Failing nodes queue by name.
 			s.nodes[2].Regression = &Regression{Block: Block{Commit: "old"}}
 		}, ""},
+		"the fix of a failed change does not wait": {func(s *scene) {
+			requestFix(s)
+			s.request.IsFix = true
+		}, ""},
+		"a node is not held back by its own outdated report": {func(s *scene) {
+			s.nodes[0].Name = s.request.Node
+		}, ""},
+		"an unready node need not evaluate a commit": {func(s *scene) {
+			s.request.Commit = "fix"
+			s.nodes[1].Commit = "fix"
+			s.nodes[0].Ready = false
+		}, ""},
+		"a retry ends the wait for an evaluation": {func(s *scene) {
+			requestFix(s)
+			s.request.Place.Group.MaxUnavailable = new(intstr.FromInt(2))
+			s.fleet.Control.Retry = &Retry{Commit: "fix", OperatorAction: OperatorAction{Time: reportedAt.Add(time.Second)}}
+		}, ""},
 		"below the limit, the next group starts": {widen, ""},
 		"an unready node completes the limit": {func(s *scene) {
 			widen(s)

@@ -50,11 +50,11 @@ func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 		return *held, nil
 	}
 	unavailable := queue.findUnavailable(self)
-	free := queue.availableSlots()
-	if len(unavailable.names) >= queue.maxUnavailable || len(free) == 0 {
+	if len(unavailable.names) >= queue.maxUnavailable {
 		return Slot{}, w.newRestartWaitError("%s, and maxUnavailable of group %q is %d", unavailable.description, group, queue.maxUnavailable)
 	}
-	return free[0], nil
+	// A slot is left, because the holder of each slot that cannot be acquired counts as unavailable.
+	return queue.availableSlots()[0], nil
 }
 
 // findPause returns the operator's pause that applies to a group.

@@ -64,6 +64,7 @@ func TestDecide_IgnoresOnlyAnInheritedBlockOfAWorker(t *testing.T) {
 	}{
 		"the node runs the failed commit":           {Block{Commit: wanted, FailedOnWorker: older}, true, ""},
 		"the worker has not evaluated the commit":   {Block{Commit: older, FailedOnWorker: older}, true, ""},
+		"the worker has moved to another commit":    {Block{Commit: wanted, FailedOnWorker: older, Replaced: true}, true, ""},
 		"the worker only backs off":                 {Block{Commit: wanted, FailedOnWorker: older, Until: noon}, true, ""},
 		"the node lacks the failed commit":          {Block{Commit: wanted, FailedOnWorker: older}, false, refused},
 		"the commit itself has failed":              {Block{Commit: wanted, FailedOnWorker: wanted}, true, refused},
@@ -77,4 +78,22 @@ func TestDecide_IgnoresOnlyAnInheritedBlockOfAWorker(t *testing.T) {
 			wantDecision(t, Decide(request, fleet).Err, c.want)
 		})
 	}
+}
+
+func TestDecide_ReadsTheHistoryOnlyToPassABlock(t *testing.T) {
+	decide := func(request Request, block Block) error {
+		f := in(Group{Members: []Node{waiting("a")}}, func(f *Fleet) { f.Blocked = []Node{{Name: "w", Blocked: &block}} })
+		return Decide(request, f).Err
+	}
+	t.Run("a worker cannot pass an inherited block", func(t *testing.T) {
+		wantDecision(t, decide(newRequestOf("a"), Block{Commit: wanted, FailedOnWorker: older}), "will not be rolled out further")
+	})
+	t.Run("a past rollback of another commit is not in the way", func(t *testing.T) {
+		request := newRequestOf("a")
+		request.HasRun = func(commit string) bool {
+			t.Errorf("the history was searched for commit %s", commit)
+			return false
+		}
+		wantDecision(t, decide(request, Block{Commit: older, FailedOnWorker: older, Replaced: true}), "")
+	})
 }
