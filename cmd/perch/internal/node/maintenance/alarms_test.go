@@ -203,6 +203,10 @@ func TestCluster_RemovesTheDamagedMember(t *testing.T) {
 				if test.isRefused {
 					want = parseAlarms(test.alarms)
 				}
+				wasDisarmed := len(members.alarms) < len(parseAlarms(test.alarms))
+				if strings.Contains(console.text, "Disarmed") != wasDisarmed {
+					t.Errorf("got %s\nwant a report of a disarmed alarm: %t", console.text, wasDisarmed)
+				}
 				if fmt.Sprint(members.alarms) != fmt.Sprint(want) {
 					t.Errorf("the alarms are %v, want %v", members.alarms, want)
 				}

@@ -46,6 +46,19 @@ func TestSelectRemoval_NeverCostsTheQuorum(t *testing.T) {
 	}
 }
 
+func TestSelectRemoval_RequiresALeader(t *testing.T) {
+	status := newStatus("a", "b", "c")
+	status.Members[1].HasLeader = false
+	if _, _, err := selectRemoval(status, "c"); err == nil || !strings.Contains(err.Error(), "only 1 of 2 members") {
+		t.Errorf("beside a member that is cut off: error = %v, want a refusal", err)
+	}
+	status = newStatus("a", "b", "down1", "down2")
+	status.HasQuorum = false
+	if _, _, err := selectRemoval(status, "down1"); err == nil || !strings.Contains(err.Error(), "--from-member") {
+		t.Errorf("without a quorum: error = %v, want the advice to restore", err)
+	}
+}
+
 func TestFindNext_TakesTheLeaderLast(t *testing.T) {
 	for leader := range 3 {
 		status := newStatus("a", "b", "c", "compact")
