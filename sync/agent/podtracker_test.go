@@ -79,6 +79,9 @@ func TestPodTracker_FindsFailingPods(t *testing.T) {
 		"crashes while the API server is unready do not count":    {".uuuuu", ".c.c.cc..", repeat(".", 9)},
 		"crashes right after it has restarted do not count":       {".c.c.c", "..c.c.c..", repeat(".", 9)},
 		"a Pod that lacked its API server is no regression":       {".uu", ".uuuuuuuuuu", repeat(".", 9) + "FF"},
+		"nor is one that fails right after that server":           {".u", "..uuuuuuuuu", repeat(".", 10) + "F"},
+		"an earlier outage of that server excuses nothing":        {".u", "...uuuuuuuuu", repeat(".", 11) + "R"},
+		"crashes together with that server do not count":          {".c.c.c", ".c.c.c...", repeat(".", 9)},
 		"a Pod that has not come up after a boot is none":         {"", "ubuuuuuuuu", repeat(".", 8) + "FF"},
 		"a probe that keeps timing out is a failure":              {"", ".pupupupupu", repeat(".", 10) + "R"},
 		"a probe that is only slow is none":                       {"", repeat("p.", 10), repeat(".", 20)},
@@ -91,5 +94,49 @@ func TestPodTracker_FindsFailingPods(t *testing.T) {
 				t.Errorf("for the script\n%s, got\n%s, want\n%s", test.scheduler, got, test.want)
 			}
 		})
+	}
+}
+
+func TestPodTracker_ExcusesAPodOnlyForAServerThatItNeeds(t *testing.T) {
+	confirmedAt := time.Unix(1_700_000_000, 0)
+	for name, test := range map[string]struct {
+		// Both Pods are unready.
+		pod, other                            string
+		lacksRemoteServer, hasNoSandbox, want bool
+	}{
+		"the API server needs etcd":            {pod: "kube-apiserver", other: "etcd", want: true},
+		"etcd needs no API server":             {pod: "etcd", other: "kube-apiserver"},
+		"the API server needs no other Pod":    {pod: "kube-apiserver", other: "web"},
+		"the server may be on another node":    {pod: "kube-scheduler", other: "web", lacksRemoteServer: true, want: true},
+		"a Pod has not started since the boot": {pod: "etcd", other: "web", hasNoSandbox: true, want: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			installed := render.Manifests{newProgramManifest(t, test.pod), newProgramManifest(t, test.other)}
+			observations := []health.PodObservation{
+				{Manifest: installed[0], Problem: "not ready", LacksServer: test.lacksRemoteServer},
+				{Manifest: installed[1], Problem: "not ready"},
+			}
+			if !test.hasNoSandbox {
+				observations[0].StartedAt = confirmedAt.Add(-time.Minute)
+			}
+			var tracker podTracker
+			tracker.observe(installed, observations, confirmedAt)
+			failures := tracker.findNewFailures(nil, installed, confirmedAt.Add(unreadyTimeout))
+			if got := failures[0].isExplained(confirmedAt); got != test.want {
+				t.Errorf("the failure is explained: %t, want %t", got, test.want)
+			}
+		})
+	}
+}
+
+func TestPodTracker_ForgetsTheFailureOfAReplacedManifest(t *testing.T) {
+	var tracker podTracker
+	at := time.Unix(1_700_000_000, 0)
+	installed := render.Manifests{newProgramManifest(t, "web")}
+	tracker.observe(installed, []health.PodObservation{{Manifest: installed[0], WasOOMKilled: true}}, at)
+	installed[0].Digest = "repaired"
+	tracker.observe(installed, []health.PodObservation{{Manifest: installed[0]}}, at)
+	if failures := tracker.findNewFailures(nil, installed, at); len(failures) > 0 {
+		t.Errorf("the new manifest has inherited %+v", failures)
 	}
 }

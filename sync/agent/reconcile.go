@@ -113,10 +113,7 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 		}
 		return pinned
 	case targetCommit:
-		stepRequest := *req
-		stepRequest.isNewWorker = !req.skipSlot && a.contact.canSkipSlot(ctx, commit)
-		stepRequest.skipSlot = req.skipSlot || stepRequest.isNewWorker || a.outage.canFix(ctx, commit)
-		result = a.applyStep(ctx, &stepRequest, commit)
+		result = a.applyStep(ctx, a.exemptFromSlot(ctx, *req, commit), commit)
 		if result.hasChangedNode() {
 			a.setCommitsAhead(commit) // The change may have blocked the commit.
 		}
@@ -131,6 +128,14 @@ func (a *Agent) applyDesiredTarget(ctx context.Context, req *request, resumed Re
 		result = combineResults(req.repair, result, ctx.Err() != nil)
 	}
 	return combineResults(resumed, result, ctx.Err() != nil)
+}
+
+// exemptFromSlot returns a copy of a request, which skips the rollout slot if the commit may be the fix without which the node
+// cannot get one.
+func (a *Agent) exemptFromSlot(ctx context.Context, req request, commit PollResult) *request {
+	req.isNewWorker = !req.skipSlot && a.contact.canSkipSlot(ctx, commit)
+	req.skipSlot = req.skipSlot || req.isNewWorker || a.outage.canFix(ctx, commit)
+	return &req
 }
 
 // Sync reconciles the node once with a poll of Git, as `perch once` does. It continues through the barriers that are open.

@@ -45,12 +45,18 @@ var targets = []target{
 	}},
 	{dir: "sync/fleet/rule", conditions: []string{
 		"needsPart", "findUnavailable", "isPastWorkerFailure", "IsWorker", "CountsAtBarriers", "checkNodeUpdated", "isHeldBackBy",
+		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart",
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
 	{dir: "sync/fleet", conditions: []string{"revertsLostMember"}},
 	{dir: "sync/health", conditions: []string{"HasJoined"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "sync/agent", conditions: []string{
-		"canSkipSlot", "hasContact", "canFix", "noteFix", "rolloutOptions", "restartOptions", "findUpdate", "canAffect",
+		// Slots
+		"exemptFromSlot", "canSkipSlot", "hasContact", "canFix", "noteFix", "rolloutOptions", "restartOptions",
+		// Blame
+		"findUpdate", "canAffect", "mayUseLoadBalancer", "isUnreadinessExplained", "isLocalServerDisturbed", "isInSoak",
+		// Both outageWatch and podTracker have this method.
+		"observe",
 	}},
 }
