@@ -55,7 +55,7 @@ func (w *fileWatch) check(context.Context) {
 		var gone []string
 		for _, file := range listNeededPaths(manifest.Pod) {
 			needed = append(needed, file.path, regularFilePrefix+file.path)
-			if !w.host.IsHidden(file.path) && file.observe(&seen) {
+			if !w.host.IsHidden(file.path) && file.trackPresence(&seen) {
 				gone = append(gone, file.path)
 			}
 		}
@@ -112,8 +112,8 @@ type neededPath struct {
 // regularFilePrefix marks a second entry for each seen path that was a regular file. A volume without a type may name a directory too.
 const regularFilePrefix = "file:"
 
-// observe adds a path that exists to those that have been seen, and reports whether one of those has disappeared.
-func (p neededPath) observe(seen *[]string) (isGone bool) {
+// trackPresence adds a path that exists to those that have been seen, and reports whether one of those has disappeared.
+func (p neededPath) trackPresence(seen *[]string) (isGone bool) {
 	info, err := os.Stat(p.path)
 	var entries []string
 	switch {
