@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
@@ -183,5 +184,52 @@ func TestBootstrap_ProtectsAMemberThatHasStartedMeanwhile(t *testing.T) {
 		if wantErrorText(t, err, "still a learner"); outcome != lifecycle.RolledBack {
 			t.Errorf("the outcome is %s, want a rollback", outcome)
 		}
+	})
+}
+
+func TestFix_IsNotRehearsed(t *testing.T) {
+	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+		m.degrade(checkedWeb(t, "c2", ""))
+		m.mustApply(checkedWeb(t, "c3", fakes.BehaviorFalseAlarm), lifecycle.Confirmed)
+	})
+}
+
+func TestRestart_ReplacesAPodWhoseImageWasEditedMeanwhile(t *testing.T) {
+	m, _ := newUpdating(t)
+	edit := func() { m.write("web.yaml", string(manifestOf(t, "web.yaml", pod("web", "web:edited")).Bytes(1))) }
+	_ = m.restartPods(rollout.Restart{OnStart: edit}, lifecycle.Confirmed)
+	if uid := m.read("web.yaml").Stamp.UID; uid != "" {
+		t.Errorf("the Pod %s was kept, so its containers may not have restarted", uid)
+	}
+}
+
+func TestRollout_UndoesAManualUpgradeLikeAnOperatorsRollback(t *testing.T) {
+	upgrade := func(m *machine, confirmed state.Revision, file string) {
+		m.write(file, strings.Replace(string(confirmed.Manifests.Of(file).Data), "v1.36.3", "v1.36.4", 1))
+		m.ForceRepair = true
+	}
+	runUsedCluster(t, "a webhook cannot prevent it", func(t *testing.T, c *usedCluster) {
+		confirmed := newUsedRevision(t, "c1", nil)
+		upgrade(c.machine, confirmed, "kube-apiserver.yaml")
+		c.onHealthCheck = func() { c.webhookErr = errors.New("failed calling webhook") }
+		c.mustApply(confirmed, lifecycle.Confirmed)
+	})
+	runUsedCluster(t, "no later failure counts against the stored revision", func(t *testing.T, c *usedCluster) {
+		upgrade(c.machine, newUsedRevision(t, "c1", nil), "kube-apiserver.yaml")
+		if outcome, err := c.Heal(t.Context()); outcome != lifecycle.Confirmed || c.Store.State().LastUpdate != nil {
+			t.Errorf("RepairDrift() = %s, %v, with the update %+v", outcome, err, c.Store.State().LastUpdate)
+		}
+	})
+	t.Run("it is not rehearsed beside an adopted Pod either", func(t *testing.T) {
+		testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+			owned := revisionOfText(t, "c2", "kube-scheduler", controlPlanePod("kube-scheduler", "v1.36.3", ""))
+			m.mustApply(owned, lifecycle.Confirmed)
+			m.requireRehearsals(1)
+			m.write("other.yaml", pod("other", "other:1"))
+			m.mustApply(fromOperator(withPods(owned, "other=other:1")), lifecycle.Unchanged)
+			upgrade(m.machine, owned, "kube-scheduler.yaml")
+			m.mustApply(owned, lifecycle.Confirmed)
+			m.requireRehearsals(0)
+		})
 	})
 }

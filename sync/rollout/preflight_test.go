@@ -161,12 +161,14 @@ func TestPreflight_OccupiesNoSlotWhileItWaits(t *testing.T) {
 }
 
 func TestPreflight_ChecksAgainAfterEachWait(t *testing.T) {
-	runStacked(t, "skew after the slot", func(_ *testing.T, n *stackedNode) {
+	runStacked(t, "skew after the slot", func(t *testing.T, n *stackedNode) {
 		n.AcquireSlot = func(context.Context, state.Revision, bool) error {
 			obstacles[lifecycle.CheckSkew](n)
 			return nil
 		}
-		n.wantWait(n.apply(n.next, lifecycle.Held), lifecycle.CheckSkew)
+		err := n.apply(n.next, lifecycle.Held)
+		n.wantWait(err, lifecycle.CheckSkew)
+		wantErrorText(t, err, "{guard: VersionSkew, of: ")
 	})
 	for _, check := range []string{lifecycle.CheckEtcd, lifecycle.CheckRegression, lifecycle.CheckStandIn, lifecycle.CheckHold} {
 		runStacked(t, check+" after the snapshot", func(_ *testing.T, n *stackedNode) {

@@ -95,7 +95,7 @@ func (ins *installer) waitToStopMember(ctx context.Context, in installation, cha
 	if err != nil && !errors.As(err, new(*stopgate.QuorumError)) {
 		return false, err
 	}
-	if err != nil && !in.KeepsMember {
+	if err != nil {
 		in.KeepsMember = true
 		if err := ins.ledger.SaveChange(in.Change); err != nil {
 			ins.log.WithError(err).Error("failed to record that the rollback waits for etcd; continuing")

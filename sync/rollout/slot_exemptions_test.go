@@ -33,13 +33,13 @@ func TestRollout_SkipsItsTimeSliceOnlyWithASlot(t *testing.T) {
 }
 
 func TestRollout_NeedsASlot(t *testing.T) {
-	runStacked(t, "despite a passing hold at another revision", func(_ *testing.T, n *stackedNode) {
+	runStacked(t, "despite a passing hold at another revision", func(t *testing.T, n *stackedNode) {
 		n.fleet.answer = notNow
 		n.Images = func(context.Context, render.Manifests) error {
 			n.hold(holdAt(n.first))
 			return nil
 		}
-		n.duringSnapshot(func() { n.hold(release) })
+		n.duringSnapshot(func() { t.Error("the node has continued without a slot") })
 		n.wantWait(n.apply(n.next, lifecycle.Held), lifecycle.CheckSlot)
 	})
 	t.Run("for the first Pod of a node that has confirmed an empty revision", func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestFix_HonorsTheBlocksOfOtherNodes(t *testing.T) {
 		prepare func(n *policyNode, answer *error)
 		want    lifecycle.Outcome
 	}{
-		"at the start": {state.KindFix, func(*policyNode, *error) {}, lifecycle.Refused},
+		"before any wait": {state.KindFix, func(n *policyNode, _ *error) { n.member.mute = errors.New("etcd is down") }, lifecycle.Refused},
 		"after a slow poll": {state.KindFix, func(n *policyNode, answer *error) {
 			*answer = nil
 			n.CheckCurrent = func(context.Context, state.Revision) error {

@@ -1,4 +1,27 @@
 package main
 
+const (
+	policy     = "sync/rollout/ledger PolicyFor: "
+	sameEnds   = "Both ends of such a change are the same revision, so it has no new Pod, and nothing to return to."
+	noOldPods  = "A bootstrap replaces no Pod; with one, the change would be an update."
+	notChecked = "The checks of a restart do not include the step that reads this value."
+)
+
 // equivalents maps the name of each mutant that cannot change the behavior to the reason. These mutants run too, and must survive.
-var equivalents = map[string]string{}
+var equivalents = map[string]string{
+	policy + "Bootstrap.NeedsBaseline is false":       noOldPods,
+	policy + "Bootstrap.NeedsLeaders is true":         noOldPods,
+	policy + "DriftRepair.NeedsRehearsal is true":     sameEnds,
+	policy + "DriftRepair.canRollBack is true":        sameEnds,
+	policy + "Revert.NeedsRehearsal is true":          sameEnds,
+	policy + "Revert.canRollBack is true":             sameEnds,
+	policy + "Restart.canRollBack is true":            sameEnds,
+	policy + "Restart.Snapshot is SnapshotBestEffort": notChecked,
+	policy + "Restart.NeedsWorkingCluster is true":    notChecked,
+
+	"sync/rollout excuse: time.Since(w.lackedQuorumAt) > period is true": "Another sample can only confirm an outage that is already known.",
+	"sync/rollout checkNoPeerIsGone: err != nil is false":                "After an error, no peer is listed, or the context has ended, which runChecks reports.",
+
+	"sync/route isFinished: len(p.voters) == 0 is false":  "Without voters there is no majority either, so the condition only saves a search of the history.",
+	"sync/etcd inspectWithoutMember: err != nil is false": "After an error, the cluster has no members or the context has ended, so the local member has no status and does not count as cut off.",
+}
