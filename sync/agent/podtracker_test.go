@@ -140,3 +140,14 @@ func TestPodTracker_ForgetsTheFailureOfAReplacedManifest(t *testing.T) {
 		t.Errorf("the new manifest has inherited %+v", failures)
 	}
 }
+
+func TestPodTracker_RemembersALackOfMemoryOnceThePodIsReady(t *testing.T) {
+	var tracker podTracker
+	at := time.Unix(1_700_000_000, 0)
+	installed := render.Manifests{newProgramManifest(t, "kube-scheduler")}
+	tracker.observe(installed, []health.PodObservation{{Manifest: installed[0], WasOOMKilled: true}}, at)
+	tracker.observe(installed, []health.PodObservation{{Manifest: installed[0]}}, at.Add(crashWindow))
+	if failures := tracker.findNewFailures(nil, installed, at.Add(crashWindow)); len(failures) != 1 {
+		t.Errorf("the failures are %+v, want the scheduler's", failures)
+	}
+}

@@ -35,6 +35,7 @@ func TestSuspicion_FindsTheUpdateToBlame(t *testing.T) {
 		"so it may if the scheduler's server is unknown":       {updates: []string{"web"}, failing: "kube-scheduler", want: 1},
 		"a controller manager is no load balancer":             {updates: []string{"kube-controller-manager"}, failing: "kube-scheduler", server: balancer},
 		"the advertised address is the local server":           {updates: []string{"web"}, failing: "kube-scheduler", server: "https://192.0.2.1:6443"},
+		"any other address may be a load balancer":             {updates: []string{"web"}, failing: "kube-scheduler", server: "https://192.0.2.10:6443", want: 1},
 		"a node without an update blames none":                 {failing: "web"},
 		"a failure with another explanation blames none":       {updates: []string{"web"}, failing: "web", isExplained: true},
 		"an old update is blamed during its soak":              {updates: []string{"web"}, failing: "web", delay: time.Hour, isInSoak: true, want: 1},
