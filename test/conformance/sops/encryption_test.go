@@ -169,6 +169,28 @@ func TestEncryption_EditsRepository(t *testing.T) {
 		r.step("rotate --retire identity", second)
 	})
 
+	t.Run("the data key of an older commit does not open a new key", func(t *testing.T) {
+		r := newClusterRepo(t, perch)
+		r.commitConfig(existingConfig, secretsOnly)
+		file := filepath.Join(r.dir, "base/keys.yaml")
+		wrappedKeys := regexp.MustCompile(`(?s)-----BEGIN AGE.*END AGE ENCRYPTED FILE-----`)
+		oldKeys := wrappedKeys.Find(r.read(file))
+		r.rule(secretsOnly, "age.txt")
+		r.sops("updatekeys", "--yes", "base/keys.yaml")
+		r.git.CommitAll("Withdraw a key")
+		canOpen := func() bool {
+			_, err := sops.Decrypt("keys.yaml", wrappedKeys.ReplaceAllLiteral(r.read(file), oldKeys), r.identities["age.txt"])
+			return err == nil
+		}
+		if !canOpen() {
+			t.Fatal("sops updatekeys has replaced the data key")
+		}
+		r.step("rotate", "key1 "+someKey+" identity")
+		if canOpen() {
+			t.Error("the old data key opens the new key")
+		}
+	})
+
 	t.Run("sops gets no key in an argument or a file", func(t *testing.T) {
 		r := newClusterRepo(t, perch)
 		spy := t.TempDir()

@@ -65,6 +65,12 @@ func (s sopsCommand) replaceKeys(ctx context.Context, name string, text []byte, 
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return nil, err
 	}
+	// `sops updatekeys` and `sops set` keep the data key, which a former recipient can still read in an older commit.
+	if len(keys) > len(config.keys) {
+		if _, err := s.run(ctx, nil, "rotate", "--in-place", file); err != nil {
+			return nil, fmt.Errorf("replace the data key of %s: %w", name, err)
+		}
+	}
 	// sops accepts no list as a value, so each rule is replaced as a whole. It also counts comments as the items of a list.
 	for _, r := range config.rules {
 		value, err := keys.formatRule(r.resources)
