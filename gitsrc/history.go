@@ -80,7 +80,7 @@ func (s *Source) checkHistory(ctx context.Context, candidate plumbing.Hash, tag 
 			return "", err
 		case !isDescendant:
 			return "", &Refusal{ReasonBelowMinimum, candidate.String(),
-				fmt.Sprintf("not a descendant of source.minimumCommit %s", minimum)}
+				fmt.Sprintf("not a descendant of source.minimumCommit %s; if the history was rewritten on purpose, set that to a commit of the new history", minimum)}
 		}
 	}
 	if s.cfg.History == Allow || s.target.isPinned() {
@@ -98,13 +98,13 @@ func (s *Source) checkHistory(ctx context.Context, candidate plumbing.Hash, tag 
 	if refusal.Reason == ReasonTagMoved {
 		refusal.Text += "; publish the change as a new version, or set source.history to warn until the commit is accepted"
 	} else {
-		refusal.Text += "; if this is intended, push a merge with the last accepted commit as a parent (git merge -s ours " + after.Commit + ")"
+		refusal.Text += "; if this is intended, set source.history to warn until the commit is accepted; " +
+			"a merge would publish the old commits again, so only if they hold no secret, you can instead push one (git merge -s ours " + after.Commit + ")"
 		if s.target.semverRange != nil {
 			refusal.Text += " and tag it as a newer version"
 		} else if s.target.isTagBased() {
 			refusal.Text += " and move the tag to it"
 		}
-		refusal.Text += ", or set source.history to warn until the commit is accepted"
 	}
 	return "", refusal
 }

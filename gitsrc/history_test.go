@@ -40,7 +40,7 @@ func TestABranchGoesForwardOnly(t *testing.T) {
 			wantRefusal(t, refusedAfter(t, s, accepted), gitsrc.ReasonDiverged)
 
 			forced := r.Commit("a.yaml", "another history\n")
-			wantRefusal(t, refusedAfter(t, s, accepted, "has diverged", forced[:12], second), gitsrc.ReasonDiverged)
+			wantRefusal(t, refusedAfter(t, s, accepted, "has diverged", "only if they hold no secret", forced[:12], second), gitsrc.ReasonDiverged)
 			r.Git("checkout", "-q", "--orphan", "fresh")
 			r.Commit("a.yaml", "no common history\n")
 			r.Git("branch", "-f", "main", "HEAD")
