@@ -14,7 +14,7 @@ import (
 // ErrShallowHistory indicates that the limits or the server prevent fetching the history that a Lineage needs.
 var ErrShallowHistory = errors.New("the fetched history is too shallow")
 
-// maxLineageWithoutBase is the number of commits in a Lineage that has no base.
+// maxLineageWithoutBase is the number of commits in a Lineage that has no base. The agent's messages and the manual name it.
 const maxLineageWithoutBase = 1000
 
 // Lineage is the first-parent history of a commit.

@@ -42,8 +42,14 @@ func (m metadata) decryptDataKey(identities []Identity) ([]byte, error) {
 	case len(corrupt) > 0:
 		return nil, fmt.Errorf("has a corrupt data key for %s: restore the encrypted file", formatRecipients(corrupt))
 	}
-	return nil, fmt.Errorf("is encrypted for %s, but this node can only decrypt files for %s: add the node's recipient to .sops.yaml and run `sops updatekeys` on the file",
-		formatRecipients(fileRecipients), formatRecipients(nodeRecipients))
+	return nil, fmt.Errorf("%w: add the node's recipient to .sops.yaml and run `sops updatekeys` on the file", &RecipientError{file: fileRecipients, node: nodeRecipients})
+}
+
+// RecipientError reports that a file is encrypted for none of the node's keys. Its message follows the name of the file.
+type RecipientError struct{ file, node []string }
+
+func (e *RecipientError) Error() string {
+	return fmt.Sprintf("is encrypted for %s, but this node can only decrypt files for %s", formatRecipients(e.file), formatRecipients(e.node))
 }
 
 func unwrapKey(armored string, identities []age.Identity) ([]byte, error) {

@@ -76,6 +76,10 @@ func (a *Agent) applyStep(ctx context.Context, req *request, commit PollResult) 
 	a.barriers.merged.add(commit.Warnings())
 	before := newPosition(a.Store.State()).running
 	result := a.applyCommit(ctx, req, commit)
+	if explained := commit.step.explainRefusal(result.Err); explained != nil && result.Outcome == lifecycle.Refused {
+		result.Err = explained
+		return result
+	}
 	if len(commit.step.Steps) == 0 {
 		return result
 	}

@@ -131,7 +131,9 @@ const maxRefusalCauseBytes = 200
 // describeRefusalCause returns the first cause of a refusal in one line, without the commit and the advice.
 func describeRefusalCause(err error) string {
 	cause := err.Error()
-	if failure, ok := errors.AsType[*route.BlockedError](err); ok {
+	if failure, ok := errors.AsType[*catchUpError](err); ok {
+		cause = failure.cause
+	} else if failure, ok := errors.AsType[*route.BlockedError](err); ok {
 		cause = failure.Summary()
 	} else if failure, ok := errors.AsType[*route.SkipError](err); ok {
 		cause = failure.Summary()

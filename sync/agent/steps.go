@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,7 +165,7 @@ func (p *Poller) renderStep(ctx context.Context, head *gitsrc.Commit, result Pol
 		result.Err = newJoinWaitError(newest, blocked)
 		return result
 	case isBlocked:
-		result.Err = err
+		result.Err = cmp.Or(result.step.explainRefusal(err), err)
 		return result
 	case err != nil:
 		return PollResult{Err: err, fetch: result.fetch}

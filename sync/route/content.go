@@ -6,6 +6,7 @@ import (
 )
 
 // maxComparedCommits limits the commits that are rendered to find the node's content. Others are compared by their files.
+// The agent's messages and the manual name this limit.
 const maxComparedCommits = 200
 
 // locate determines the commit at which the node stands. That is the commit that it runs, unless the history lacks that

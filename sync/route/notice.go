@@ -66,6 +66,9 @@ type BlockedError struct {
 	// Barriers lists the barriers whose steps are To and From.
 	Barriers []string
 	Err      error
+
+	// untrusted becomes Route.Untrusted.
+	untrusted string
 }
 
 func (e *BlockedError) Error() string {
@@ -90,4 +93,30 @@ func AdviseCancellation(barriers ...string) string {
 		trailers[i] = fmt.Sprintf(`"Cancel-Barrier: %.12s"`, barrier)
 	}
 	return "to skip the step before a barrier, push a commit with the trailer " + strings.Join(trailers, " or ")
+}
+
+// TrustAdvice tells users how a node can take a step that was trusted when it was pushed.
+const TrustAdvice = "if you trust the step, accept it on this node until it has caught up: " +
+	"add the former signer's key again, or relax source.verify or source.minimumCommit, and run `systemctl restart perch`"
+
+// MayHaveMissedSteps reports whether a new node has manifests that it cannot place in a history which has steps, or may have
+// some before the start of the graph.
+func (r Route) MayHaveMissedSteps() bool {
+	p := r.planner
+	if p == nil {
+		return false
+	}
+	isUnplaced := p.Running == "" && p.RunningContent != "" && p.position == ""
+	graph := p.Input.Graph
+	return isUnplaced && (len(p.steps) > 0 || len(graph.Commits[graph.Root].Parents) > 0)
+}
+
+// IsCatchingUp reports whether the other nodes have finished the first step, which the guards do not let this node skip.
+func (r Route) IsCatchingUp() bool {
+	if len(r.Steps) == 0 {
+		return false
+	}
+	step := r.Steps[0]
+	step.Commit = r.planner.name(step.Commit)
+	return r.planner.isFinished(step)
 }

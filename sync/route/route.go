@@ -16,6 +16,7 @@ package route
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -78,6 +79,8 @@ type Route struct {
 	UnusedAliases []string
 	// ReleasedStep is the commit from which released agents go on without the first step, if there is one.
 	ReleasedStep string
+	// Untrusted explains why the node cannot use a finished step to get around a refused hop. It affects only messages.
+	Untrusted string
 
 	// omitted lists the steps that the route leaves out because the other nodes have finished them.
 	omitted []Step
@@ -90,9 +93,12 @@ func Plan(in Input) (Route, error) {
 	p.route.IsOwn = p.has(p.Running) && !p.isFirstParent(p.Running)
 	stops, reached := p.selectStops()
 	steps, err := p.connect(p.position, stops)
+	if blocked, ok := errors.AsType[*BlockedError](err); ok {
+		p.route.Untrusted = blocked.untrusted
+	}
 	mustStop := slices.ContainsFunc(stops, func(s stop) bool { return !s.isFinished })
 	if err != nil && mustStop { // Otherwise no barrier is at fault, and the node reports why it refuses the head.
-		return Route{Notices: p.route.Notices}, err
+		return Route{Notices: p.route.Notices, Untrusted: p.route.Untrusted}, err
 	}
 	for _, s := range stops {
 		if s.isFinished && !slices.ContainsFunc(steps, func(step Step) bool { return step.Barrier == s.Barrier }) {
@@ -286,7 +292,13 @@ func (p *planner) connect(from string, stops []stop) (steps []Step, err error) {
 		return steps, nil
 	}
 	for i, s := range slices.Backward(stops[:farthest]) {
-		if p.verify(s.Step) != nil || p.isDetour(from, s.Step) {
+		if cause := p.verify(s.Step); cause != nil {
+			if blocked, ok := errors.AsType[*BlockedError](err); ok && blocked.From == from {
+				blocked.untrusted = fmt.Sprintf("this node is behind, and does not trust the step %.12s: %v", s.Commit, cause)
+			}
+			continue
+		}
+		if p.isDetour(from, s.Step) {
 			continue
 		}
 		if steps, err := p.connectThrough(from, s.Step, stops[i+1:]); err == nil {

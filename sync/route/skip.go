@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -34,6 +35,9 @@ func (e *SkipError) Error() string {
 	lines := []string{"the change would skip a step, and cannot be undone: " + e.Irreversible}
 	for _, skip := range e.Skips {
 		lines = append(lines, skip.Message())
+	}
+	if slices.ContainsFunc(e.Skips, func(skip Notice) bool { return skip.Kind == Unverified }) {
+		lines = append(lines, TrustAdvice)
 	}
 	advice := "to accept this, push a commit with " + e.formatTrailers()
 	if e.canRepeat {

@@ -207,7 +207,7 @@ func (v statusView) suggestNextStep() string {
 	case v.LastSync != nil && len(v.LastSync.Drift) > 0:
 		return keepOrRepairAdvice + "; `perch plan` shows the diff"
 	case v.isRefusingTarget():
-		return "follow the advice in the last error, or push a fix or a revert"
+		return "follow the advice in the last error; if it has none, push a fix or a revert"
 	case !v.AgentRunning:
 		return "run `systemctl enable --now perch` or `perch once`"
 	case v.Health == status.Unhealthy && !v.IsChanging():
