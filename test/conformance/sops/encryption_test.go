@@ -228,7 +228,7 @@ func TestEncryption_EditsRepository(t *testing.T) {
 			if !strings.Contains(string(r.sops("decrypt", "base/keys.yaml")), "# Ask the platform team") {
 				t.Error("the comment is lost")
 			}
-			if !regexp.MustCompile(`get secrets,"\$\(.* --api-group=apps .*\)","\$\(.*\)" -A`).MatchString(result.Rewrite) {
+			if !strings.Contains(result.Rewrite, `grep -xE 'secrets|[^.]*\.apps|.*' | paste -sd, -)" -A`) {
 				t.Errorf("the rewrite does not cover all resources: %s", result.Rewrite)
 			}
 		})
