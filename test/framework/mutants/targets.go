@@ -44,7 +44,7 @@ var targets = []target{
 		"LacksQuorum", "LacksExternalQuorum", "probeEndpoints", "isLocalMemberCutOff", "inspectWithoutMember",
 	}},
 	{dir: "sync/fleet/rule", conditions: []string{
-		"needsPart", "findUnavailable", "isPastWorkerFailure", "IsWorker", "CountsAtBarriers", "checkNodeUpdated", "isHeldBackBy",
+		"needsPart", "findUnavailable", "isPastWorkerFailure", "IsWorker", "CountsAtBarriers", "checkNodeUpdated", "checkBlocked", "checkExclusiveChanges", "isHeldBackBy",
 		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart",
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
