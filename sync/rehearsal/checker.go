@@ -97,6 +97,11 @@ func (c *checker) run(ctx context.Context, next *controlPlane, results Results) 
 		results.addMemoryFailure(*c.killed)
 		return
 	}
+	for _, probe := range []check{controllersCheck, schedulingCheck} {
+		if client, exists := c.rehearser.findClient(c.change, probe.client); exists {
+			results.noteStart(client.Manifest.String(), c.outcomes[probe.name])
+		}
+	}
 	c.judgeFailures(ctx, slices.DeleteFunc(probes, func(check check) bool { return !isFailure(c.outcomes[check.name]) }))
 	for _, check := range c.checks {
 		owner, _ := c.findOwner(check)

@@ -55,6 +55,16 @@ var probesCheck = check{
 	success: "it answers the Pod's own probes", impact: "the Pod would not become ready, or would be restarted",
 }
 
+var controllersCheck = check{
+	name: CheckControllers, client: controlplane.ControllerManager, probe: (*controlPlane).probeControllers,
+	success: "a ReplicaSet gets a Pod", impact: "Deployments would get no new Pods",
+}
+
+var schedulingCheck = check{
+	name: CheckScheduling, client: controlplane.Scheduler, probe: (*controlPlane).probeScheduling,
+	success: "a Pod gets a node", impact: "new Pods would stay Pending",
+}
+
 // These checks do not use a temporary control plane.
 var (
 	memoryLimitCheck        = check{name: CheckMemoryLimit, impact: "the Pod would be killed again and again"}
@@ -104,14 +114,8 @@ var checks = []check{
 		success: "a kubelet cannot change another Node", impact: "one compromised node could take over the Pods and Secrets of others",
 	},
 	probesCheck,
-	{
-		name: CheckControllers, client: controlplane.ControllerManager, probe: (*controlPlane).probeControllers,
-		success: "a ReplicaSet gets a Pod", impact: "Deployments would get no new Pods",
-	},
-	{
-		name: CheckScheduling, client: controlplane.Scheduler, probe: (*controlPlane).probeScheduling,
-		success: "a Pod gets a node", impact: "new Pods would stay Pending",
-	},
+	controllersCheck,
+	schedulingCheck,
 	{
 		name: CheckRootCA, client: controlplane.ControllerManager, probe: (*controlPlane).probeRootCA,
 		success: "the published root CA verifies the API server", impact: "Pods could not connect to the API server",

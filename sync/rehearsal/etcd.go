@@ -63,6 +63,7 @@ func (r *Rehearser) checkMember(ctx context.Context, lock *manifestdir.Rehearsal
 		results.addMemoryFailure(*next.pod.Result)
 		return
 	}
+	results.noteStart(next.Manifest.String(), found[CheckEtcdStart])
 	installed := listComponents(change.Installed, controlplane.Etcd)
 	i := slices.IndexFunc(installed, func(current temppod.Component) bool { return current.Manifest.String() == next.Manifest.String() })
 	if i < 0 && len(installed) == 1 && change.Resulting.Of(installed[0].Manifest.File) == nil { // The Pod is renamed.

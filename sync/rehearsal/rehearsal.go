@@ -17,6 +17,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/keysurvey"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -25,6 +26,8 @@ type Result struct {
 	temppod.Result
 	// Checks lists the checks of the control plane that concern this Pod.
 	Checks []CheckResult `json:"checks,omitempty"`
+	// HasFailedToStart is true if the program has exited or has an unusable file, even if that is no regression.
+	HasFailedToStart bool `json:"-"`
 }
 
 // Results holds one result for each Pod that has a verdict.
@@ -44,7 +47,7 @@ func (r Results) add(results ...temppod.Result) Results {
 			r = append(r, Result{Result: temppod.Result{Pod: result.Pod}})
 			r.addMemoryFailure(result)
 		} else {
-			r = append(r, Result{Result: result})
+			r = append(r, Result{Result: result, HasFailedToStart: result.Verdict == temppod.Failed && !result.HasBadArguments})
 		}
 	}
 	return r
@@ -54,6 +57,13 @@ func (r Results) add(results ...temppod.Result) Results {
 func (r Results) addCheck(pod string, c check, outcome error) {
 	if i := slices.IndexFunc(r, func(result Result) bool { return result.Pod == pod }); i >= 0 {
 		r[i].addCheck(c, outcome)
+	}
+}
+
+// noteStart records the outcome of a Pod's start, before a comparison with the current manifests can excuse it.
+func (r Results) noteStart(pod string, outcome error) {
+	if i := slices.IndexFunc(r, func(result Result) bool { return result.Pod == pod }); i >= 0 && isFailedStart(outcome) {
+		r[i].HasFailedToStart = true
 	}
 }
 
@@ -95,18 +105,11 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 	if !slices.ContainsFunc(change.Incoming, temppod.HasTest) {
 		return nil, nil
 	}
-	lockTimeout := temppod.LockTimeout
-	if r.Cluster != nil {
-		lockTimeout = temppod.LongLockTimeout
-	}
-	lock, err := r.Lock(ctx, lockTimeout)
+	lock, err := r.lockNode(ctx, change.Installed)
 	if err != nil {
 		return inconclusiveResults(change, err), context.Cause(ctx)
 	}
 	defer r.Release(lock)
-	if err := r.Node.CheckReachable(ctx, change.Installed); err != nil {
-		return inconclusiveResults(change, err), context.Cause(ctx)
-	}
 	checker := r.newChecker(ctx, lock, change)
 	pods, results := r.planTests(r.newEnvironment(change, checker))
 	if results.Failure() != nil {
@@ -142,10 +145,32 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 	if r.Cluster != nil && results.Failure() == nil {
 		r.checkTrust(change, results)
 	}
+	for _, m := range change.Incoming {
+		if err := r.checkReplacedFiles(m); err != nil && results.Failure() == nil {
+			results = slices.DeleteFunc(results, func(result Result) bool { return result.Pod == m.String() }).add(newStartResult(m, err).Result)
+		}
+	}
 	for i := range results {
 		results[i].summarizeChecks()
 	}
 	return results, context.Cause(ctx)
+}
+
+// lockNode returns the lock for temporary Pods, if the kubelet would start them.
+func (r *Rehearser) lockNode(ctx context.Context, installed render.Manifests) (*manifestdir.RehearsalLock, error) {
+	timeout := temppod.LockTimeout
+	if r.Cluster != nil {
+		timeout = temppod.LongLockTimeout
+	}
+	lock, err := r.Lock(ctx, timeout)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Node.CheckReachable(ctx, installed); err != nil {
+		r.Release(lock)
+		return nil, err
+	}
+	return lock, nil
 }
 
 // inconclusiveResults returns the results for a change whose rehearsal cannot start.

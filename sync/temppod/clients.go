@@ -145,11 +145,13 @@ func (r *Runner) rewriteKubeconfig(pod *Pod, client controlplane.Component, file
 	}
 	config, err := kubeconfig.Parse(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return nil, pod.newMalformedError(file, err)
 	}
 	config.ResolvePaths(path.Dir(file))
 	cluster, user, err := config.Current()
-	if err != nil {
+	if err != nil && client.Get("master") == "" { // The client then has no server.
+		return nil, pod.newMalformedError(file, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	if user.UsesPlugin() {
@@ -159,6 +161,14 @@ func (r *Runner) rewriteKubeconfig(pod *Pod, client controlplane.Component, file
 	cluster.Server = serverURL
 	cluster.ProxyURL = ""
 	return kubeconfig.Encode(cluster, user)
+}
+
+// newMalformedError returns a definite failure, unless another container may still write the file.
+func (pod *Pod) newMalformedError(file string, cause error) error {
+	if pod.isUncertain(file) {
+		return fmt.Errorf("%s: %w", file, cause)
+	}
+	return NewVerdictError(Failed, "%s: %v", file, cause)
 }
 
 // readFile returns a file as a component sees it. The error is a MissingFileError if the file definitely does not exist.
