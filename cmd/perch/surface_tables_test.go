@@ -129,6 +129,7 @@ var taken = map[string]any{
 	"notifications.json":   unexported("cmd/perch/internal/daemon/notify.storedState"),
 	"own.json":             unexported("sync/state.ownershipRecord"),
 	"peers.json":           unexported("sync/peers.record"),
+	"placement.json":       state.Placement{},
 	"problems.json":        certificates.RenewalProblems{},
 	"progress.json":        state.Progress{},
 	"restart.json":         state.RestartRequest{},

@@ -47,6 +47,7 @@ func (w Window) Validate() error {
 // Windows holds the maintenance windows of one node. The zero value has no windows.
 type Windows struct {
 	windows []parsedWindow
+	written []Window
 }
 
 // New parses the windows of one node. The error identifies the invalid window and wraps strictyaml.Problems.
@@ -58,9 +59,13 @@ func New(windows ...Window) (Windows, error) {
 			return Windows{}, fmt.Errorf("maintenance window %s: %w", w, problems)
 		}
 		ws.windows = append(ws.windows, parsed)
+		ws.written = append(ws.written, w)
 	}
 	return ws, nil
 }
+
+// List returns the arguments of New. The caller must not modify them.
+func (ws Windows) List() []Window { return ws.written }
 
 // HasWindows reports whether any window is configured.
 func (ws Windows) HasWindows() bool { return len(ws.windows) > 0 }

@@ -58,7 +58,6 @@ func (a *Agent) planDefragmentation(synced Result) *rollout.Restart {
 	return &rollout.Restart{
 		Pods:    []string{data.PodToDefragment},
 		Trigger: state.Trigger{Kind: state.TriggerDefragmentation},
-		Windows: a.restart.windows,
 		OnStart: func() {
 			if err := a.dataSource.RecordDefragmentation(); err != nil {
 				a.Log.WithError(err).Warn("failed to record the defragmentation")

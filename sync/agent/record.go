@@ -66,6 +66,7 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 		last.Desired = new(commit.Revision.Origin)
 		a.record.place = new(commit.Revision.Place)
 		a.restart.windows = commit.Revision.Windows
+		state.SavePlacement(a.Store.Dir(), commit.Revision) //nolint:errcheck // Each sync tries again, and saveRecord reports a failing disk.
 	}
 	a.withdrawDesiredCommit(commit.Err)
 

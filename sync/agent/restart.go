@@ -3,8 +3,10 @@ package agent
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -18,8 +20,10 @@ const restartRetryInterval = time.Minute
 type restartState struct {
 	// retryAt is zero if no restart is waiting.
 	retryAt time.Time
-	// windows holds the maintenance windows of the last commit that this process could use.
+	// windows holds the maintenance windows of the last usable commit.
 	windows window.Windows
+	// lacksPlacement is true if renewed certificates are not loaded because the group and the windows are unknown.
+	lacksPlacement bool
 	// handled is the last request that was carried out. It is not repeated if it could not be removed.
 	handled state.RestartRequest
 	// loggedReason is the last wait reason that was logged.
@@ -33,8 +37,10 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 		return synced
 	}
 	a.restart.retryAt = time.Time{}
+	a.restart.lacksPlacement = false
 	a.record.last.Restart = nil
 	a.certificates.check(ctx, synced.hasChangedNode() || len(a.certificates.outdated) > 0)
+	a.Rollout.PruneStartFailures(a.isAwaited) //nolint:errcheck // Each sync tries again, and reports a failing disk.
 	requested := a.pendingRestartRequest()
 	renewedPods, obstacle := a.certificates.findRenewedPods()
 	var result Result
@@ -53,13 +59,19 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 	case a.Store.State().InProgress != nil: // Only an operator repeats a restart that has failed.
 		result = a.delayRestart(renewedPods, state.Wait{Reason: "the restart is waiting until this node is healthy"})
 	default:
-		restart := rollout.Restart{Pods: renewedPods, Trigger: state.Trigger{Kind: state.TriggerCertificates}, Windows: a.restart.windows}
+		restart := rollout.Restart{Pods: renewedPods, Trigger: state.Trigger{Kind: state.TriggerCertificates}}
 		result = a.runRestart(ctx, req, restart, false)
+		if next := a.planDefragmentation(synced); next != nil && result.isWaitingForHostFiles() { // That wait may last for weeks.
+			result = a.runRestart(ctx, req, *next, false)
+		}
 	}
 	if !result.hasChangedNode() {
 		return synced
 	}
 	a.certificates.check(ctx, true)
+	if len(a.Store.State().StartFailures) > 0 { // The restart has left these Pods out.
+		a.restart.retryAt = time.Now().Add(restartRetryInterval)
+	}
 	isSyncMoreImportant := synced.Outcome != lifecycle.Unchanged && synced.Outcome != lifecycle.Degraded
 	if result.Outcome == lifecycle.Confirmed && isSyncMoreImportant {
 		return synced
@@ -94,6 +106,10 @@ func (a *Agent) restartOnRequest(ctx context.Context, req *request, requested st
 		a.Log.WithError(result.Err).WithField("pods", requested.Pods).Warn("ignoring a restart request")
 		removeRequest()
 	}
+	if result.isWaitingForHostFiles() { // The Pod must not restart weeks later, when nobody expects it.
+		a.record.last.Restart = nil
+		removeRequest()
+	}
 	return result
 }
 
@@ -101,9 +117,13 @@ func (a *Agent) restartOnRequest(ctx context.Context, req *request, requested st
 func (a *Agent) runRestart(ctx context.Context, req *request, restart rollout.Restart, isAlone bool) Result {
 	isAutomatic := restart.Trigger.Kind != state.TriggerRestart
 	options := a.restartOptions(req, isAlone, isAutomatic)
-	if isAutomatic && a.record.place == nil {
+	if isAutomatic && !a.loadPlacement() {
+		a.restart.lacksPlacement = restart.Trigger.Kind == state.TriggerCertificates
 		return a.delayRestart(restart.Pods, state.Wait{Reason: "the restart is waiting for a usable commit, which defines this node's rollout group and " +
-			"maintenance windows; run `perch restart --alone` to proceed anyway"})
+			"maintenance windows; run `perch restart` to proceed anyway"})
+	}
+	if isAutomatic {
+		restart.Windows = a.restart.windows
 	}
 	outcome, err := a.Rollout.Restart(ctx, restart, options)
 	result := Result{Outcome: outcome, Err: err}
@@ -127,7 +147,53 @@ func (a *Agent) delayRestart(pods []string, wait state.Wait) Result {
 		a.restart.loggedReason = reason
 		a.Log.Info(wait.Reason)
 	}
-	return Result{Outcome: lifecycle.Held}
+	return Result{Outcome: lifecycle.Held, Err: &rollout.PreflightError{Wait: wait}}
+}
+
+func (r Result) isWaitingForHostFiles() bool {
+	wait := r.waitReason()
+	return wait != nil && wait.Check == lifecycle.CheckHostFiles
+}
+
+// loadPlacement reports whether the node's group and windows are known. A process that has had no usable commit takes the stored ones.
+func (a *Agent) loadPlacement() bool {
+	if stored := state.ReadPlacement(a.Store.Dir()); stored != nil && a.record.place == nil {
+		if windows, err := window.New(stored.Windows...); err == nil {
+			a.record.place = &nodeselect.Place{Group: stored.Group, Index: stored.Index}
+			a.restart.windows = windows
+		}
+	}
+	return a.record.place != nil
+}
+
+// isAwaited reports whether a renewed certificate, a defragmentation or a commit waits for a Pod that could not start.
+func (a *Agent) isAwaited(failure state.StartFailure) bool {
+	renewedPods, _ := a.certificates.findRenewedPods()
+	desired := a.record.last.Desired
+	delaysCommit := desired != nil && desired.Digest == failure.WaitingDigest
+	return delaysCommit || slices.Contains(renewedPods, failure.Pod) || failure.Pod == a.data.PodToDefragment
+}
+
+// restartWarnings reports the obstacles to a restart that only an operator can remove.
+func (a *Agent) restartWarnings() (warnings []state.Warning) {
+	if a.restart.lacksPlacement {
+		warnings = state.NewWarnings(state.WarningCertificates, lifecycle.Advice{
+			Problem: "the restart for renewed certificates is waiting for a usable commit, which defines this node's rollout group and maintenance windows",
+			Fix:     "restore the access to Git, or run `perch restart`",
+		})
+	}
+	for _, failure := range a.Store.State().StartFailures {
+		advice := lifecycle.Advice{
+			Problem: "Pod " + failure.Pod + " could not start again, so perch does not stop it",
+			Detail:  failure.Reason,
+			Fix:     "repair its files on this node, or run `perch restart --alone --pod " + failure.Pod + "` if you are sure that it would start",
+		}
+		if expiry := a.certificates.usage.FindExpiry(failure.Pod); !expiry.IsZero() {
+			advice.Detail += "; a certificate that it has loaded expires on " + expiry.Format(time.DateOnly)
+		}
+		warnings = append(warnings, state.NewWarning(state.WarningFiles, advice))
+	}
+	return warnings
 }
 
 // isRestartDue reports whether a sync should run for the sake of a restart.

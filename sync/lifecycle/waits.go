@@ -18,6 +18,7 @@ const (
 	CheckEdits       = "edits"       // Another process keeps editing the manifest directory.
 	CheckRegression  = "regression"  // The change cannot be undone, and a Pod has been failing since an earlier one.
 	CheckMaintenance = "maintenance" // The kubelet is not ready yet after a maintenance.
+	CheckHostFiles   = "hostFiles"   // A working Pod could not start again with the files on the host.
 	CheckRestartable = "restart"     // The node differs from its confirmed revision, so no Pod is restarted.
 )
 
@@ -81,6 +82,11 @@ var WaitReasons = map[string]WaitReason{
 	},
 	CheckEdits: {
 		Summary:  "another process keeps editing the manifest directory; run `perch status` on the node for details",
+		NeedsFix: true,
+	},
+	CheckHostFiles: {
+		Summary:  "a working Pod could not start again with the files on the node; run `perch status` on the node for details",
+		NextStep: "repair the file on this node; perch tries again every hour, when a file in the Pod's flags changes, and after `perch retry`",
 		NeedsFix: true,
 	},
 	CheckRegression:  {Summary: "the change cannot be undone, so it waits while a Pod has been failing since an earlier one; run `perch status` on the node for details"},

@@ -309,7 +309,8 @@ func (ins *installer) interruptAPIServerForEtcd(ctx context.Context, change mani
 		return // The next step reports the same error.
 	}
 	for _, manifest := range scan.Pods() {
-		if !controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
+		_, wouldNotReturn := ins.store.State().StartFailures.Find(manifest)
+		if wouldNotReturn || !controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
 			continue
 		}
 		if err := ins.node.KillContainers(ctx, manifest); err != nil {

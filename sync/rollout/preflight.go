@@ -118,6 +118,7 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{run: pf.checkSecrets},
 			{run: pf.standInChecker.checkStandIns},
 			{run: pf.checkEtcdBootstrapAllowed},
+			{run: pf.checkHostFiles},
 		},
 	)
 }

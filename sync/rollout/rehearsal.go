@@ -27,6 +27,7 @@ const rehearsalWarningDuration = 30 * time.Minute
 // Rehearser tests new Pods beside the old ones; see rehearsal.Rehearser.
 type Rehearser interface {
 	Run(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error)
+	StartInstalled(ctx context.Context, pods, installed render.Manifests) (rehearsal.Results, error)
 	RemoveLeftovers()
 }
 
@@ -35,6 +36,11 @@ type NoRehearser struct{}
 
 // Run implements Rehearser.
 func (NoRehearser) Run(context.Context, rehearsal.Change) (rehearsal.Results, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// StartInstalled implements Rehearser.
+func (NoRehearser) StartInstalled(context.Context, render.Manifests, render.Manifests) (rehearsal.Results, error) {
 	return nil, errors.ErrUnsupported
 }
 
@@ -69,6 +75,9 @@ func (pf *preflight) rehearse(ctx context.Context, p *plan) error {
 	var err error
 	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.runRehearsal(ctx, p.rehearsalChange()) })
 	if err != nil {
+		return err
+	}
+	if err := pf.checkCurrentPodsStart(ctx, p, results); err != nil {
 		return err
 	}
 	if failure := results.Failure(); failure != nil {

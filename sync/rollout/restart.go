@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
@@ -30,7 +31,8 @@ type Restart struct {
 }
 
 // Restart replaces Pods with identical ones, in wave order and with the safeguards of an update. There is nothing to roll
-// back to, so a Pod that does not become healthy leaves the node degraded. No revision is blocked.
+// back to, so a Pod that does not become healthy leaves the node degraded. No revision is blocked. It leaves out a Pod that fails
+// its rehearsal, and waits for lifecycle.CheckHostFiles if no other remains.
 func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (lifecycle.Outcome, error) {
 	defer r.waiter.useCaller(o.Caller)()
 	p, err := r.planner.planRestart(restart, o)
@@ -47,6 +49,8 @@ func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (life
 	if err != nil {
 		return lifecycle.Failed, err
 	}
+	others := r.store.State().StartFailures.Select(manifestset.WithoutFiles(p.inPlace, p.restart.files))
+	r.store.SaveStartFailures(others) //nolint:errcheck // The real start supersedes a failed rehearsal, which also expires by itself.
 	if restart.OnStart != nil {
 		restart.OnStart()
 	}
@@ -93,10 +97,9 @@ type restartPlan struct {
 	hasDrift bool
 }
 
-// restartChecks returns the preflight checks of a restart. The guards and the rehearsal do not apply, because no manifest
-// changes.
+// restartChecks returns the preflight checks of a restart. The guards do not apply, because no manifest changes.
 func (pf *preflight) restartChecks(p *plan) []preflightCheck {
-	checks := slices.Concat(
+	return slices.Concat(
 		[]preflightCheck{{run: pf.checkPlan}, {run: pf.checkRestartable}},
 		pf.operatorChecks(),
 		[]preflightCheck{
@@ -105,17 +108,62 @@ func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 			{run: pf.ensureRestartImages, hasSideEffects: true},
 			{run: pf.checkQuorum, hasSideEffects: true},
 			{run: pf.checkPeers, hasSideEffects: true},
+			{run: pf.rehearseRestart, hasSideEffects: true},
 			{run: pf.findLeaders, hasSideEffects: true},
 			{run: pf.awaitTimeSlice, hasSideEffects: true},
 		},
+		pf.restartSlotChecks(p),
+		[]preflightCheck{{run: pf.recheckDirectory, hasSideEffects: true}},
 	)
-	if p.replaces == nil { // A node whose restart has failed keeps its slot, and may be the reason why none is available.
-		checks = append(checks,
-			preflightCheck{run: pf.checkNoPeerIsGone, hasSideEffects: true},
-			preflightCheck{run: pf.acquireRestartSlot, hasSideEffects: true},
-		)
+}
+
+// restartSlotChecks returns the checks that give a restart its turn.
+func (pf *preflight) restartSlotChecks(p *plan) []preflightCheck {
+	if p.replaces != nil { // A node whose restart has failed keeps its slot, and may be the reason why none is available.
+		return nil
 	}
-	return append(checks, preflightCheck{run: pf.recheckDirectory, hasSideEffects: true})
+	return []preflightCheck{{run: pf.checkNoPeerIsGone, hasSideEffects: true}, {run: pf.acquireRestartSlot, hasSideEffects: true}}
+}
+
+// rehearseRestart removes the working Pods that could not start again from a restart. It takes the slot first, because a result
+// from before a long wait would prove little.
+func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
+	if !p.policy().NeedsRehearsal || pf.rehearsals.areSkipped || p.Caller.IsAlone() {
+		return nil
+	}
+	if p.restart.trigger.Kind != state.TriggerRestart { // An operator may have repaired a file that perch does not watch.
+		if err := p.omitFromRestart(pf.listRecentFailures(pf.listProtectedPods(p))); err != nil {
+			return err
+		}
+	}
+	if err := runChecks(ctx, p, pf.restartSlotChecks(p)); err != nil {
+		return err
+	}
+	pods := pf.omitUnhealthyPods(ctx, pf.listProtectedPods(p))
+	if len(pods) == 0 {
+		return nil
+	}
+	if _, err := pf.rehearseInstalled(ctx, p, pods); err != nil {
+		return err
+	}
+	if err := p.omitFromRestart(pf.store.State().StartFailures.Select(pods)); err != nil {
+		return err
+	}
+	return pf.checkKubelet(ctx, p) // A kubelet that has stopped makes every rehearsal inconclusive.
+}
+
+// omitFromRestart removes the Pods that have failed from a restart, and delays it if none remains.
+func (p *plan) omitFromRestart(failures state.StartFailures) error {
+	for _, m := range p.inPlace {
+		if failure, hasFailed := failures.Find(m); hasFailed {
+			p.restart.files = slices.DeleteFunc(p.restart.files, func(file string) bool { return file == m.File })
+			p.changes = slices.DeleteFunc(p.changes, func(change manifestdir.Change) bool { return change.File == m.File })
+			if len(p.restart.files) == 0 {
+				return newWaitError(lifecycle.CheckHostFiles, "the restart is waiting because "+failure.String())
+			}
+		}
+	}
+	return nil
 }
 
 // checkRestartable delays a restart during any other change, and while there is drift, which the restart would undo.

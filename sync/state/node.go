@@ -20,7 +20,7 @@ import (
 // be repeated. The mounted files, the backups and the last accepted commit are not among them.
 var nodeFiles = []string{
 	revisionsDir, ownershipFile, factsBackupFile, lastSyncFile, progressFile, restartFile, retriesFile, upgradeRepairsFile,
-	kubeadmLagFile, hostFilesFile, editsFile, editsDir, etcdObservationFile, defragmentationFile, stateFile,
+	kubeadmLagFile, hostFilesFile, editsFile, editsDir, etcdObservationFile, defragmentationFile, placementFile, stateFile,
 }
 
 // OtherNodeError reports that the state was stored under another node name.

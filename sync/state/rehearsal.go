@@ -1,6 +1,13 @@
 package state
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
 
 // Rehearsal records a rehearsal in which no Pod failed. A failure is recorded as a Rejection.
 type Rehearsal struct {
@@ -16,4 +23,55 @@ type InconclusivePod struct {
 	Reason string `json:"reason"`
 	// Output is the program's own output; see Rejection.Output.
 	Output string `json:"output,omitempty"`
+}
+
+// StartFailure records that the installed manifest of a working Pod has failed to start in a rehearsal.
+type StartFailure struct {
+	Pod string `json:"pod"`
+	// Digest identifies the manifest, and HostFiles the versions of its files on the host.
+	Digest    string    `json:"digest"`
+	HostFiles string    `json:"hostFiles"`
+	Time      time.Time `json:"time"`
+	Reason    string    `json:"reason"`
+	// Output is the program's own output; see Rejection.Output.
+	Output string `json:"output,omitempty"`
+	// WaitingDigest is the last revision whose manifest for the Pod has failed too, or empty.
+	WaitingDigest string `json:"waitingDigest,omitempty"`
+}
+
+// String describes the failure without the program's output.
+func (f StartFailure) String() string {
+	text := fmt.Sprintf("Pod %s could not start again with the files on this node: %s", f.Pod, f.Reason)
+	if f.Output != "" {
+		text += lifecycle.OutputHint
+	}
+	return text
+}
+
+// StartFailures holds at most one failure for each Pod.
+type StartFailures []StartFailure
+
+// Find returns the failure of an installed manifest.
+func (l StartFailures) Find(m render.Manifest) (StartFailure, bool) {
+	if found := l.Select(render.Manifests{m}); len(found) > 0 {
+		return found[0], true
+	}
+	return StartFailure{}, false
+}
+
+// Select returns the failures of some installed manifests.
+func (l StartFailures) Select(installed render.Manifests) StartFailures {
+	return slices.DeleteFunc(slices.Clone(l), func(f StartFailure) bool {
+		return !slices.ContainsFunc(installed, func(m render.Manifest) bool { return m.Digest == f.Digest })
+	})
+}
+
+// SaveStartFailures replaces the failures if they differ from the stored ones.
+func (s *Store) SaveStartFailures(failures StartFailures) error {
+	stored := s.State()
+	if slices.Equal(stored.StartFailures, failures) {
+		return nil
+	}
+	stored.StartFailures = failures
+	return s.Save(stored)
 }

@@ -87,6 +87,8 @@ type State struct {
 	Attempt int `json:"attempt"`
 	// Rehearsal is the last rehearsal that did not fail. It is replaced and never modified.
 	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
+	// StartFailures lists the working Pods that perch does not stop, because they could not start again.
+	StartFailures StartFailures `json:"startFailures,omitempty"`
 	// AdmissionFailure is set if the last change that checked admission was confirmed without a verdict. It is replaced and
 	// never modified.
 	AdmissionFailure *AdmissionFailure `json:"admissionFailure,omitempty"`

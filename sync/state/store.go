@@ -90,7 +90,7 @@ func Open(dir string) (*Store, error) {
 // removeTempFiles removes the incomplete files of a killed process. It ignores errors, because the files are harmless
 // and a read-only disk must not prevent the agent from starting.
 func removeTempFiles(dir string) {
-	durable.RemoveTempFiles(dir, stateFile, acceptedFile, ownershipFile) //nolint:errcheck // The files are harmless.
+	durable.RemoveTempFiles(dir, stateFile, acceptedFile, ownershipFile, placementFile) //nolint:errcheck // The files are harmless.
 	for _, subdir := range []string{revisionsDir, volumesDir} {
 		paths, _ := filepath.Glob(filepath.Join(dir, subdir, ".*"))
 		for _, path := range paths {
@@ -121,6 +121,7 @@ func (s *Store) State() State {
 	state := s.state
 	state.Rejected = slices.Clone(s.state.Rejected)
 	state.Deferred = slices.Clone(s.state.Deferred)
+	state.StartFailures = slices.Clone(s.state.StartFailures)
 	state.Records = slices.Clone(s.state.Records)
 	if change := s.state.InProgress; change != nil {
 		state.InProgress = new(change.Clone())

@@ -46,6 +46,8 @@ type Node struct {
 	LastSync *state.LastSync `json:"lastSync"`
 	// Rehearsal is the last rehearsal that did not fail.
 	Rehearsal *state.Rehearsal `json:"rehearsal,omitempty"`
+	// StartFailures lists the working Pods that perch does not stop, because they could not start again.
+	StartFailures state.StartFailures `json:"startFailures,omitempty"`
 	// Health is the health of the node's Pods. It is empty if the node runs no revision.
 	Health Health `json:"health,omitempty"`
 	// FailingPods lists the Pods that have been unready for minutes, or keep crashing.
@@ -145,6 +147,7 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n.IsAwaitingCluster = stored.IsAwaitingCluster
 	n.Maintenance = holds.Maintenance
 	n.Rehearsal = stored.Rehearsal
+	n.StartFailures = stored.StartFailures
 	if last != nil {
 		n.Newest = last.Newest
 		n.Desired = last.Desired

@@ -8,7 +8,7 @@ type Policy struct {
 	NeedsSlot bool
 	// NeedsWindow makes the change wait for a maintenance window.
 	NeedsWindow bool
-	// NeedsRehearsal makes the change test its new Pods beside the old ones first.
+	// NeedsRehearsal makes the change test the Pods that it will start beside the running ones first.
 	NeedsRehearsal bool
 	// Snapshot determines whether etcd's data is saved before the change stops a member.
 	Snapshot SnapshotPolicy
@@ -39,7 +39,7 @@ const (
 )
 
 // policies holds the policy of each kind of change. Only an update or a restart waits for a rollout slot or a maintenance
-// window, and only an update is rehearsed.
+// window, and is rehearsed.
 // A fix is not rehearsed, because its node is already unhealthy.
 var policies = map[state.ChangeKind]Policy{
 	state.KindUpdate: {
@@ -85,10 +85,11 @@ var policies = map[state.ChangeKind]Policy{
 		CanUpdateInPlace: true,
 		canRollBack:      true,
 	},
-	// A restart changes neither a manifest nor etcd's version, so there is nothing to rehearse, save or roll back.
+	// A restart changes neither a manifest nor etcd's version, so there is nothing to save or roll back.
 	state.KindRestart: {
 		NeedsSlot:        true,
 		NeedsWindow:      true,
+		NeedsRehearsal:   true,
 		Snapshot:         SnapshotNever,
 		NeedsBaseline:    true,
 		NeedsLeaders:     true,

@@ -20,7 +20,7 @@ var targets = []target{
 	{dir: "sync/rollout", conditions: []string{
 		// Slots
 		"classifyChange", "needsSlot", "isHeldAtTarget", "checkPause", "checkNotBlockedByFleet", "recheckFleet", "wasWaitingBefore",
-		"restartChecks", "checkNoPeerIsGone", "awaitTimeSlice", "isAwaitingCluster",
+		"restartSlotChecks", "checkNoPeerIsGone", "awaitTimeSlice", "isAwaitingCluster",
 		// Votes
 		"waitToWrite", "waitToStopMember", "awaitsThirdVoter", "checkPostponedHolds",
 		// Blame

@@ -112,6 +112,7 @@ func (n *simNode) runAgent() {
 func (n *simNode) adjustAgent(r *rollout.Dependencies, a *agent.Dependencies) {
 	w := n.world
 	r.Etcd = unlimitedDisk{r.Etcd}
+	r.Rehearser = observedRehearser{Rehearser: r.Rehearser, node: n}
 	if w.begin.ignoresFailures[n.index] {
 		a.Node = agent.Unobserved
 		r.Leases = rollout.NoLeases{}

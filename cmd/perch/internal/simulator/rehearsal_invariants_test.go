@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,6 +19,8 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -37,6 +40,34 @@ type rehearsalRun struct {
 	isComplete bool
 	// mayContinue is true if a failure was excused, after which the remaining Pods are rehearsed.
 	mayContinue bool
+	// installed holds the Pods of a rehearsal of the current manifests.
+	installed render.Manifests
+}
+
+// observedRehearser tells the rehearsals of the current manifests from those of a commit.
+type observedRehearser struct {
+	rollout.Rehearser
+	node *simNode
+}
+
+func (r observedRehearser) StartInstalled(ctx context.Context, pods, installed render.Manifests) (rehearsal.Results, error) {
+	r.node.mutex.Lock()
+	p := r.node.process
+	r.node.mutex.Unlock()
+	if p == nil {
+		return r.Rehearser.StartInstalled(ctx, pods, installed)
+	}
+	if p.skipsRehearsals {
+		r.node.world.fault("rehearsal turn: node %s rehearses its current Pods although health.rehearse is false", r.node.name)
+	}
+	previous := p.rehearsal
+	p.rehearsal = rehearsalRun{started: time.Now(), installed: pods}
+	results, err := r.Rehearser.StartInstalled(ctx, pods, installed)
+	// A commit gets no verdict if this rehearsal is interrupted or fails too.
+	previous.isComplete = previous.isComplete && err == nil && results.Failure() == nil
+	previous.started = cmp.Or(previous.started, p.rehearsal.started)
+	p.rehearsal = previous
+	return results, err
 }
 
 // isPermanentEntry reports whether a name is neither hidden nor that of a temporary Pod's manifest.
@@ -61,6 +92,10 @@ func (p *process) checkRehearsalStart(ctx context.Context) {
 		return
 	}
 	n, w := p.node, p.node.world
+	if p.rehearsal.installed != nil {
+		p.rehearsal.isNodeFull = n.kubelet.IsImpaired(fakes.Full)
+		return
+	}
 	stored := p.state()
 	previous := p.rehearsal
 	run := rehearsalRun{ctx: ctx, started: time.Now(), to: *p.store().LastSync().Desired, isNodeFull: n.kubelet.IsImpaired(fakes.Full)}
@@ -162,6 +197,8 @@ func (p *process) checkTemporaryPods() {
 		switch {
 		case run.started.IsZero() || run.isNodeFull:
 			w.fault("rehearsal evicts: node %s starts a temporary Pod without room for it", n.name)
+		case slices.ContainsFunc(run.installed, func(m render.Manifest) bool { return m.Name == pod }):
+			continue // It mounts the files of the real Pod.
 		case version != w.names(run.to.Commit)[pod]:
 			w.fault("rehearsal turn: node %s rehearses %s %s, which its desired commit does not have", n.name, pod, version)
 		}

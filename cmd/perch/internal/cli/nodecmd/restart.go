@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +39,9 @@ a health check. You can run the command on all nodes at once.
 A restart needs only a free slot. It ignores the order of groups, pauses and
 maintenance windows, and waits for holds and for drift to be resolved.
 
+Each working control plane Pod first has to start in a rehearsal. One that fails
+keeps running, the others restart, and the request ends.
+
 If a Pod does not become healthy, the node is degraded and keeps its slot, and
 other nodes do not restart. No commit is blocked. Fix the cause; if the Pod does
 not recover by itself, run the command again.
@@ -45,7 +49,7 @@ not recover by itself, run the command again.
 Exit codes:
   0  requested or, with --wait, restarted
   4  the node is held, perch does not manage the Pod, or a pending restart of
-     other Pods differs in --alone
+     other Pods differs in --alone; with --wait: a Pod failed its rehearsal
   5  with --wait: a Pod did not become healthy`,
 		Example: `  # After kubeadm certs renew all
   perch restart --wait
@@ -62,7 +66,7 @@ Exit codes:
 	flags := cmd.Flags()
 	flags.StringVar(&request.Pod, "pod", "", "restart only this `pod`, given as namespace/name or as a name in kube-system")
 	flags.StringVar(&request.Reason, "reason", "", "`reason` for the restart, shown in the node's history")
-	flags.BoolVar(&request.Alone, "alone", false, "do not wait for a rollout slot or other API servers; etcd's quorum is still checked")
+	flags.BoolVar(&request.Alone, "alone", false, "skip the rehearsal, and do not wait for a rollout slot or other API servers; etcd's quorum is still checked")
 	flags.BoolVar(&shouldWait, "wait", false, "wait until the Pods have restarted")
 	flags.BoolVar(&shouldCancel, "cancel", false, "withdraw a request that is still waiting")
 	for _, other := range []string{"pod", "reason", "alone", "wait"} {
@@ -93,7 +97,7 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 	var waitErr error
 	switch {
 	case shouldWait && result.Agent:
-		if waitErr = waitForRestart(cmd.Context(), c, before, cmd.ErrOrStderr()); waitErr != nil {
+		if waitErr = waitForRestart(cmd.Context(), c, before, request.Pod, cmd.ErrOrStderr()); waitErr != nil {
 			return waitErr
 		}
 		result.Message = "restarted: the node is healthy"
@@ -107,8 +111,8 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 }
 
 // waitForRestart returns once the pending request has been carried out, and prints each new step or wait reason.
-// The before argument is the state at the time of the request.
-func waitForRestart(ctx context.Context, c config.AgentConfiguration, before state.State, progress io.Writer) error {
+// The before argument is the state at the time of the request, and pod is the value of --pod.
+func waitForRestart(ctx context.Context, c config.AgentConfiguration, before state.State, pod string, progress io.Writer) error {
 	printed := ""
 	for wait.Sleep(ctx, restartPollInterval) {
 		// The agent removes the request after it has recorded the restart, so the request must be read first.
@@ -120,7 +124,7 @@ func waitForRestart(ctx context.Context, c config.AgentConfiguration, before sta
 		if !isPending && !node.IsChanging() {
 			// A restart that etcd has stopped halfway renews its request before it ends.
 			if state.ReadRestartRequest(c.State.Dir) == nil {
-				return checkRestartResult(c, node, before)
+				return checkRestartResult(c, node, before, pod)
 			}
 		}
 		if step := describeRestartStep(node); step != "" && step != printed {
@@ -132,13 +136,19 @@ func waitForRestart(ctx context.Context, c config.AgentConfiguration, before sta
 }
 
 // checkRestartResult returns an error unless a restart that started after the request has succeeded.
-func checkRestartResult(c config.AgentConfiguration, node status.Node, before state.State) error {
+func checkRestartResult(c config.AgentConfiguration, node status.Node, before state.State, pod string) error {
 	if node.InProgress != nil {
 		return cli.WithExitCode(cli.ExitDegraded, errors.New("the node is degraded: "+node.InProgress.Problem()))
 	}
 	stored, err := state.Read(c.State.Dir)
 	if err != nil {
 		return cli.WrapFailure(err)
+	}
+	for _, failure := range stored.StartFailures {
+		isRequested := slices.Contains([]string{"", failure.Pod, strings.TrimPrefix(failure.Pod, "kube-system/")}, pod)
+		if isRequested && !slices.Contains(before.StartFailures, failure) {
+			return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("%s; it was not stopped, so repair the file and run the command again", failure))
+		}
 	}
 	restart := stored.Facts.LastRestart
 	isNew := stored.Attempt > before.Attempt && restart.Tick > before.Facts.Clock
@@ -158,8 +168,13 @@ func describeRestartStep(node status.Node) string {
 	return ""
 }
 
-// printPendingRestart prints the restart that is waiting, if there is one.
+// printPendingRestart prints the restart that is waiting, and the output of the Pods that could not start again.
 func (v statusView) printPendingRestart() {
+	for _, failure := range v.StartFailures {
+		if failure.Output != "" {
+			v.PrintField("Output", failure.Pod+" in its rehearsal: "+failure.Output)
+		}
+	}
 	if v.LastSync == nil || v.LastSync.Restart == nil || v.IsChanging() {
 		return
 	}

@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
@@ -28,7 +29,7 @@ func TestCheckRestartResult_RequiresARestartAfterTheRequest(t *testing.T) {
 			c.State.Dir = t.TempDir()
 			before := recordChanges(t, c.State.Dir, restarted)
 			recordChanges(t, c.State.Dir, tt.changes...)
-			if err := checkRestartResult(c, status.Node{}, before); (err == nil) != tt.wantSuccess {
+			if err := checkRestartResult(c, status.Node{}, before, ""); (err == nil) != tt.wantSuccess {
 				t.Errorf("got error %v, want success: %t", err, tt.wantSuccess)
 			}
 		})
@@ -54,4 +55,23 @@ func recordChanges(t *testing.T, dir string, records ...state.Record) state.Stat
 		t.Fatal(err)
 	}
 	return stored
+}
+
+func TestCheckRestartResult_ReportsAPodThatWasLeftOut(t *testing.T) {
+	var c config.AgentConfiguration
+	c.State.Dir = t.TempDir()
+	recordChanges(t, c.State.Dir, state.Record{Kind: state.KindRestart, Outcome: lifecycle.Restarted})
+	store, err := state.Open(c.State.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	failures := state.StartFailures{{Pod: "kube-system/etcd"}}
+	if err := errors.Join(store.SaveStartFailures(failures), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for pod, wantSuccess := range map[string]bool{"": false, "etcd": false, "kube-system/etcd": false, "web": true} {
+		if err := checkRestartResult(c, status.Node{}, state.State{}, pod); (err == nil) != wantSuccess {
+			t.Errorf("with --pod %q, got error %v, want success: %t", pod, err, wantSuccess)
+		}
+	}
 }

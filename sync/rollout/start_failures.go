@@ -1,0 +1,179 @@
+package rollout
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/certificates"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/temppod"
+)
+
+// This file keeps a restart or a commit from stopping a Pod that works, but could not start again, because a file on the host
+// has changed since its start. No rollback would bring that Pod back.
+
+const (
+	// startRetryInterval is how long a failed start is not rehearsed again, unless a file of the Pod changes.
+	startRetryInterval = time.Hour
+	// hostFilesInterval is how often a waiting commit looks for such a change.
+	hostFilesInterval = time.Minute
+)
+
+// rehearseInstalled starts installed Pods in a rehearsal, and replaces their stored failures. The verdict Passed means that the
+// installed manifest has just started.
+func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render.Manifests) (results rehearsal.Results, err error) {
+	var versions []string
+	for _, m := range pods { // A repair during the rehearsal must count as a change.
+		versions = append(versions, hashHostFiles(m))
+	}
+	pf.waiter.ReportProgress("rehearsing the start of the current Pods")
+	pf.waiter.progress.ReportActivity(status.Activity{Step: "rehearsing"})
+	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.rehearser.StartInstalled(ctx, pods, p.inPlace) })
+	if err != nil {
+		return nil, err
+	}
+	failures := pf.store.State().StartFailures
+	for i, m := range pods {
+		result := &results[i]
+		// One of many hourly attempts is bound to be inconclusive, which is no evidence of a repair.
+		previous, _ := failures.Find(m)
+		if result.Verdict == temppod.Inconclusive && previous.HostFiles == versions[i] {
+			result.Result = temppod.Result{Pod: previous.Pod, Verdict: temppod.Failed, Message: previous.Reason, Output: previous.Output}
+		}
+		pf.log.WithField("pod", result.Pod).WithField("verdict", result.Verdict).Info("rehearsed the current Pod: " + result.Message)
+		failures = slices.DeleteFunc(failures, func(f state.StartFailure) bool { return f.Pod == result.Pod })
+		if result.Verdict != temppod.Failed {
+			continue
+		}
+		failure := state.StartFailure{Pod: result.Pod, Digest: m.Digest, HostFiles: versions[i], Time: time.Now().UTC(),
+			Reason: result.Message, Output: result.Output, WaitingDigest: previous.WaitingDigest}
+		if p.restart == nil {
+			failure.WaitingDigest = p.next.Digest
+		}
+		failures = append(failures, failure)
+	}
+	return results, pf.store.SaveStartFailures(failures)
+}
+
+// listProtectedPods returns the installed control plane Pods that a plan stops, except for those that have been failing.
+func (pf *preflight) listProtectedPods(p *plan) render.Manifests {
+	files := manifestset.Files(p.writtenManifests())
+	if pf.settings.InterruptAPIServer && slices.ContainsFunc(p.changes, isEtcdChange) {
+		files = append(files, manifestset.FindAPIServerFile(p.inPlace))
+	}
+	return slices.DeleteFunc(manifestset.SelectFiles(p.inPlace, files), func(m render.Manifest) bool {
+		isFailing := slices.ContainsFunc(pf.store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
+		return isFailing || len(temppod.ListComponents(m.Pod)) == 0
+	})
+}
+
+// omitUnhealthyPods omits the Pods that are unhealthy now. A moment of that does not give up a Pod that is known not to return.
+func (pf *preflight) omitUnhealthyPods(ctx context.Context, pods render.Manifests) render.Manifests {
+	if len(pods) == 0 {
+		return nil
+	}
+	unhealthy, _ := pf.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
+	return slices.DeleteFunc(pods, func(m render.Manifest) bool {
+		_, hasFailed := pf.store.State().StartFailures.Find(m)
+		return unhealthy[m.File] != "" && !hasFailed
+	})
+}
+
+// listRecentFailures returns the failures of installed Pods that are not due for another rehearsal.
+func (pf *preflight) listRecentFailures(pods render.Manifests) (recent state.StartFailures) {
+	for _, m := range pods {
+		failure, _ := pf.store.State().StartFailures.Find(m)
+		if time.Since(failure.Time).Abs() < startRetryInterval && failure.HostFiles == hashHostFiles(m) {
+			recent = append(recent, failure)
+		}
+	}
+	return recent
+}
+
+// checkHostFiles keeps a revision that waits for a file on the host from taking a slot, until it is due for another rehearsal.
+func (pf *preflight) checkHostFiles(_ context.Context, p *plan) error {
+	for _, failure := range pf.listRecentFailures(pf.listProtectedPods(p)) {
+		if failure.WaitingDigest == p.next.Digest && pf.rehearsals.needsRehearsal(p) {
+			return newHostFilesError(p.next, failure)
+		}
+	}
+	return nil
+}
+
+// checkCurrentPodsStart delays a revision, without blame, if a working program starts with neither its new nor its current manifest.
+func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
+	if failure := results.Failure(); failure != nil && !failure.HasFailedToStart {
+		return nil
+	}
+	suspects := pf.omitUnhealthyPods(ctx, slices.DeleteFunc(pf.listProtectedPods(p), func(m render.Manifest) bool {
+		previous, _ := pf.store.State().StartFailures.Find(m)
+		return !slices.ContainsFunc(results, func(result rehearsal.Result) bool {
+			isStillInDoubt := previous.WaitingDigest == p.next.Digest && result.Verdict != temppod.Passed
+			return result.Pod == m.String() && (result.HasFailedToStart || isStillInDoubt)
+		})
+	}))
+	if len(suspects) == 0 {
+		return nil
+	}
+	if _, err := pf.rehearseInstalled(ctx, p, suspects); err != nil {
+		return err
+	}
+	if failures := pf.store.State().StartFailures.Select(suspects); len(failures) > 0 {
+		return newHostFilesError(p.next, failures[0])
+	}
+	return nil
+}
+
+func newHostFilesError(next state.Revision, failure state.StartFailure) error {
+	advice := formatOverrideAdvice("if the rehearsal is right, not even a rollback would bring the Pod back; to stop it anyway", guard.RehearsalOverride(next.ContentID))
+	reason := fmt.Sprintf("revision %s of commit %s is waiting because %s\n%s", next.Short(), next.ShortCommit(), failure, advice)
+	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckHostFiles, Reason: reason, RetryAt: time.Now().Add(hostFilesInterval)}}
+}
+
+// PruneStartFailures forgets the failures of replaced manifests, and the old ones for which nothing waits.
+func (r *Rollout) PruneStartFailures(isAwaited func(state.StartFailure) bool) error {
+	failures := r.store.State().StartFailures
+	if len(failures) == 0 {
+		return nil
+	}
+	scan, err := r.dir.Scan()
+	if err != nil {
+		return err
+	}
+	recent := r.preflight.listRecentFailures(scan.Pods())
+	return r.store.SaveStartFailures(slices.DeleteFunc(failures.Select(scan.Pods()), func(failure state.StartFailure) bool {
+		return !isAwaited(failure) && !slices.Contains(recent, failure)
+	}))
+}
+
+// hashHostFiles identifies the versions of a Pod's certificates, and of the files that its flags name. It hashes no content,
+// which may be secret.
+func hashHostFiles(m render.Manifest) string {
+	var files, versions []string
+	for _, certificate := range certificates.Find(render.Manifests{m}) {
+		files = append(files, certificate.File)
+	}
+	for _, component := range temppod.ListComponents(m.Pod) {
+		for _, name := range controlplane.ListFlagPaths(component.Container) {
+			file, _ := controlplane.HostFile(m.Pod, component.Container, name) // A file in the image cannot change.
+			files = append(files, file)
+		}
+	}
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+			versions = append(versions, fmt.Sprint(file, info.Size(), info.Mode(), info.ModTime().UnixNano()))
+		}
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, versions)))
+}
