@@ -58,6 +58,10 @@ func TestKMS_ChangesItsKey(t *testing.T) {
 		r.createSecret("first")
 		r.on(h, "cat /var/lib/etcd/member/wal/*.wal | grep -ac k8s:enc:kms:v2:old:")
 	})
+	r.step("renewed certificates are loaded", func() {
+		r.renewCertificates(h)
+		r.awaitOnlySecret("first")
+	})
 	r.step("another key for that plugin is refused", func() {
 		r.inClone("sed -i s/--key=old/--key=other/ encryption/old.yaml; ! perch validate . --since HEAD", 0, "other settings for the KMS plugin")
 		r.git.CommitAll("Change the key")

@@ -32,6 +32,10 @@ var backupNamePattern = regexp.MustCompile(`[\w-]+\.tar\.zst`)
 func TestExternalEtcd_WithStandaloneHosts(t *testing.T) {
 	r := newStandaloneRig(t)
 	r.step("the backups pass their drills", r.drill)
+	r.step("renewed certificates are loaded", func() {
+		r.renewCertificates(r.EtcdHosts[0], r.ControlPlanes[0])
+		r.awaitOnlySecret("saved")
+	})
 	r.step("the hosts restore a backup beside running API servers", r.restoreInPlace)
 	r.step("all machines return from their backups", r.restoreOnNewMachines)
 }

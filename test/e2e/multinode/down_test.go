@@ -115,7 +115,7 @@ func (w *world) noAPI(t *testing.T) {
 }
 
 // loseCertificate moves the API server's client certificate for etcd away, leaves an empty file in its place, and kills the
-// API server, which then cannot start. A rehearsal does not notice: it uses its own etcd, and only checks that the file exists.
+// API server, which then cannot start. A rehearsal is then inconclusive, because the current Pod is unhealthy too.
 func (w *world) loseCertificate(ctx context.Context, m *cluster.Member) {
 	w.t.Helper()
 	certificate := filepath.Join(m.PKI, "apiserver-etcd-client.crt")

@@ -19,11 +19,12 @@ import (
 )
 
 func TestRestart_OnThreeNodes(t *testing.T) {
-	ctx := limit(t, 18*time.Minute)
+	ctx := limit(t, 25*time.Minute)
 	w := newImportedWorld(ctx, t, gracefulSettings)
 	w.adoptWithSlots(ctx, "certificates: {restart: true}\n")
 	w.run("perch restart", func(t *testing.T) { w.restartSchedulers(ctx, t) })
 	w.run("renewed certificates", func(t *testing.T) { w.renewCertificates(ctx, t) })
+	w.run("a broken host file", func(t *testing.T) { w.renewWithBrokenFile(ctx, t) })
 	w.checkNoPodHasFailed(t)
 }
 
@@ -71,10 +72,6 @@ func (w *world) readCertificates(ctx context.Context, m *cluster.Member) []certi
 }
 
 func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
-	components, err := built.Components()
-	if err != nil {
-		t.Fatal(err)
-	}
 	first := w.Nodes[0]
 	servingCertificate := func() certificateStatus {
 		all := w.readCertificates(ctx, first)
@@ -84,10 +81,7 @@ func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
 	observers := w.Observe()
 	var renewedAt time.Time
 	result := w.observeClients(ctx, func() {
-		w.onAllNodes(func(m *cluster.Member) error {
-			_, err := m.Do(ctx, filepath.Join(components, "kubernetes", "kubeadm"), "certs", "renew", "all", "--config", filepath.Join(m.Dir, "kubeadm.yaml"))
-			return err
-		})
+		w.renewAllFiles(ctx, t)
 		renewedAt = time.Now()
 		if reported := servingCertificate(); !reported.NeedsRestart || !reported.Ends.Equal(original.Ends) {
 			t.Errorf("after the renewal, the status reports %+v, want the certificate that expires at %s", reported, original.Ends)
@@ -128,4 +122,79 @@ func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
 	if renewed := servingCertificate(); !renewed.Ends.After(original.Ends) {
 		t.Errorf("after the restart, the certificate expires at %s, want a time after %s", renewed.Ends, original.Ends)
 	}
+}
+
+func (w *world) renewAllFiles(ctx context.Context, t *testing.T) {
+	components, err := built.Components()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.onAllNodes(func(m *cluster.Member) error {
+		_, err := m.Do(ctx, filepath.Join(components, "kubernetes", "kubeadm"), "certs", "renew", "all", "--config", filepath.Join(m.Dir, "kubeadm.yaml"))
+		return err
+	})
+}
+
+// renewWithBrokenFile breaks a file that the API servers read only when they start.
+func (w *world) renewWithBrokenFile(ctx context.Context, t *testing.T) {
+	key, err := os.ReadFile(filepath.Join(w.Nodes[0].PKI, "sa.pub"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeKey := func(content []byte) {
+		w.onAllNodes(func(m *cluster.Member) error { return os.WriteFile(filepath.Join(m.PKI, "sa.pub"), content, 0o600) })
+	}
+	awaitLoaded := func(suffix string) {
+		for _, m := range w.Nodes {
+			w.await(10*time.Minute, m.Name+" has loaded *"+suffix, func() bool {
+				time.Sleep(3 * time.Second)
+				isOutdated := func(c certificateStatus) bool { return c.NeedsRestart && strings.HasSuffix(c.File, suffix) }
+				return !slices.ContainsFunc(w.readCertificates(ctx, m), isOutdated) && m.Runs(w.commit)
+			})
+		}
+	}
+	awaitVerdict := func(hasWarning bool) {
+		var output string
+		w.await(3*time.Minute, "the verdict follows the file", func() bool {
+			time.Sleep(3 * time.Second)
+			output, err = w.Nodes[0].Do(ctx, w.Nodes[0].Agent().Command("fleet", "status", "--kubeconfig", w.Kubeconfig)...)
+			text := strings.Join(strings.Fields(output), " ")
+			isReported := strings.Contains(text, "Needs attention") && strings.Contains(text, "kube-apiserver could not start again")
+			return err == nil && isReported == hasWarning && w.holder() == ""
+		})
+		w.Say("%s", output)
+	}
+	before := w.listAPIServerContainers(ctx)
+	observers := w.Observe()
+	writeKey([]byte("broken"))
+	w.renewAllFiles(ctx, t)
+	awaitLoaded("scheduler.conf")
+	awaitVerdict(true)
+	status, _ := w.Nodes[0].Do(ctx, w.Nodes[0].Agent().Command("status")...) // The output is only logged.
+	w.Say("%s", status)
+	if after := w.listAPIServerContainers(ctx); !slices.Equal(before, after) {
+		t.Fatalf("the API servers %q have become %q", before, after)
+	}
+
+	writeKey(key)
+	awaitLoaded("")
+	awaitVerdict(false)
+	observers.Stop(t)
+	w.neverTwo(observers, cluster.InFlight)
+	for i, after := range w.listAPIServerContainers(ctx) {
+		if after == before[i] {
+			t.Errorf("the API server of %s has not restarted", w.Nodes[i].Name)
+		}
+	}
+}
+
+func (w *world) listAPIServerContainers(ctx context.Context) (ids []string) {
+	for _, m := range w.Nodes {
+		pods, err := m.ControlPlane(ctx)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		ids = append(ids, pods["kube-apiserver"].Status.ContainerStatuses[0].ContainerID)
+	}
+	return ids
 }
