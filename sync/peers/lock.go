@@ -56,8 +56,8 @@ func (t *Tracker) tryLock(ctx context.Context, installed []*corev1.Pod, stopsEtc
 		return ErrLockNotNeeded
 	}
 	t.config.Heartbeat()
-	if stopsEtcd { // No quorum depends on a member without a leader, so there are no fallbacks.
-		return t.config.Etcd.TryLock(ctx, member, nil)
+	if stopsEtcd {
+		return t.lockForMember(ctx, member)
 	}
 	// An API server that lists all members keeps serving while the local one is down.
 	err := t.config.Etcd.TryLock(ctx, member, t.record.Membership.RemoteMembers())
@@ -67,6 +67,19 @@ func (t *Tracker) tryLock(ctx context.Context, installed []*corev1.Pod, stopsEtc
 		}
 	}
 	return err
+}
+
+// lockForMember needs no lock for a member that is down. One that only lacks a leader may find it again just before it stops, and
+// another node would then count on its vote, so it acquires the lock through the other members.
+func (t *Tracker) lockForMember(ctx context.Context, member *corev1.Pod) error {
+	err := t.config.Etcd.TryLock(ctx, member, nil)
+	if !errors.Is(err, etcd.ErrNoLeader) {
+		return err
+	}
+	if _, downErr := t.config.Etcd.Usage(ctx, member); downErr != nil {
+		return err
+	}
+	return t.config.Etcd.TryLock(ctx, member, t.record.Membership.RemoteMembers())
 }
 
 // ErrLockNotNeeded means that a stop cannot be coordinated with other nodes, or cannot reduce availability.
