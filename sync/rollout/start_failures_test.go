@@ -126,6 +126,19 @@ func TestRollout_StopsNoPodThatCannotStartAgain(t *testing.T) {
 			h.writeHostFile("{}")
 			_ = tt.attempt(h, lifecycle.Confirmed)
 		})
+		runOnBrokenHost(t, kind+" finds a repair that changes no watched attribute within an hour", func(h *brokenHost) {
+			write := func(content string) {
+				h.writeHostFile(content)
+				if err := os.Chtimes(filepath.Join(h.runtime.HostDir, "config"), time.Time{}, time.Unix(1, 0)); err != nil {
+					h.t.Fatal(err)
+				}
+			}
+			write("broken")
+			wantWait(h, tt.rehearsals)
+			write("mended")
+			time.Sleep(time.Hour)
+			_ = tt.attempt(h, lifecycle.Confirmed)
+		})
 		for name, exempt := range map[string]func(*brokenHost){
 			"the rehearsal is inconclusive": func(h *brokenHost) { h.runtime.Impair(fakes.Full, time.Hour) },
 			"the Pod is unhealthy":          func(h *brokenHost) { h.markUnready() },
@@ -164,6 +177,17 @@ func TestRestart_RehearsesTheInstalledPods(t *testing.T) {
 			h.t.Errorf("failures = %v, want none", failures)
 		}
 	})
+	runOnBrokenHost(t, "a Pod outside the control plane does not wait for a drill", func(h *brokenHost) {
+		lock, err := h.Dir.LockRehearsal()
+		if err != nil {
+			h.t.Fatal(err)
+		}
+		started := time.Now()
+		_ = h.restartPods(rollout.Restart{Pods: []string{"kube-system/web"}}, lifecycle.Confirmed)
+		if err := lock.Unlock(); err != nil || time.Since(started) >= temppod.LockTimeout {
+			h.t.Errorf("the restart took %s of virtual time: %v", time.Since(started), err)
+		}
+	})
 	runOnBrokenHost(t, "the slot comes first", func(h *brokenHost) {
 		h.among().answer = notNow
 		_ = h.restartPods(renewalOfServer, lifecycle.Held)
@@ -188,6 +212,20 @@ func TestRollout_TellsABrokenHostFileFromABadCommit(t *testing.T) {
 	runOnBrokenHost(t, "a commit that drops the file passes", func(h *brokenHost) {
 		_ = h.apply(h.newRevision("c2", fakes.HostFileFlag, ""), lifecycle.Held)
 		_ = h.apply(h.newRevision("c3", "--v=1", ""), lifecycle.Confirmed)
+	})
+	runOnBrokenHost(t, "another commit needs evidence of its own", func(h *brokenHost) {
+		next := h.newRevision("c2", fakes.HostFileFlag, "")
+		_ = h.apply(next, lifecycle.Held)
+		_ = h.restartPods(rollout.Restart{Trigger: state.Trigger{Kind: state.TriggerRestart}}, lifecycle.Confirmed)
+		h.runtime.Impair(fakes.Full, time.Hour)
+		_ = h.apply(next, lifecycle.Held)
+		_ = h.apply(h.newRevision("c3", "--v=1", ""), lifecycle.Confirmed)
+	})
+	runOnBrokenHost(t, "the failure of another Pod is blamed", func(h *brokenHost) {
+		next := h.newRevision("c2", "--v=1", "")
+		next.Manifests[1] = checkedWeb(h.t, "c2", fakes.BehaviorBadFile).Manifests[0]
+		next.Digest = next.Manifests.Digest()
+		_ = h.apply(next, lifecycle.Refused)
 	})
 	runOnBrokenHost(t, "a bad flag is blamed", func(h *brokenHost) {
 		_ = h.apply(h.newRevision("c2", fakes.HostFileFlag, fakes.BehaviorBadFlag), lifecycle.Refused)

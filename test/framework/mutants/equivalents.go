@@ -4,6 +4,7 @@ const (
 	policy     = "sync/rollout/ledger PolicyFor: "
 	sameEnds   = "Both ends of such a change are the same revision, so it has no new Pod, and nothing to return to."
 	noOldPods  = "A bootstrap replaces no Pod; with one, the change would be an update."
+	noPods     = "The condition only saves requests to the kubelet about an empty list of Pods."
 	notChecked = "The checks of a restart do not include the step that reads this value."
 )
 
@@ -18,6 +19,11 @@ var equivalents = map[string]string{
 	policy + "Restart.canRollBack is true":            sameEnds,
 	policy + "Restart.Snapshot is SnapshotBestEffort": notChecked,
 	policy + "Restart.NeedsWorkingCluster is true":    notChecked,
+
+	"sync/rollout rehearseRestart: !p.policy().NeedsRehearsal is false": "Only a restart gets here, and the cell of its policy has a mutant of its own.",
+	"sync/rollout rehearseRestart: len(pods) == 0 is false":             noPods,
+	"sync/rollout omitUnhealthyPods: len(pods) == 0 is false":           noPods,
+	"sync/rollout checkCurrentPodsStart: len(suspects) == 0 is false":   noPods,
 
 	"sync/rollout excuse: time.Since(w.lackedQuorumAt) > period is true": "Another sample can only confirm an outage that is already known.",
 	"sync/rollout checkNoPeerIsGone: err != nil is false":                "After an error, no peer is listed, or the context has ended, which runChecks reports.",
