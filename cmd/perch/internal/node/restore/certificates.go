@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/certificates"
@@ -28,12 +29,21 @@ func (r *Runner) checkCertificates(manifests render.Manifests) error {
 	}
 	if member, err := etcd.SelectMember(manifests); err == nil {
 		for _, c := range certificates.Find(render.Manifests{member}) {
-			if problem := c.DescribeInvalidity(time.Now()); problem != "" {
-				return operator.Refuse("etcd cannot work, because %s; its data was not changed; %s, and then run this command again", problem, adviseOnCertificate(c))
+			if problem := c.DescribeInvalidity(time.Now()); problem != "" && isUsedByEtcd(member, c.File) {
+				return operator.Refuse("etcd cannot work, because %s; this run has not changed its data; %s, and then run this command again", problem, adviseOnCertificate(c))
 			}
 		}
 	}
 	return nil
+}
+
+// isUsedByEtcd is false for the files of a sidecar or of etcdctl.
+func isUsedByEtcd(member render.Manifest, file string) bool {
+	program, _ := controlplane.Find(member.Pod, controlplane.Etcd)
+	return slices.ContainsFunc([]string{"cert-file", "trusted-ca-file", "peer-cert-file", "peer-client-cert-file", "peer-trusted-ca-file"}, func(flag string) bool {
+		onHost, err := controlplane.HostFile(member.Pod, program.Container, program.Get(flag))
+		return err == nil && onHost == file
+	})
 }
 
 func adviseOnCertificate(c certificates.Certificate) string {

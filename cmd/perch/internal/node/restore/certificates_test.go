@@ -27,7 +27,7 @@ func newMachineWithCertificates(t *testing.T, pairs map[string]*certtest.Pair) (
 		}
 		for name, flags := range map[string]string{"etcd": "--name=cp-1, --data-dir=/host/data, --trusted-ca-file=/host/ca.crt, --cert-file=/host/etcd.crt", "app": "--tls-cert-file=/host/app.crt"} {
 			add("manifests/"+name+".yaml", fmt.Sprintf("apiVersion: v1\nkind: Pod\nmetadata: {name: %[1]s}\nspec: {containers: [{name: %[1]s, image: %[1]s, command: [%[1]s, %[2]s], "+
-				"volumeMounts: [{name: host, mountPath: /host}]}], volumes: [{name: host, hostPath: {path: %[3]s}}]}", name, flags, dir))
+				"env: [{name: ETCDCTL_CERT, value: /host/app.crt}], volumeMounts: [{name: host, mountPath: /host}]}], volumes: [{name: host, hostPath: {path: %[3]s}}]}", name, flags, dir))
 		}
 		for name, pair := range pairs {
 			add(name+".crt", pair.CertificatePEM())
@@ -49,7 +49,7 @@ func TestRunner_NamesExpiredCertificates(t *testing.T) {
 		ca := certtest.NewCA("etcd")
 		expired := certtest.New(x509.Certificate{NotAfter: time.Now().Add(-time.Hour)}, ca)
 		r, console, dir := newMachineWithCertificates(t, map[string]*certtest.Pair{"ca": ca, "etcd": expired, "app": expired})
-		wantError(t, r.Run(t.Context(), r.request), "etcd.crt has expired; its data was not changed; renew it with `perch renew-certificates --force`")
+		wantError(t, r.Run(t.Context(), r.request), "etcd.crt has expired; this run has not changed its data; renew it with `perch renew-certificates --force`")
 
 		check(t, certtest.New(x509.Certificate{}, certtest.NewCA("etcd")).WriteFiles(dir+"etcd"))
 		wantError(t, r.Run(t.Context(), r.request), "part of another cluster")
