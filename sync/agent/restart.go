@@ -186,7 +186,7 @@ func (a *Agent) restartWarnings() (warnings []state.Warning) {
 		advice := lifecycle.Advice{
 			Problem: "Pod " + failure.Pod + " could not start again, so perch does not stop it",
 			Detail:  failure.Reason,
-			Fix:     "repair its files on this node, or run `perch restart --alone --pod " + failure.Pod + "` if you are sure that it would start",
+			Fix:     "repair its files on this node, and run `perch retry` if this warning stays; or run `perch restart --alone --pod " + failure.Pod + "` if you are sure that it would start",
 		}
 		if expiry := a.certificates.usage.FindExpiry(failure.Pod); !expiry.IsZero() {
 			advice.Detail += "; a certificate that it has loaded expires on " + expiry.Format(time.DateOnly)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -152,18 +153,28 @@ func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
 	return pf.checkKubelet(ctx, p) // A kubelet that has stopped makes every rehearsal inconclusive.
 }
 
-// omitFromRestart removes the Pods that have failed from a restart, and delays it if none remains.
+// omitFromRestart removes the Pods that have failed from a restart, and delays it if none remains. A controller manager or scheduler
+// that leads exits while its API server is down, so its failure keeps the servers running too.
 func (p *plan) omitFromRestart(failures state.StartFailures) error {
 	for _, m := range p.inPlace {
-		if failure, hasFailed := failures.Find(m); hasFailed {
-			p.restart.files = slices.DeleteFunc(p.restart.files, func(file string) bool { return file == m.File })
-			p.changes = slices.DeleteFunc(p.changes, func(change manifestdir.Change) bool { return change.File == m.File })
-			if len(p.restart.files) == 0 {
-				return newWaitError(lifecycle.CheckHostFiles, "the restart is waiting because "+failure.String())
-			}
+		failure, hasFailed := failures.Find(m)
+		if !hasFailed {
+			continue
+		}
+		p.changes = slices.DeleteFunc(p.changes, func(change manifestdir.Change) bool {
+			return change.File == m.File || (runsAPIClient(m) && isAPIServerStop(change))
+		})
+		p.restart.files = manifestset.Files(p.writtenManifests())
+		if len(p.restart.files) == 0 {
+			return newWaitError(lifecycle.CheckHostFiles, "the restart is waiting because "+failure.String())
 		}
 	}
 	return nil
+}
+
+func runsAPIClient(m render.Manifest) bool {
+	_, isClient := controlplane.FindAPIClient(m.Pod)
+	return isClient
 }
 
 // checkRestartable delays a restart during any other change, and while there is drift, which the restart would undo.

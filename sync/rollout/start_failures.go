@@ -72,6 +72,13 @@ func (pf *preflight) listProtectedPods(p *plan) render.Manifests {
 	if pf.settings.InterruptAPIServer && slices.ContainsFunc(p.changes, isEtcdChange) {
 		files = append(files, manifestset.FindAPIServerFile(p.inPlace))
 	}
+	if slices.ContainsFunc(p.changes, isAPIServerStop) { // The leaders among its clients exit.
+		for _, m := range p.inPlace {
+			if runsAPIClient(m) {
+				files = append(files, m.File)
+			}
+		}
+	}
 	return slices.DeleteFunc(manifestset.SelectFiles(p.inPlace, files), func(m render.Manifest) bool {
 		isFailing := slices.ContainsFunc(pf.store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
 		return isFailing || len(temppod.ListComponents(m.Pod)) == 0
@@ -117,9 +124,9 @@ func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results
 		return nil
 	}
 	suspects := pf.omitUnhealthyPods(ctx, slices.DeleteFunc(pf.listProtectedPods(p), func(m render.Manifest) bool {
-		previous, _ := pf.store.State().StartFailures.Find(m)
+		_, hasFailed := pf.store.State().StartFailures.Find(m)
 		return !slices.ContainsFunc(results, func(result rehearsal.Result) bool {
-			isStillInDoubt := previous.WaitingDigest == p.next.Digest && result.Verdict != temppod.Passed
+			isStillInDoubt := hasFailed && result.Verdict != temppod.Passed
 			return result.Pod == m.String() && (result.HasFailedToStart || isStillInDoubt)
 		})
 	}))

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -213,12 +216,14 @@ func TestRollout_TellsABrokenHostFileFromABadCommit(t *testing.T) {
 		_ = h.apply(h.newRevision("c2", fakes.HostFileFlag, ""), lifecycle.Held)
 		_ = h.apply(h.newRevision("c3", "--v=1", ""), lifecycle.Confirmed)
 	})
-	runOnBrokenHost(t, "another commit needs evidence of its own", func(h *brokenHost) {
+	runOnBrokenHost(t, "another commit needs evidence of a repair", func(h *brokenHost) {
 		next := h.newRevision("c2", fakes.HostFileFlag, "")
 		_ = h.apply(next, lifecycle.Held)
 		_ = h.restartPods(rollout.Restart{Trigger: state.Trigger{Kind: state.TriggerRestart}}, lifecycle.Confirmed)
 		h.runtime.Impair(fakes.Full, time.Hour)
 		_ = h.apply(next, lifecycle.Held)
+		_ = h.apply(h.newRevision("c3", "--v=1", ""), lifecycle.Held)
+		time.Sleep(time.Hour)
 		_ = h.apply(h.newRevision("c3", "--v=1", ""), lifecycle.Confirmed)
 	})
 	runOnBrokenHost(t, "the failure of another Pod is blamed", func(h *brokenHost) {
@@ -264,5 +269,29 @@ func TestRestart_InterruptsNoAPIServerThatCannotStartAgain(t *testing.T) {
 				h.t.Errorf("after %+v, failures = %v", step, failures)
 			}
 		}
+	})
+}
+
+func TestRestart_KeepsTheServersOfAClientThatCannotStartAgain(t *testing.T) {
+	runOnBrokenHost(t, "until its file is repaired", func(h *brokenHost) {
+		next := withPods(h.newRevision("c2", "--v=1", ""), "etcd=etcd:3.6.11")
+		scheduler := strings.ReplaceAll(h.runtime.APIServerYAML("--kubeconfig=/host/config"), "kube-apiserver", "kube-scheduler")
+		next.Manifests = append(next.Manifests, manifestOf(h.t, "kube-scheduler.yaml", scheduler))
+		next.Overrides = []nodeselect.Override{guard.RehearsalOverride(next.ContentID)}
+		h.mustApply(withPods(next), lifecycle.Confirmed)
+		h.replaced = nil
+
+		_ = h.restartPods(rollout.Restart{Pods: []string{"kube-system/web"}}, lifecycle.Confirmed)
+		if failures := h.Store.State().StartFailures; len(failures) > 0 {
+			h.t.Errorf("the restart of another Pod has rehearsed %v", failures)
+		}
+		wantErrorText(h.t, h.restartPods(renewalOfServer, lifecycle.Held), "kube-scheduler could not start again")
+		_ = h.restartPods(rollout.Restart{}, lifecycle.Confirmed)
+		h.wantReplaced("web", "web")
+
+		h.writeHostFile("{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}], " +
+			"clusters: [{name: c, cluster: {server: 'https://127.0.0.1:6443'}}], users: [{name: u, user: {token: t}}]}")
+		_ = h.restartPods(renewalOfServer, lifecycle.Confirmed)
+		h.wantReplaced("kube-apiserver")
 	})
 }

@@ -27,7 +27,7 @@ var targets = []target{
 		"assignBlame", "isToBlame", "replaceChange", "markDegraded", "findExemptFiles", "recordUpdate", "checkInstalledPods",
 		"excuse", "lacksQuorum", "mayCauseOutage", "probeExternalEtcd", "pinServingPlugin", "unpinPlugins", "staysUnready",
 		// Pods that could not start again
-		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
+		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
 	}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{

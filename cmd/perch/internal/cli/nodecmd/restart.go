@@ -40,7 +40,8 @@ A restart needs only a free slot. It ignores the order of groups, pauses and
 maintenance windows, and waits for holds and for drift to be resolved.
 
 Each working control plane Pod first has to start in a rehearsal. One that fails
-keeps running, the others restart, and the request ends.
+keeps running, the others restart, and the request ends. If that is a controller
+manager or scheduler, the API server and etcd keep running too.
 
 If a Pod does not become healthy, the node is degraded and keeps its slot, and
 other nodes do not restart. No commit is blocked. Fix the cause; if the Pod does
@@ -144,14 +145,15 @@ func checkRestartResult(c config.AgentConfiguration, node status.Node, before st
 	if err != nil {
 		return cli.WrapFailure(err)
 	}
+	restart := stored.Facts.LastRestart
+	isNew := stored.Attempt > before.Attempt && restart.Tick > before.Facts.Clock
 	for _, failure := range stored.StartFailures {
-		isRequested := slices.Contains([]string{"", failure.Pod, strings.TrimPrefix(failure.Pod, "kube-system/")}, pod)
-		if isRequested && !slices.Contains(before.StartFailures, failure) {
+		// The failure of another Pod may have kept the requested one running.
+		isRelevant := !isNew || slices.Contains([]string{"", failure.Pod, strings.TrimPrefix(failure.Pod, "kube-system/")}, pod)
+		if isRelevant && !slices.Contains(before.StartFailures, failure) {
 			return cli.WithExitCode(cli.ExitRefused, fmt.Errorf("%s; it was not stopped, so repair the file and run the command again", failure))
 		}
 	}
-	restart := stored.Facts.LastRestart
-	isNew := stored.Attempt > before.Attempt && restart.Tick > before.Facts.Clock
 	if isNew && restart.Outcome == lifecycle.Restarted {
 		return nil
 	}
