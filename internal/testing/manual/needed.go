@@ -57,6 +57,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 	"docs/operations.md": {
 		"Change a node's name or address":  {"sh": 3},
 		"Change the agent's configuration": {"sh": 1},
+		"Rotate a CA":                      {"sh": 3},
 		"Hold a node":                      {"sh": 1},
 		"Plain kubeadm":                    {"sh": 1, "yaml": 1},
 		"Restart a Pod":                    {"sh": 1},

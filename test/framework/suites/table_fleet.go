@@ -66,7 +66,7 @@ func fleetShards() []Shard {
 		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges/dangerous_changes_are_refused", "TestEtcdData_SurvivesOneLineChanges"),
 		shard("fleet-keys", "TestKeyRotation_OnThreeNodes/encryption_is_not_enabled_in_one_commit", "TestKeyRotation_OnThreeNodes"),
 		shard("fleet-encryption", "TestEncryption_OnThreeNodes/encryption_is_enabled", "TestEncryption_OnThreeNodes"),
-		shard("fleet-everyday", "TestEverydayChanges_OnThreeNodes/a_name_is_added_to_the_certificate", "TestEverydayChanges_OnThreeNodes"),
+		shard("fleet-everyday", "TestEverydayChanges_OnThreeNodes/a_name_is_added_to_the_certificate", "TestEverydayChanges_OnThreeNodes", "TestCARotation_OnThreeNodes"),
 		shard("fleet-bootstrap", "TestACrashLeavesNothing",
 			"TestAgentsBringTheNodesUp", "TestByHand", "TestACrashLeavesNothing", "TestADoomedCluster"),
 		shard("fleet-identity", identity+"/the_kubelet_rotates_its_certificate_under_the_running_agent", identity),
