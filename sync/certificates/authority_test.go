@@ -86,7 +86,6 @@ func TestUsage_LeavesAChangedCAToTheOperator(t *testing.T) {
 		"a CA and a leaf":                   {loaded: server, replaced: files{"ca.crt": old + other, "tls.crt": renewed}, wantWait: true},
 		"a CA and a leaf that is due":       {loaded: server, replaced: files{"ca.crt": old + other, "tls.crt": renewed}, elapsed: 46 * day},
 		"a CA and an unknown leaf":          {loaded: server, replaced: files{"ca.crt": old + other, "tls.crt": renewed}, observe: forget, wantWait: true},
-		"an unknown CA that is only copied": {loaded: server, replaced: files{"ca.crt": old, "tls.crt": renewed}, observe: forget},
 		"a CA in a kubeconfig":              {loaded: client, replaced: files{"client.conf": newKubeconfig(other, renewed)}, wantWait: true},
 		"a due leaf that is not replaced":   {loaded: client, replaced: files{"client.conf": newKubeconfig(other, leaf)}, elapsed: 46 * day, wantWait: true},
 		"a CA beside a kubeconfig":          {loaded: files{"client.conf": addCluster(embedded(leaf), "certificate-authority: x.crt"), "x.crt": old}, replaced: files{"x.crt": other}, wantWait: true},

@@ -80,18 +80,15 @@ func (f fileUsage) isOutdated() bool {
 
 // hasChangedCA reports whether an outdated, readable file would give its Pod other CAs.
 func (f fileUsage) hasChangedCA(c Certificate, start Start) bool {
-	authorities := c.content.serverCAs
-	switch {
-	case c.IsCA && f.Loaded.SHA256 != "":
+	if c.IsCA {
 		return true
-	case c.IsCA: // The file may only have been written again.
-		authorities = c.content.certificates
-	case f.Loaded.ServerCAs != "":
+	}
+	if f.Loaded.ServerCAs != "" {
 		return f.Loaded.ServerCAs != f.Observed.ServerCAs
 	}
 	// The loaded CAs were not recorded. A rotation shows as a bundle, or as a CA that is younger than the Pod.
 	isYounger := func(ca *x509.Certificate) bool { return ca.NotBefore.After(start.Time) }
-	return len(authorities) > 1 || slices.ContainsFunc(authorities, isYounger)
+	return len(c.content.serverCAs) > 1 || slices.ContainsFunc(c.content.serverCAs, isYounger)
 }
 
 // hasOverdueLeaf reports whether the Pod has loaded a leaf that is due for renewal, and a restart would load one that lasts longer.
