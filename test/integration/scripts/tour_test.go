@@ -47,6 +47,7 @@ var toured = map[string]map[string]string{
 		"Change a node's name or address": "TestSingleNode_ChangesItsAddress",
 		"Reboot a node":                   "TestMaintenance_OnThreeNodes",
 		"Plain kubeadm":                   "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
+		"Rotate a CA":                     "TestCARotation_OnThreeNodes",
 	},
 	"docs/nodes.md": {
 		"A node is dead":    "TestNodes_ReplacesTheFirstNode",
