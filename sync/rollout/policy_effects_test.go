@@ -223,8 +223,8 @@ func TestRollout_UndoesAManualUpgradeLikeAnOperatorsRollback(t *testing.T) {
 	t.Run("it is not rehearsed beside an adopted Pod either", func(t *testing.T) {
 		testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
 			owned := revisionOfText(t, "c2", "kube-scheduler", controlPlanePod("kube-scheduler", "v1.36.3", ""))
+			m.write("kube-scheduler.yaml", string(owned.Manifests[0].Data)) // A revision is rehearsed only once.
 			m.mustApply(owned, lifecycle.Confirmed)
-			m.requireRehearsals(1)
 			m.write("other.yaml", pod("other", "other:1"))
 			m.mustApply(fromOperator(withPods(owned, "other=other:1")), lifecycle.Unchanged)
 			upgrade(m.machine, owned, "kube-scheduler.yaml")

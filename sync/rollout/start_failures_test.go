@@ -221,7 +221,9 @@ func TestRollout_TellsABrokenHostFileFromABadCommit(t *testing.T) {
 		_ = h.apply(next, lifecycle.Held)
 		_ = h.restartPods(rollout.Restart{Trigger: state.Trigger{Kind: state.TriggerRestart}}, lifecycle.Confirmed)
 		h.runtime.Impair(fakes.Full, time.Hour)
+		fleet := h.among()
 		_ = h.apply(next, lifecycle.Held)
+		fleet.were(h.t, "")
 		_ = h.apply(h.newRevision("c3", "--v=1", ""), lifecycle.Held)
 		time.Sleep(time.Hour)
 		_ = h.apply(h.newRevision("c3", "--v=1", ""), lifecycle.Confirmed)
@@ -231,6 +233,17 @@ func TestRollout_TellsABrokenHostFileFromABadCommit(t *testing.T) {
 		next.Manifests[1] = checkedWeb(h.t, "c2", fakes.BehaviorBadFile).Manifests[0]
 		next.Digest = next.Manifests.Digest()
 		_ = h.apply(next, lifecycle.Refused)
+	})
+	runOnBrokenHost(t, "an inconclusive rehearsal is not followed by another", func(h *brokenHost) {
+		lock, err := h.Dir.LockRehearsal()
+		if err != nil {
+			h.t.Fatal(err)
+		}
+		started := time.Now()
+		_ = h.apply(h.newRevision("c2", "--v=1", ""), lifecycle.Confirmed)
+		if err := lock.Unlock(); err != nil || time.Since(started) >= 2*temppod.LockTimeout {
+			h.t.Errorf("the commit waited for a drill for %s of virtual time: %v", time.Since(started), err)
+		}
 	})
 	runOnBrokenHost(t, "a bad flag is blamed", func(h *brokenHost) {
 		_ = h.apply(h.newRevision("c2", fakes.HostFileFlag, fakes.BehaviorBadFlag), lifecycle.Refused)

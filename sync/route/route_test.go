@@ -350,6 +350,7 @@ func TestPlan_IgnoresTheVotesOfNewWorkers(t *testing.T) {
 		"nor during their first installation":          {peers: []rule.Node{newNode("", worker, desires("d"))}, want: "b c d"},
 		"they do not reopen a finished step":           {peers: pool("d", newNode("d", beganAt("d"))), want: "d"},
 		"they vote once the control plane has passed":  {peers: pool("d", newNode("d"), newNode("a", worker)), want: "d"},
+		"old workers outvote a lagging released one":   {peers: pool("older", newNode("b"), newNode("a", worker), newNode("d", worker, beganAt("a"))), want: "d"},
 		"they vote at a later barrier":                 {peers: pool("c"), want: "b d"},
 		"another new node follows them":                {peers: pool("d"), running: "new", want: "d"},
 		"old workers may precede the control plane":    {peers: pool("older", newNode("b")), want: "d"},

@@ -4,7 +4,6 @@ const (
 	policy     = "sync/rollout/ledger PolicyFor: "
 	sameEnds   = "Both ends of such a change are the same revision, so it has no new Pod, and nothing to return to."
 	noOldPods  = "A bootstrap replaces no Pod; with one, the change would be an update."
-	noPods     = "The condition only saves requests to the kubelet about an empty list of Pods."
 	notChecked = "The checks of a restart do not include the step that reads this value."
 )
 
@@ -21,9 +20,7 @@ var equivalents = map[string]string{
 	policy + "Restart.NeedsWorkingCluster is true":    notChecked,
 
 	"sync/rollout rehearseRestart: !p.policy().NeedsRehearsal is false": "Only a restart gets here, and the cell of its policy has a mutant of its own.",
-	"sync/rollout rehearseRestart: len(pods) == 0 is false":             noPods,
-	"sync/rollout omitUnhealthyPods: len(pods) == 0 is false":           noPods,
-	"sync/rollout checkCurrentPodsStart: len(suspects) == 0 is false":   noPods,
+	"sync/rollout omitUnhealthyPods: len(pods) == 0 is false":           "The health of no Pods omits none, so the condition only saves a request.",
 
 	"sync/rollout excuse: time.Since(w.lackedQuorumAt) > period is true": "Another sample can only confirm an outage that is already known.",
 	"sync/rollout checkNoPeerIsGone: err != nil is false":                "After an error, no peer is listed, or the context has ended, which runChecks reports.",
