@@ -12,7 +12,7 @@ import (
 )
 
 // HasJoined reports whether the kubelet has a Pod from its API server, or that server answers. A Pod that an earlier kubelet
-// process has started counts too, because it is a workload all the same.
+// process has started counts too, because it is still a workload.
 func (n *Node) HasJoined(ctx context.Context) bool {
 	n.config.Heartbeat()
 	// Each list is empty after an error. A kubelet that awaits its API server may refuse to list Pods.

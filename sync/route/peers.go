@@ -112,7 +112,7 @@ func (p *planner) countVotes(barrier rule.Barrier) (count int) {
 	return count
 }
 
-// mayBeNewWorker reports whether a peer that is beyond a barrier is a worker that may have begun there.
+// mayBeNewWorker reports whether a peer that is beyond a barrier is a worker that may have started there.
 func (p *planner) mayBeNewWorker(peer rule.Node, barrier rule.Barrier) bool {
 	switch {
 	case !peer.IsWorker():
