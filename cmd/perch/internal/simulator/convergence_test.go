@@ -141,6 +141,7 @@ func (w *world) final() content {
 func (w *world) arrive(commit string) {
 	const bound = 3 * time.Hour
 	retried := time.Now()
+	undoEditsAt := time.Now().Add(time.Hour)
 	for end := time.Now().Add(bound); w.broken() == ""; time.Sleep(10 * time.Second) {
 		late := time.Until(end) < bound-15*time.Minute
 		if len(w.paused) > 0 && late && w.answers() { // all nodes have seen the commit by then
@@ -150,6 +151,12 @@ func (w *world) arrive(commit string) {
 			retried = time.Now() // an outage that ended as the commit was rolled back looks as if it had been to blame
 			w.do(event{what: "retry", node: everywhere, a: 1})
 			w.retryCommit(commit)
+		}
+		if time.Now().After(undoEditsAt) { // A failed repair by hand keeps a node degraded until its operator follows the warning.
+			undoEditsAt = end
+			for _, n := range w.nodes {
+				n.undoKeptEdits()
+			}
 		}
 		waits := ""
 		for _, n := range w.nodes {
