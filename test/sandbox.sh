@@ -24,7 +24,7 @@ adopt_nodes() {
 
 # The user's kubeconfig, SSH keys and caches stay out of reach.
 export HOME=$work/home TMPDIR=$work/home
-unset SSH_AUTH_SOCK "${!XDG_@}"
+unset SSH_AUTH_SOCK HISTFILE PROMPT_COMMAND BASH_ENV "${!XDG_@}"
 mkdir "$HOME"
 (adopt_nodes) </dev/null >>"$log" 2>&1
 cd fleet
@@ -42,12 +42,13 @@ This shell is in a clone of the fleet's repository, $PWD. Try these:
                          git commit -am 'Request more CPU' && git push && perch fleet wait
   3. Make a mistake:     sed -i 's/--leader-elect=/--leader-elcet=/' base/kube-scheduler.yaml
                          git commit -am 'Tune the scheduler' && git push && perch fleet wait
+  4. Revert it:          git revert --no-edit HEAD && git push && perch fleet wait
 
-Type exit to stop the nodes and remove all files.
+Without ssh, perch, sudo and systemctl act on cp-1. kubectl, kubeadm, reboot and similar commands are refused.
+This shell is not a container: other commands, such as rm, act on your own machine.
+Continue with docs/getting-started.md, or type exit to stop the nodes and remove all files.
 TEXT
+[ "$EUID" != 0 ] || echo "Warning: you are root, so the manual's edits below /etc and /var would change this machine."
 
-# A command for a node must not find an agent that is installed on this machine.
-perch() { command perch --config "$work/cp-1/perch.yaml" "$@"; }
 export work
-export -f perch ssh
 PS1='sandbox \W\$ ' bash --norc || true

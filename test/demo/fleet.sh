@@ -39,16 +39,19 @@ wait_for() {
   fail "timed out waiting for $1"
 }
 
-# ssh NODE sudo COMMAND... runs a command with the paths and the systemctl of a simulated node.
-ssh() {
-  local dir=$work/${1:-}
-  if [ ! -d "$dir/unit" ] || [ "${2:-}" != sudo ] || [ $# -lt 3 ]; then
-    echo 'This ssh is simulated. Usage: ssh cp-1|cp-2|cp-3 sudo COMMAND...' >&2
-    return 2
-  fi
-  shift 2
-  [ "$1" != perch ] || set -- "$@" --config "$dir/perch.yaml"
-  PATH=$dir/unit:$PATH command "${@/#\/etc\/kubernetes/$dir}"
+# replace_commands puts commands.sh in front of the programs that administer a machine, or that reach another one or a cluster.
+replace_commands() {
+  local name
+  install -D "$root/test/demo/commands.sh" "$work/commands/commands.sh"
+  for name in perch ssh scp sftp sudo sudoedit su doas pkexec run0 \
+    systemctl systemd-run systemd-sysext service journalctl reboot shutdown poweroff halt ip apt apt-get dpkg dnf yum rpm zypper \
+    kubeadm kubectl kubelet helm etcd etcdctl etcdutl crictl ctr nerdctl docker podman ansible ansible-playbook; do
+    ln -s commands.sh "$work/commands/$name"
+    unset -f "$name"
+  done
+  # The shell would skip the links, and find the real programs.
+  [ -x "$work/commands/ssh" ] || fail "programs in $work cannot be executed"
+  export PATH=$work/commands:$PATH
 }
 
 # start_cluster starts the API server, and sets port to its port.
@@ -114,8 +117,9 @@ else
   (cd "$root/test" && "${GO:-go}" build -o "$work/bin" ./demo/...)
 fi
 ln -s "$binary" "$work/bin/perch"
-export PATH=$work/bin:$PATH
-# Ignore the user's Git configuration, which may require signing or run hooks.
+replace_commands
+# Ignore the user's Git configuration, which may require signing or run hooks, and any repository that the environment selects.
+unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1
 export GIT_{AUTHOR,COMMITTER}_NAME=demo GIT_{AUTHOR,COMMITTER}_EMAIL=demo@example.com
 cd "$work" || exit

@@ -61,7 +61,7 @@ func TestGettingStarted_RunsInTheSandbox(t *testing.T) {
 // copySandbox returns a directory that every user can read, with the sandbox's files and programs.
 func copySandbox(t *testing.T) string {
 	dir := t.TempDir()
-	script := `cp -r --parents test/sandbox.sh test/demo/fleet.sh test/framework/node/systemctl.sh cmd/perch/internal/repo/scaffold/testdata/kubeadm/1.37 "$1"
+	script := `cp -r --parents test/sandbox.sh test/demo/*.sh test/framework/node/systemctl.sh cmd/perch/internal/repo/scaffold/testdata/kubeadm/1.37 "$1"
 		install -D "$2/perch" "$1/bin/perch"
 		go build -C test -o "$1/bin" ./demo/...
 		chmod -R a+rX "$1/.."`
