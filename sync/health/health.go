@@ -255,10 +255,13 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 		}
 		isClusterWorking, err := n.checkCluster(ctx, desired, o, problem == nil)
 		if err != nil {
-			return err
+			return n.addCrashLogs(ctx, err, o, desired.Running)
 		}
 		evaluator.allowStartup(o.startupAllowance, desired)
 		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done && (err != nil || isClusterWorking) {
+			if problem == nil {
+				return n.addCrashLogs(ctx, err, o, desired.Running)
+			}
 			return n.addExitLog(ctx, err, problem)
 		}
 		if problem != nil && desired.OnUnhealthy != nil {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health/probe"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
@@ -23,7 +25,7 @@ import (
 // maxOutputBytes limits the output that is kept.
 const maxOutputBytes = 1000
 
-// privateOutputError is an error together with program output that only root on this node may see.
+// privateOutputError is an error together with program output that only the node's status may show.
 type privateOutputError struct {
 	error
 	output string
@@ -64,15 +66,68 @@ func (n *Node) addExitLog(ctx context.Context, result, problem error) error {
 		return result
 	}
 	n.config.Heartbeat()
-	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{ // The result stands without the log.
-		State:         &criv1.ContainerStateValue{State: criv1.ContainerState_CONTAINER_EXITED},
-		LabelSelector: map[string]string{kubelet.LabelPodUID: string(exited.podUID)},
-	})
-	if container := containers[exited.container]; container != nil {
-		exit, _ := n.client.ContainerExit(ctx, container.Id)
-		unhealthy.Output = kubelet.ExtractError(exit.Log)
+	unhealthy.Output = n.readExitLog(ctx, exited)
+	return result
+}
+
+// addCrashLogs explains a health check that has failed although no Pod may be down at the moment. A program that exits when it
+// leads, or during each soak, is ready again by then.
+func (n *Node) addCrashLogs(ctx context.Context, result error, o *observer, running render.Manifests) error {
+	unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](result)
+	if !isUnhealthy {
+		return result
+	}
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	for _, manifest := range running {
+		n.config.Heartbeat()
+		if log := n.readCrashLog(ctx, n.newPodReport(ctx, o, manifest, sandboxes, err)); log != "" {
+			unhealthy.Output = strings.TrimSpace(unhealthy.Output + "\n" + manifest.String() + ": " + log)
+		}
 	}
 	return result
+}
+
+// readOutput returns the value of PodReport.Output.
+func (n *Node) readOutput(ctx context.Context, pod PodReport, problem error) string {
+	if output := privateOutput(problem); output != "" {
+		return kubelet.TailLog(output)
+	}
+	if exited, hasExited := errors.AsType[*exitedError](problem); hasExited {
+		return n.readExitLog(ctx, exited)
+	}
+	return n.readCrashLog(ctx, pod)
+}
+
+func (n *Node) readExitLog(ctx context.Context, exited *exitedError) string {
+	return kubelet.ExtractError(n.readExits(ctx, string(exited.podUID))[exited.container].Log)
+}
+
+// readCrashLog returns the error of a Pod's last crash within CrashWindow. An exit before its sandbox was created is from a reboot.
+func (n *Node) readCrashLog(ctx context.Context, pod PodReport) string {
+	if pod.Restarts == 0 {
+		return ""
+	}
+	last := kubelet.Exit{FinishedAt: pod.Since}
+	for _, exit := range n.readExits(ctx, pod.UID) {
+		isRecentCrash := exit.Code != 0 && time.Since(exit.FinishedAt) < CrashWindow
+		if isRecentCrash && exit.FinishedAt.After(last.FinishedAt) {
+			last = exit
+		}
+	}
+	return kubelet.ExtractError(last.Log)
+}
+
+// readExits returns the last exit of each container of a Pod, by name. It ignores errors, because a result stands without its log.
+func (n *Node) readExits(ctx context.Context, podUID string) map[string]kubelet.Exit {
+	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{
+		State:         &criv1.ContainerStateValue{State: criv1.ContainerState_CONTAINER_EXITED},
+		LabelSelector: map[string]string{kubelet.LabelPodUID: podUID},
+	})
+	exits := map[string]kubelet.Exit{}
+	for name, container := range containers {
+		exits[name], _ = n.client.ContainerExit(ctx, container.Id)
+	}
+	return exits
 }
 
 // withProbeOutput adds the output of a failed probe to its error.

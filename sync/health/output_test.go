@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health/probe"
 )
 
@@ -43,7 +45,11 @@ func TestWithOutput_IsPrivateIfThePodMountsHostPaths(t *testing.T) {
 			if !isUnhealthy || strings.Contains(unhealthy.Reason, output) == mountsHostPath || (unhealthy.Output == output) != mountsHostPath {
 				t.Errorf("%s, with a host path: %t; result = %#v", name, mountsHostPath, err)
 			}
-			if summary := summarizeError(problem); strings.Count(summary, output) != 1 {
+			summary := summarizeError(problem)
+			if mountsHostPath {
+				summary += n.readOutput(t.Context(), PodReport{}, problem)
+			}
+			if strings.Count(summary, output) != 1 {
 				t.Errorf("%s, with a host path: %t; the report shows %q", name, mountsHostPath, summary)
 			}
 		}
@@ -72,6 +78,57 @@ func TestNode_KeepsTheLogOfAnExitedContainerPrivate(t *testing.T) {
 			unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](err)
 			if !isUnhealthy || unhealthy.Output != "the token hunter2 is invalid" || strings.Contains(unhealthy.Reason, "hunter2") {
 				t.Errorf("Wait() = %#v, want the program's error only in Output", err)
+			}
+			report, err := n.Report(t.Context(), wanted(t, ""))
+			if err != nil || report.Pods[0].Output != "the token hunter2 is invalid" || strings.Contains(report.Pods[0].Reason, "hunter2") {
+				t.Errorf("Report() = %+v, %v, want the program's error only in Output", report, err)
+			}
+			defer n.Close() //nolint:errcheck // The test is over.
+			observations, err := n.ObservePods(t.Context(), wanted(t, ""))
+			if err != nil || observations[0].Problem == "" || strings.Contains(observations[0].Problem, "hunter2") {
+				t.Errorf("ObservePods() = %+v, %v, want a problem that can be published", observations, err)
+			}
+		})
+	}
+}
+
+func TestNode_ShowsTheCrashOfAPodThatIsReadyAgain(t *testing.T) {
+	t.Parallel()
+	logPath := filepath.Join(t.TempDir(), "0.log")
+	if err := os.WriteFile(logPath, []byte("2026-01-01T00:00:01Z stderr F Error: hunter2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		code                int32
+		exitAge, sandboxAge time.Duration
+		isShown             bool
+	}{
+		"a recent crash":            {1, time.Minute, time.Hour, true},
+		"an old crash":              {1, 2 * CrashWindow, time.Hour, false},
+		"a finished init container": {0, time.Minute, time.Hour, false},
+		"a reboot":                  {255, time.Minute, time.Second, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			pod := podOf("u2", "d2", "2", true)
+			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", Ready: true, RestartCount: 2}}
+			sandbox := sandboxOf("u2", "d2", "2")
+			sandbox.CreatedAt = time.Now().Add(-c.sandboxAge).UnixNano()
+			r := &runtime{sandboxes: []*criv1.PodSandbox{sandbox}, containers: []*criv1.Container{containerOf("c1", "e", ended)},
+				logPath: logPath, exitCode: c.code, finishedAt: time.Now().Add(-c.exitAge).UnixNano()}
+			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, r, Config{})
+
+			report, err := n.Report(t.Context(), wanted(t, ""))
+			if err != nil || !report.Pods[0].Ready || (report.Pods[0].Output == "hunter2") != c.isShown {
+				t.Errorf("Report() = %+v, %v", report, err)
+			}
+			cannotLead := func(context.Context, bool, func(render.Manifest) int32) (bool, error) {
+				return false, &UnhealthyError{Reason: "it cannot lead"}
+			}
+			err = n.Wait(t.Context(), DesiredState{Running: wanted(t, ""), CheckCluster: cannotLead})
+			unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](err)
+			if !isUnhealthy || unhealthy.Reason != "it cannot lead" || strings.HasSuffix(unhealthy.Output, "etcd: hunter2") != c.isShown {
+				t.Errorf("Wait() = %#v", err)
 			}
 		})
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -62,6 +61,9 @@ type PodReport struct {
 	Known bool `json:"known"`
 	// Reason explains in one line why the Pod is not ready, or why its readiness is unknown.
 	Reason string `json:"why,omitempty"`
+	// Output is the output of a program that is failing, or has crashed within CrashWindow. It may contain secrets, so it must not
+	// be published or logged.
+	Output string `json:"output,omitempty"`
 	// Since is when the running Pod started. Container restarts do not affect it.
 	Since time.Time `json:"since,omitzero"`
 	// Restarts is the total restart count of the Pod's containers.
@@ -200,6 +202,7 @@ func (n *Node) takeSnapshot(ctx context.Context, o *observer, manifests render.M
 		}
 		report := n.newPodReport(ctx, o, manifest, sandboxes, err)
 		report.setReadiness(manifest, problems[i], sources[i])
+		report.Output = n.readOutput(ctx, report, problems[i])
 		result.pods = append(result.pods, report)
 		result.weakestSource = max(result.weakestSource, sources[i])
 		result.hasPendingProbe = result.hasPendingProbe || errors.Is(problems[i], probe.ErrNoResult)
@@ -230,14 +233,10 @@ func newEndpointStatus(address string, err error) EndpointStatus {
 	return EndpointStatus{Address: address, Healthy: err == nil, Reason: summarizeError(err)}
 }
 
-// summarizeError formats an error for a table cell. Messages from Pods and servers are untrusted and may be long. Only
-// root can read a report, so it includes private output.
+// summarizeError formats an error for a table cell. Messages from Pods and servers are untrusted and may be long.
 func summarizeError(err error) string {
 	if err == nil {
 		return ""
-	}
-	if output := privateOutput(err); output != "" {
-		err = fmt.Errorf("%w: %s", err, output)
 	}
 	return sanitize.Message(err.Error(), 500)
 }

@@ -122,8 +122,10 @@ type runtime struct {
 	asked      func(string)        // is told each question to it, and to the kubelet's Pods API beside it
 	executed   chan []string
 	stopped    chan string
-	exitReason string                   // of every container
-	logPath    string                   // of every container
+	exitReason string // of every container
+	logPath    string // of every container
+	exitCode   int32
+	finishedAt int64
 	removed    []string                 // containers
 	images     criv1.ImageServiceServer // nil: it has none
 
@@ -155,7 +157,7 @@ func (r *runtime) RemoveContainer(_ context.Context, request *criv1.RemoveContai
 }
 
 func (r *runtime) ContainerStatus(context.Context, *criv1.ContainerStatusRequest) (*criv1.ContainerStatusResponse, error) {
-	return &criv1.ContainerStatusResponse{Status: &criv1.ContainerStatus{Mounts: r.mounts, Reason: r.exitReason, LogPath: r.logPath}}, nil
+	return &criv1.ContainerStatusResponse{Status: &criv1.ContainerStatus{Mounts: r.mounts, Reason: r.exitReason, LogPath: r.logPath, ExitCode: r.exitCode, FinishedAt: r.finishedAt}}, nil
 }
 
 func (r *runtime) PodSandboxStatus(ctx context.Context, _ *criv1.PodSandboxStatusRequest) (*criv1.PodSandboxStatusResponse, error) {

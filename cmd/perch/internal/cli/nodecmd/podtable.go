@@ -42,6 +42,11 @@ func (v statusView) printPods() {
 		v.PrintField(label, note)
 		label = ""
 	}
+	for _, pod := range v.Live.Pods {
+		if pod.Output != "" {
+			v.PrintField("Output", pod.Pod+" when it last failed: "+pod.Output)
+		}
+	}
 }
 
 // listPodNotes returns the reasons why Pods are not ready, and any other notes about them, without duplicates.
