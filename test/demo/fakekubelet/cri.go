@@ -122,12 +122,3 @@ func (s *runtimeServer) ContainerStatus(_ context.Context, request *criv1.Contai
 	}
 	return nil, status.Errorf(codes.NotFound, "container %s does not exist", request.ContainerId)
 }
-
-// imageServer implements a CRI image service on which every image is already present.
-type imageServer struct {
-	criv1.UnimplementedImageServiceServer
-}
-
-func (*imageServer) ImageStatus(_ context.Context, request *criv1.ImageStatusRequest) (*criv1.ImageStatusResponse, error) {
-	return &criv1.ImageStatusResponse{Image: &criv1.Image{Id: request.GetImage().GetImage()}}, nil
-}
