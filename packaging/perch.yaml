@@ -109,6 +109,7 @@ source:
 # drift: heal                              # Set to "report" to report manual edits in staticPodPath without repairing them. Neither mode reverts a control plane version.
 # state:
 #   dir: /var/lib/perch
+#   statusDir: /var/log/perch              # Holds the file that `perch status NODE` reads through the kubelet. Set none to turn it off.
 #   volumes: /etc/kubernetes/perch/volumes # Holds the files that replace ConfigMap and Secret volumes. Pods mount this path, so change it only for testing.
 # secrets:                                 # Keys for decrypting sops files in the repository. They are reread on every use.
 #   identities: [/etc/perch/age.txt]       # An age-keygen key with mode 0600, or an SSH key such as /etc/ssh/ssh_host_ed25519_key.

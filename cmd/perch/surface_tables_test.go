@@ -135,6 +135,7 @@ var taken = map[string]any{
 	"restart.json":         state.RestartRequest{},
 	"restore.json":         state.Restore{},
 	"state.json":           state.State{},
+	"status file":          status.Snapshot{},
 	"turn.json":            unexported("sync/fleet.record"),
 	"upgrade-repairs.json": state.UpgradeRepairs{},
 	"volume":               configmap.Directory{},

@@ -3,6 +3,8 @@
 package sanitize
 
 import (
+	"encoding/json"
+	"regexp"
 	"strings"
 	"unicode"
 )
@@ -19,6 +21,29 @@ func Text(text string, maxBytes int) string {
 
 // Message is like Text but truncates the middle, so that the end of an error message is preserved.
 func Message(text string, maxBytes int) string { return TruncateMiddle(stripInvisible(text), maxBytes) }
+
+// Lines is like Message, but keeps line breaks and indentation.
+func Lines(text string, maxBytes int) string {
+	return TruncateMiddle(strings.Map(func(r rune) rune {
+		isLayout := r == '\n' || r == '\t'
+		if !isLayout && (IsControl(r) || IsInvisible(r)) {
+			return -1
+		}
+		return r
+	}, text), maxBytes)
+}
+
+var jsonStringPattern = regexp.MustCompile(`(?s)"(\\.|[^"\\])*"`)
+
+// JSON applies clean to every string and key of a document, so that no field can be forgotten.
+func JSON(data []byte, clean func(string) string) []byte {
+	return jsonStringPattern.ReplaceAllFunc(data, func(literal []byte) []byte {
+		var text string
+		_ = json.Unmarshal(literal, &text) // An invalid string becomes empty.
+		literal, _ = json.Marshal(clean(text))
+		return literal
+	})
+}
 
 // TruncateMiddle shortens text to maxBytes by removing its middle. It suits error messages, which start with the
 // operation and end with the cause.

@@ -9,6 +9,7 @@ import (
 const Mask = "xxxxx"
 
 var (
+	urlPattern         = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*://([^\s/]*@)?[^\s"'<>]+`)
 	schemePattern      = regexp.MustCompile(`^\s*[A-Za-z][A-Za-z0-9+.-]*://`)
 	hostAndPathPattern = regexp.MustCompile(`^[\w.-]+(:\d+)?/[^@]*$`)
 	// digestPattern matches the at sign of an image's digest, which does not end a user name.
@@ -40,4 +41,12 @@ func URL(raw, mask string) string {
 		maskedUser = mask + "@"
 	}
 	return scheme + maskedUser + rest[at+1:] + maskedQuery
+}
+
+// URLsInText applies URL to each URL in a text, where the punctuation of a sentence may follow it.
+func URLsInText(text, mask string) string {
+	return urlPattern.ReplaceAllStringFunc(text, func(match string) string {
+		url := strings.TrimRight(match, ":,;.)`")
+		return URL(url, mask) + match[len(url):]
+	})
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
@@ -107,6 +109,16 @@ var defaultLimits = limits{
 //
 // Report does not interfere with a concurrent Wait and does not change Evidence.
 func (n *Node) Report(ctx context.Context, manifests render.Manifests) (Report, error) {
+	return n.report(ctx, manifests, true)
+}
+
+// ReportLocally is like Report, but probes only this node's own programs, so that idle agents put no load on the cluster. It
+// cannot see a lockout, but a kubelet that is locked out cannot authorize the readers of such a report either.
+func (n *Node) ReportLocally(ctx context.Context, manifests render.Manifests) (Report, error) {
+	return n.report(ctx, manifests, false)
+}
+
+func (n *Node) report(ctx context.Context, manifests render.Manifests, queriesCluster bool) (Report, error) {
 	reportCtx, cancel := context.WithTimeout(ctx, n.limits.reportTimeout)
 	defer cancel()
 	// The observer does not use the report's timeout, so that the cached Pods stay valid until the end.
@@ -118,8 +130,14 @@ func (n *Node) Report(ctx context.Context, manifests render.Manifests) (Report, 
 	defer cancelStep()
 	var lockout *EndpointStatus
 	var lockoutCheck sync.WaitGroup
-	lockoutCheck.Go(func() { lockout = n.reportLockout(stepCtx) })
 	o.beginObservation(stepCtx, n, manifests)
+	url := n.apiServerURL(manifests)
+	if queriesCluster {
+		lockoutCheck.Go(func() { lockout = n.reportLockout(stepCtx) })
+	} else if !slices.ContainsFunc(manifests, func(m render.Manifest) bool { return controlplane.HasComponent(m.Pod, controlplane.APIServer) }) {
+		url = "" // health.apiServer names another machine.
+		o.checkAPIServer = func() error { return nil }
+	}
 	healthzErr := n.waitForKubelet(reportCtx, stepCtx, o)
 	current := n.takeSnapshot(reportCtx, o, manifests, healthzErr)
 	for current.hasPendingProbe && wait.Sleep(reportCtx, n.limits.reportStepTimeout/10) {
@@ -141,7 +159,7 @@ func (n *Node) Report(ctx context.Context, manifests render.Manifests) (Report, 
 		Evidence: current.weakestSource.String(),
 		Pods:     current.pods,
 	}
-	if url := n.apiServerURL(manifests); url != "" {
+	if url != "" {
 		report.APIServer = new(newEndpointStatus(url, o.checkAPIServer()))
 	}
 	report.StaticPodURL = n.reportStaticPodURL(reportCtx)

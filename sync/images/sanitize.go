@@ -16,7 +16,7 @@ const maxReasonBytes = 1000
 // vary between attempts with the same cause.
 func sanitizeError(err error, secrets ...string) string {
 	text := sanitize.OneLine(status.Convert(err).Message())
-	text = urlPattern.ReplaceAllStringFunc(text, redactInText)
+	text = sanitize.URLsInText(text, "")
 	text = queryPattern.ReplaceAllString(text, "")
 	text = authHeaderPattern.ReplaceAllString(text, "$1 …")
 	for _, secret := range secrets {
@@ -29,17 +29,10 @@ func sanitizeError(err error, secrets ...string) string {
 }
 
 var (
-	urlPattern = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*://[^\s"'<>]+`)
 	// queryPattern matches the query of a path that appears without its host.
 	queryPattern      = regexp.MustCompile(`\?[^\s"'<>?]*=[^\s"'<>]*`)
 	authHeaderPattern = regexp.MustCompile(`(?i)\b(bearer|basic) [A-Za-z0-9._~+/=-]{8,}`)
 )
-
-// redactInText redacts a URL that may be followed by the punctuation of a sentence.
-func redactInText(match string) string {
-	url := strings.TrimRight(match, ":,;.)")
-	return sanitize.URL(url, "") + match[len(url):]
-}
 
 // normalizations remove the details that vary between attempts: source ports, the registry address that was tried, the
 // layer that failed first, timestamps, request IDs, and whether gRPC waited for the connection. A proxy's address is

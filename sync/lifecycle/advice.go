@@ -34,5 +34,5 @@ func FormatAdvice(list []Advice) (texts []string) {
 	return texts
 }
 
-// OutputHint follows the reason of a failure whose output may contain secrets, and therefore stays on the node.
+// OutputHint follows the reason of a failure whose output may contain secrets, and is therefore not published.
 const OutputHint = " (`perch status` on the node shows its output)"

@@ -1,10 +1,15 @@
 package state
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // History is the output of `perch history`. It lists the past changes and the stored revisions of a node.
 type History struct {
 	Node string `json:"node"`
+	// ObservedAt is set if the history was read from another machine. It is the time at which the agent wrote it.
+	ObservedAt time.Time `json:"observedAt,omitzero"`
 	// Revisions lists the past changes, newest first.
 	Revisions []HistoryEntry `json:"revisions"`
 	// Stored lists the other revisions on disk, which are also available for a rollback.

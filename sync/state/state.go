@@ -131,7 +131,7 @@ type Rejection struct {
 	Origin
 	Reason     string    `json:"reason"`
 	RejectedAt time.Time `json:"rejectedAt"`
-	// Output is the failing program's own output if it may contain secrets. Unlike Reason, it never leaves the node and is
+	// Output is the failing program's own output if it may contain secrets. Unlike Reason, it is never published and is
 	// not logged.
 	Output string `json:"output,omitempty"`
 	// Rehearsed is true if the revision failed its rehearsal, and was never applied.

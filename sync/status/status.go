@@ -22,6 +22,8 @@ import (
 type Node struct {
 	Name  string          `json:"node"`
 	State lifecycle.Phase `json:"state"`
+	// ObservedAt is the time of the Snapshot, if the status was read from one.
+	ObservedAt time.Time `json:"observedAt,omitzero"`
 	// StoredName is set if the state belongs to a node with another name, in which case the agent does not start.
 	StoredName string `json:"storedNode,omitempty"`
 	// AgentRunning is true if an agent is running and has responded.

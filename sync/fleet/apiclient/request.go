@@ -2,6 +2,7 @@ package apiclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,6 +49,8 @@ type Request struct {
 	IsDryRun bool
 	// Header overrides the default headers.
 	Header http.Header
+	// MaxResponseBytes replaces the default limit if it is not zero.
+	MaxResponseBytes int64
 }
 
 // target returns the path with the query parameters of a write.
@@ -132,7 +135,7 @@ func (e *endpoint) send(ctx context.Context, r Request, out any) (serverTime tim
 	defer response.Body.Close() //nolint:errcheck // The body is only read.
 	serverTime, _ = http.ParseTime(response.Header.Get("Date"))
 	if response.StatusCode/100 == 2 {
-		if err := readResponse(response.Body, out); err != nil {
+		if err := readResponse(http.MaxBytesReader(nil, response.Body, cmp.Or(r.MaxResponseBytes, maxResponseBytes)), out); err != nil {
 			return serverTime, fmt.Errorf("%s: read response: %w", operation, err)
 		}
 		return serverTime, nil
@@ -179,7 +182,10 @@ func readResponse(body io.Reader, out any) error {
 		_, _ = io.CopyN(io.Discard, body, maxDiscardBytes)
 		return nil
 	}
-	data, err := io.ReadAll(io.LimitReader(body, maxResponseBytes))
+	data, err := io.ReadAll(body)
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return fmt.Errorf("it exceeds %d bytes", tooLarge.Limit)
+	}
 	if err != nil {
 		return err
 	}

@@ -208,7 +208,12 @@ type State struct {
 	// Volumes is the directory to which the files of ConfigMaps are written. It defaults to
 	// /etc/kubernetes/perch/volumes, the path that Pods mount.
 	Volumes string `json:"volumes,omitempty"`
+	// StatusDir is the directory of the file that `perch status NODE` reads, or StatusDirNone.
+	StatusDir string `json:"statusDir,omitempty"`
 }
+
+// StatusDirNone is the value of state.statusDir that turns the file off.
+const StatusDirNone = "none"
 
 // These are the valid values of health.mode and etcd.mode.
 const (
@@ -338,6 +343,7 @@ func (c *AgentConfiguration) setDefaults() {
 	setDefault(&c.Health.Soak.Duration, 30*time.Second)
 	setDefault(&c.Health.Rehearse, new(true))
 	setDefault(&c.State.Dir, defaultStateDir)
+	setDefault(&c.State.StatusDir, c.DefaultStatusDir())
 	setDefault(&c.State.Volumes, configmap.Root)
 	setDefault(&c.Etcd.Mode, HealthFull)
 	setDefault(&c.Etcd.Snapshots, filepath.Join(c.State.Dir, "etcd"))
@@ -373,6 +379,15 @@ func (c *AgentConfiguration) defaultSocket() string {
 		return api.DefaultPath
 	}
 	return filepath.Join(c.State.Dir, "perch.sock")
+}
+
+// DefaultStatusDir returns the default of state.statusDir. With a custom state.dir the file is off, because the machine may run
+// several agents.
+func (c *AgentConfiguration) DefaultStatusDir() string {
+	if c.State.Dir == defaultStateDir {
+		return "/var/log/perch"
+	}
+	return StatusDirNone
 }
 
 func setDefault[T comparable](field *T, value T) {

@@ -81,6 +81,9 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 			report(field, "must be an absolute path, got %q", path)
 		}
 	}
+	if dir := c.State.StatusDir; dir != StatusDirNone && !filepath.IsAbs(dir) {
+		report("state.statusDir", "must be an absolute path or %q, got %q", StatusDirNone, dir)
+	}
 	urls := map[string]string{
 		"kubelet.healthz":  c.Kubelet.Healthz,
 		"health.apiServer": c.Health.APIServer,

@@ -28,6 +28,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 // maxMessageBytes limits the length of text that is read from the cluster and shown to the user.
@@ -261,4 +262,17 @@ func ListGroups(f fleet.Fleet) []string {
 		groups[m.Group] = true
 	}
 	return slices.Sorted(maps.Keys(groups))
+}
+
+// ReadSnapshot reads a node's status and history with the operator's kubeconfig, because an agent has no access to them.
+func (f ClusterFlags) ReadSnapshot(ctx context.Context, o *cli.Options, node string) (status.Snapshot, fleet.Identity, error) {
+	c, err := f.toConfig(o, false)
+	if err != nil {
+		return status.Snapshot{}, fleet.Identity{}, err
+	}
+	snapshot, cluster, err := fleet.ReadSnapshot(ctx, c, node)
+	if err != nil {
+		err = wrapClusterError(c, err)
+	}
+	return snapshot, cluster, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/status"
 )
 
 // minWideHistoryColumns is the terminal width that is needed to show every column of the history.
@@ -25,19 +26,20 @@ type historyEntry state.HistoryEntry
 
 // NewHistoryCommand returns the history command.
 func NewHistoryCommand(o *cli.Options) *cobra.Command {
-	return cli.WithOutputFlag(o, &cobra.Command{
-		Use:   "history",
-		Short: "Show the revision history of this node",
+	cmd := cli.WithOutputFlag(o, &cobra.Command{
+		Use:   "history [NODE]",
+		Short: "Show the revision history of a node",
 		Long: `List the changes on this node, newest first, with their commit, author, subject,
 kind, outcome, duration and API server downtime. An asterisk marks the confirmed
 revision. "perch rollback" can restore any revision that is still retained.
 
-This command works without a running agent or an API server.`,
+This command works without a running agent or an API server. With NODE, it needs
+both, and reads that node's history like "perch status NODE".`,
 		Example: `  perch history
 
   # Print the longest API server downtime of any change
   perch history -o json | jq '[.revisions[].away.longestSeconds] | max'`,
-		Args: cobra.NoArgs,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := o.LoadPartialConfig(cmd)
 			if err != nil {
@@ -51,6 +53,9 @@ This command works without a running agent or an API server.`,
 			}
 			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), history, newHistoryPrinter(history)))
 		},
+	})
+	return withNodeArgument(o, cmd, func(out io.Writer, s status.Snapshot) error {
+		return o.Print(out, s.History, newHistoryPrinter(s.History))
 	})
 }
 

@@ -75,6 +75,8 @@ type Node struct {
 	Agent *agent.Agent
 	// Report returns the current health of Pods. It is nil unless a real kubelet is checked.
 	Report status.Reporter
+	// reportLocally is like Report, but sends no request to the cluster.
+	reportLocally status.Reporter
 
 	config   config.AgentConfiguration
 	options  Options

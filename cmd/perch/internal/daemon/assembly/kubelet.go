@@ -66,6 +66,7 @@ func (n *Node) openKubelet() (Kubelet, error) {
 	}
 	n.closers = append(n.closers, node.Close)
 	n.Report = node.Report
+	n.reportLocally = node.ReportLocally
 	puller := images.New(node.RuntimeConn(), n.config.Kubelet.RootDir, n.config.Kubelet.Rules.Verification)
 	kubelet := localKubelet{Node: node, TemporaryPods: node.TemporaryPods, NormalPods: node.NormalPods, Leases: node.Leases, ClusterProber: node.ClusterProber}
 	kubelet.puller, kubelet.pullImages = puller, n.newImagePuller(puller)

@@ -34,6 +34,7 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 		}
 	})
 
+	n.shareStatus(ctx, &servers)
 	stopNotifications := n.StartNotifications(ctx, m.RecordNotification)
 	waitForShutdown = func() {
 		stopNotifications()
