@@ -69,7 +69,7 @@ start_cluster() {
 # paths and the API server's port are replaced, so that the demo cannot reach a real cluster on this machine.
 start_node() {
   local dir=$work/$1 manifest
-  mkdir -p "$dir"/{manifests,unit}
+  mkdir -p "$dir"/{log,manifests,unit}
   for manifest in "$recorded/$1"/kube-*.yaml; do
     sed -E "s,\b6443\b,$port,; s,path: (/etc/kubernetes|/var/lib),path: $work/etc," "$manifest" >"$dir/manifests/${manifest##*/}"
   done
@@ -100,7 +100,7 @@ runtime: {endpoint: "unix://$dir/cri.sock"}
 kubernetes: {identity: kubelet}
 etcd: {mode: none}
 health: {soak: 1s}
-state: {dir: $dir/state, volumes: $dir/volumes}
+state: {dir: $dir/state, volumes: $dir/volumes, statusDir: $dir/log/perch}
 YAML
 }
 

@@ -5,7 +5,8 @@
 //
 //	fakeapiserver DIR NODE...
 //
-// It listens on a free loopback port, and writes DIR/kubeconfig once it is ready.
+// It listens on a free loopback port, and writes DIR/kubeconfig once it is ready. It serves DIR/NODE/log as a kubelet
+// serves /var/log.
 package main
 
 import (
@@ -39,7 +40,14 @@ func main() {
 	if len(os.Args) < 3 {
 		log.Fatal("usage: fakeapiserver DIR NODE...")
 	}
-	handler := &apiServer{cluster: fakes.NewCluster(os.Args[2:]...), token: rand.Text()}
+	cluster := http.NewServeMux()
+	cluster.Handle("/", fakes.NewCluster(os.Args[2:]...))
+	for _, node := range os.Args[2:] {
+		prefix := fakes.NodesPath + "/" + node + "/proxy/logs/"
+		logs := http.FileServer(http.Dir(filepath.Join(os.Args[1], node, "log")))
+		cluster.Handle(prefix, http.StripPrefix(prefix, logs))
+	}
+	handler := &apiServer{cluster: cluster, token: rand.Text()}
 	server := httptest.NewTLSServer(handler)
 	if err := writeKubeconfig(os.Args[1], server, handler.token); err != nil {
 		log.Fatal(err)
@@ -57,7 +65,7 @@ func writeKubeconfig(dir string, server *httptest.Server, token string) error {
 
 // apiServer adds readiness, authentication and dry runs to a cluster.
 type apiServer struct {
-	cluster *fakes.Cluster
+	cluster http.Handler
 	token   string
 }
 

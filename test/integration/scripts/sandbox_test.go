@@ -29,6 +29,8 @@ var refusedCommands = []string{
 const nodeCommands = `ssh cp-2 'sudo perch hold --reason "a new disk"'
 ssh cp-2 sudo perch status --config /etc/perch/perch.yaml | grep 'a new disk'
 sudo perch status | grep '^Node: *cp-1'
+perch status cp-1 | grep '^Node: *cp-1'
+perch history cp-3 | grep '^As of:'
 ssh cp-3 sudo systemctl stop perch
 ssh cp-3 sudo systemctl status perch | grep =inactive
 systemctl status perch | grep =active
