@@ -80,3 +80,28 @@ func findMount(c corev1.Container, file string) (mount *corev1.VolumeMount) {
 	}
 	return mount
 }
+
+// NeedsUnrehearsedFile reports whether a flag names a file that a rehearsal withholds, and without which the real component exits.
+func (c Component) NeedsUnrehearsedFile(flag string) bool {
+	switch flag {
+	case "etcd-cafile", "etcd-certfile", "etcd-keyfile", "tracing-config-file":
+		return true
+	case "audit-webhook-config-file": // See k8s.io/apiserver/pkg/server/options, AuditOptions.ApplyTo.
+		return c.Get("audit-policy-file") != ""
+	case "authentication-kubeconfig", "authorization-kubeconfig": // They protect only the component's own port.
+		return c.Get("secure-port") != "0"
+	default:
+		return strings.HasPrefix(flag, "cluster-signing-") && strings.HasSuffix(flag, "-file") && c.RunsSigner()
+	}
+}
+
+// RunsSigner reports whether a controller manager signs certificates. It follows k8s.io/controller-manager/app, IsControllerEnabled.
+func (c Component) RunsSigner() bool {
+	controllers := strings.Split(strings.Join(c.Values("controllers"), ","), ",")
+	for _, entry := range controllers {
+		if name, isDisabled := strings.CutPrefix(entry, "-"); name == "csrsigning" || name == "certificatesigningrequest-signing-controller" {
+			return !isDisabled
+		}
+	}
+	return len(c.Values("controllers")) == 0 || slices.Contains(controllers, "*")
+}

@@ -17,14 +17,16 @@ const etcdAddressSubject = "client address of etcd"
 
 const etcdMoveAdvice = "to move etcd, first listen on both URLs and advertise only the new one, then change --etcd-servers, and then drop the old URL"
 
-// EtcdCutoff is an advertised client URL on which etcd would no longer listen.
+// EtcdCutoff is a URL on which etcd would no longer listen.
 type EtcdCutoff struct {
 	Objection
 	Endpoint controlplane.Endpoint
 }
 
 // IsAddressChange reports whether etcd keeps the scheme and the port of the URL.
-func (c EtcdCutoff) IsAddressChange() bool { return c.Of == etcdAddressSubject }
+func (c EtcdCutoff) IsAddressChange() bool { return isAddressSubject(c.Of) }
+
+func isAddressSubject(of string) bool { return of == etcdAddressSubject || of == peerAddressSubject }
 
 // FindEtcdCutoffs returns the URLs that a change takes from the clients of a host without an API server. It is not part of
 // Check, because only the host can tell whether such a URL still answers.
@@ -43,12 +45,10 @@ func FindEtcdCutoffs(c Change) (cutoffs []EtcdCutoff) {
 		if same := c.After.Of(old.File); same != nil {
 			successors = render.Manifests{*same}
 		}
-		before, _ := listEtcdClientListeners(render.Manifests{old}) // Unknown listeners serve no URL.
-		after, isKnown := listEtcdClientListeners(successors)
+		before, _ := listEtcdListeners(render.Manifests{old}, controlplane.EtcdClientURLs) // Unknown listeners serve no URL.
+		after, isKnown := listEtcdListeners(successors, controlplane.EtcdClientURLs)
 		for _, clientURL := range member.List("advertise-client-urls") {
-			endpoint, isValid := controlplane.ParseEndpoint(clientURL)
-			advertised := controlplane.Listener{Endpoint: endpoint, HasTLS: strings.HasPrefix(clientURL, "https://")}
-			if isKnown && isValid && isCutOff(advertised, before, after) {
+			if advertised := parseListener(clientURL); isKnown && isCutOff(advertised, before, after) {
 				cutoffs = append(cutoffs, newEtcdCutoff(old.String(), advertised, after))
 			}
 		}
@@ -56,8 +56,8 @@ func FindEtcdCutoffs(c Change) (cutoffs []EtcdCutoff) {
 	return cutoffs
 }
 
-// listEtcdClientListeners returns the listeners that serve gRPC, and false if the flags do not reveal them.
-func listEtcdClientListeners(set render.Manifests) (listeners []controlplane.Listener, isKnown bool) {
+// listEtcdListeners returns the listeners of one flag, and false if the flags do not reveal them.
+func listEtcdListeners(set render.Manifests, flag string) (listeners []controlplane.Listener, isKnown bool) {
 	for _, m := range set {
 		if member, isMember := controlplane.Find(m.Pod, etcd); isMember {
 			all, isKnown := member.Listeners()
@@ -67,13 +67,23 @@ func listEtcdClientListeners(set render.Manifests) (listeners []controlplane.Lis
 			listeners = append(listeners, all...)
 		}
 	}
-	return slices.DeleteFunc(listeners, func(l controlplane.Listener) bool { return l.Flag != controlplane.EtcdClientURLs }), true
+	return slices.DeleteFunc(listeners, func(l controlplane.Listener) bool { return l.Flag != flag }), true
+}
+
+// parseListener returns the listener that a URL needs. An invalid URL yields port 0, which no listener has.
+func parseListener(address string) controlplane.Listener {
+	endpoint, _ := controlplane.ParseEndpoint(address)
+	return controlplane.Listener{Endpoint: endpoint, HasTLS: strings.HasPrefix(address, "https://")}
+}
+
+func mayServe(listener, target controlplane.Listener) bool {
+	return listener.HasTLS == target.HasTLS && listener.MayAccept(target.Endpoint)
 }
 
 // isCutOff reports whether other hosts can reach an advertised URL before a change, but not after it.
 func isCutOff(advertised controlplane.Listener, before, after []controlplane.Listener) bool {
 	serves := func(l controlplane.Listener) bool {
-		return !l.IsLoopback() && l.HasTLS == advertised.HasTLS && l.MayAccept(advertised.Endpoint)
+		return !l.IsLoopback() && mayServe(l, advertised)
 	}
 	for _, old := range before {
 		// A host name matches every address, so the new listener must also cover the old one.
@@ -86,27 +96,31 @@ func isCutOff(advertised controlplane.Listener, before, after []controlplane.Lis
 }
 
 func newEtcdCutoff(pod string, advertised controlplane.Listener, after []controlplane.Listener) EtcdCutoff {
+	cutoff := newCutoff(pod+" client port", etcdAddressSubject, advertised, after)
+	cutoff.Reason = "API servers could no longer reach etcd on the port that it advertises; " + etcdMoveAdvice
+	if cutoff.IsAddressChange() {
+		cutoff.Reason = fmt.Sprintf("Pod %s would no longer listen on %s, which it advertises to the API servers; %s", pod, advertised.Endpoint, etcdMoveAdvice)
+	}
+	return cutoff
+}
+
+// newCutoff returns a cutoff without a reason. Users copy its Of text into their fleet files. Do not change it.
+func newCutoff(portSubject, addressSubject string, lost controlplane.Listener, after []controlplane.Listener) EtcdCutoff {
 	var ports []string
 	for _, listener := range after {
 		if !listener.IsLoopback() {
-			ports = append(ports, formatClientPort(listener))
+			ports = append(ports, formatPort(listener))
 		}
 	}
 	slices.Sort(ports)
-	port := formatClientPort(advertised)
-	objection := Objection{Guard: nodeselect.EtcdQuorum, BorrowsGuard: true}
-	if slices.Contains(ports, port) {
-		objection.Of = etcdAddressSubject
-		objection.Reason = fmt.Sprintf("Pod %s would no longer listen on %s, which it advertises to the API servers; %s", pod, advertised.Endpoint, etcdMoveAdvice)
-	} else {
-		// Users copy the Of text into their fleet files. Do not change it.
-		objection.Of = fmt.Sprintf("%s client port %s -> %s", pod, port, cmp.Or(strings.Join(slices.Compact(ports), ", "), "none"))
-		objection.Reason = "API servers could no longer reach etcd on the port that it advertises; " + etcdMoveAdvice
+	objection := Objection{Guard: nodeselect.EtcdQuorum, BorrowsGuard: true, Of: addressSubject}
+	if port := formatPort(lost); !slices.Contains(ports, port) {
+		objection.Of = fmt.Sprintf("%s %s -> %s", portSubject, port, cmp.Or(strings.Join(slices.Compact(ports), ", "), "none"))
 	}
-	return EtcdCutoff{Objection: objection, Endpoint: advertised.Endpoint}
+	return EtcdCutoff{Objection: objection, Endpoint: lost.Endpoint}
 }
 
-func formatClientPort(l controlplane.Listener) string {
+func formatPort(l controlplane.Listener) string {
 	if l.HasTLS {
 		return fmt.Sprint(l.Port)
 	}

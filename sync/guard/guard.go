@@ -23,6 +23,8 @@ type Change struct {
 	Before render.Manifests
 	// Stopped holds the confirmed Pods whose manifests are missing from the node. Their data still counts.
 	Stopped render.Manifests
+	// Confirmed holds the Pods of the confirmed revision, which another tool may have overwritten. It is empty outside a node.
+	Confirmed render.Manifests
 	// After holds all Pods on the node after the change.
 	After render.Manifests
 	// KubeletVersion is the kubelet's version, such as "v1.37.2". If it is empty, the kubelet is not checked.
@@ -35,6 +37,8 @@ type Change struct {
 	Node Node
 	// IsDriftRepair is true if the change reverts manual edits, so the existing data already matches After.
 	IsDriftRepair bool
+	// IsRemedy is true if the change restores a stored revision, or replaces a failed change.
+	IsRemedy bool
 
 	// RevertsUpgrade is true if an operator is reverting an upgrade that was made directly on the node. Such a change
 	// cannot be split into several commits.
@@ -99,7 +103,8 @@ func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 func Check(c Change) []Objection {
 	introduced, _ := c.checkPods()
 	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c), checkMinCompatibility(c),
-		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c), checkProbeTargets(c), checkKMSPlugins(c))
+		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c), checkProbeTargets(c), checkKMSPlugins(c),
+		checkUnrehearsedFlags(c))
 }
 
 // KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.

@@ -32,7 +32,7 @@ func isCondition(guard nodeselect.Guard, of string) bool {
 		return strings.HasPrefix(of, kmsSubject)
 	case nodeselect.EtcdQuorum:
 		// These texts are released identifiers. Do not change them.
-		return of == "2 members" || of == "alarm NOSPACE" || of == etcdAddressSubject || strings.HasPrefix(of, "a new cluster of ")
+		return of == "2 members" || of == "alarm NOSPACE" || isAddressSubject(of) || strings.HasPrefix(of, "a new cluster of ")
 	default:
 		return false
 	}

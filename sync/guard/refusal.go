@@ -73,7 +73,7 @@ func (e *Error) Details() string {
 func (e *Error) headline() string {
 	const refused = "change refused, nothing was changed; "
 	isAboutChange := slices.ContainsFunc(e.Objections, func(o Objection) bool {
-		return !isCondition(o.Guard, o.Of) || o.Of == endpointSubject || o.Of == etcdAddressSubject
+		return !isCondition(o.Guard, o.Of) || o.Of == endpointSubject || isAddressSubject(o.Of)
 	})
 	switch {
 	case e.Cause == CauseRollback && isAboutChange:

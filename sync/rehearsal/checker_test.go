@@ -426,3 +426,27 @@ func TestRehearser_APIServerCallsNoStaticWebhooks(t *testing.T) {
 		})
 	}
 }
+
+func TestRehearser_CopiesTheNodeBeforeTheControllerManagerStarts(t *testing.T) {
+	r, c := newScriptedCluster(t)
+	hasNode := false
+	r.Cluster.HasStarted = func(ctx context.Context, m render.Manifest) bool {
+		c.mutex.Lock()
+		defer c.mutex.Unlock()
+		// The request for /healthz is the last one before the manifest is written.
+		hasNode = slices.Contains(c.requests[:slices.Index(c.requests, "GET /healthz")], "POST /api/v1/nodes")
+		return c.hasStarted(ctx, m)
+	}
+	if runChecks(t, r, c.newChange(c.parseClient("kube-scheduler", controlplane.ControllerManager))); !hasNode {
+		t.Error("the controller manager has started without the Node")
+	}
+}
+
+func TestRehearser_RefusesAMissingKubeconfigThatItDrops(t *testing.T) {
+	for port, verdict := range map[string]temppod.Verdict{"10259": temppod.Failed, "0": temppod.Passed} {
+		r, c := newScriptedCluster(t)
+		c.missing = []string{filepath.Join(c.files, "typo.conf")}
+		scheduler := c.parseClient("--v=1", "--authorization-kubeconfig=/files/typo.conf, --secure-port="+port)
+		wantResult(t, runChecks(t, r, c.newChange(scheduler)), verdict, "")
+	}
+}

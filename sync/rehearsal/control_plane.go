@@ -123,6 +123,11 @@ func (p *controlPlane) probe(ctx context.Context, probes []check, baseline time.
 	denial := outcomes{}
 	p.await(ctx, []check{authorizationCheck}, serverPatience, denial)
 	p.isProtected = denial[CheckAuthorization] == nil
+	// A controller manager exits if a Node's Pod range is outside its own, but only if that Node exists when it starts
+	// (k8s.io/kubernetes/pkg/controller/nodeipam/ipam, NewCIDRRangeAllocator). Without a copy, its other checks still count.
+	if slices.ContainsFunc(probes, func(c check) bool { return c.client == controlplane.ControllerManager }) {
+		p.await(ctx, []check{{probe: (*controlPlane).copyNode}}, serverPatience, outcomes{})
+	}
 
 	var ofServer, ofClients, last []check
 	for _, check := range probes {

@@ -148,20 +148,9 @@ func (r *Rehearser) checkReplacedFiles(m render.Manifest) error {
 func listReplacedKeyPairs(c controlplane.Component) (pairs []credentialFlags) {
 	pairs = []credentialFlags{{"etcd-certfile", "etcd-keyfile"}}
 	for _, flag := range c.Flags() {
-		if signer, _ := strings.CutSuffix(flag, "cert-file"); strings.HasPrefix(signer, "cluster-signing-") && runsSigner(c) {
+		if signer, _ := strings.CutSuffix(flag, "cert-file"); strings.HasPrefix(signer, "cluster-signing-") && c.RunsSigner() {
 			pairs = append(pairs, credentialFlags{flag, signer + "key-file"})
 		}
 	}
 	return slices.DeleteFunc(pairs, func(pair credentialFlags) bool { return c.Get(pair.certificate) == "" || c.Get(pair.key) == "" })
-}
-
-// runsSigner follows k8s.io/controller-manager/app, IsControllerEnabled.
-func runsSigner(manager controlplane.Component) bool {
-	controllers := strings.Split(strings.Join(manager.Values("controllers"), ","), ",")
-	for _, entry := range controllers {
-		if name, isDisabled := strings.CutPrefix(entry, "-"); name == "csrsigning" || name == "certificatesigningrequest-signing-controller" {
-			return !isDisabled
-		}
-	}
-	return len(manager.Values("controllers")) == 0 || slices.Contains(controllers, "*")
 }

@@ -64,15 +64,18 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	if err != nil {
 		pf.log.WithError(err).Debug("failed to get the kubelet version; skipping the version skew check")
 	}
+	isCommit := p.next.Source == state.SourceGit && !p.kind.IsRestore()
 	change := guard.Change{
 		Before:          pf.etcd.WithVolumes(manifestset.Union(p.inPlace, manifestset.StandIns(p.from.Manifests))),
 		Stopped:         pf.etcd.WithVolumes(manifestset.WithoutFilesOf(p.from.Manifests, p.inPlace)),
+		Confirmed:       pf.store.WithVolumes(p.from.Manifests),
 		After:           pf.etcd.WithVolumes(p.resultingManifests()),
 		ReadFile:        newFileReader(pf.store, pf.volumeDir),
 		KubeletVersion:  kubeletVersion,
 		HighestVersion:  pf.skew.highestKubernetes(p),
 		Node:            pf.settings.KubeletConfig,
 		IsDriftRepair:   p.kind == state.KindDriftRepair || p.isPutBack(),
+		IsRemedy:        !isCommit || p.replaces != nil || p.isHeldAtTarget(pf.store),
 		RevertsUpgrade:  p.ForceRepair,
 		RunningVersions: pf.runningVersions(ctx, p.inPlace),
 	}
@@ -85,11 +88,12 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
 	objections := pf.clusterChecks.AllowKMSRepair(ctx, p.clusterPlan(), guard.Check(change))
-	if isCommit := p.next.Source == state.SourceGit && !p.kind.IsRestore(); isCommit {
+	if isCommit {
 		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
-		if isRemedy := p.replaces != nil || p.isHeldAtTarget(pf.store); !isRemedy {
-			objections = append(objections, pf.clusterChecks.FindEtcdCutoffs(ctx, p.clusterPlan(), change)...)
-		}
+	}
+	if !change.IsRemedy {
+		objections = append(objections, pf.clusterChecks.FindEtcdCutoffs(ctx, p.clusterPlan(), change)...)
+		objections = append(objections, pf.clusterChecks.FindPeerCutoffs(ctx, p.clusterPlan(), change, pf.member)...)
 	}
 	objections = slices.Concat(objections, pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {

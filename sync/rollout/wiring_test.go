@@ -123,6 +123,8 @@ func (a hookedAgent) CheckCurrent(ctx context.Context, next state.Revision) erro
 // etcdHooks lets a test answer for the node's etcd member at any time. A nil function answers like etcddata.Disconnected.
 type etcdHooks struct {
 	IsRunning bool
+	// Members is the member list, in which the local member has the ID 1. If it is nil, the request fails.
+	Members []etcd.Member
 	// LacksQuorum describes the member. ExternalQuorum, if not nil, reports whether some endpoints show a quorum.
 	LacksQuorum    bool
 	ExternalQuorum func(endpoints []string) bool

@@ -53,7 +53,7 @@ func (r *Runner) addAPIServer(pod *Pod, env Environment, server controlplane.Com
 	if err != nil {
 		return err
 	}
-	if err := r.checkRemovedFiles(pod, server, isOutwardFlag); err != nil {
+	if err := r.checkRemovedFiles(pod, server); err != nil {
 		return err
 	}
 	etcd, hasEtcd := NewEtcdContainer(slices.Concat(env.Installed, env.Incoming))
@@ -150,10 +150,10 @@ func removeFlags(component controlplane.Component, arguments []string, isRemoved
 }
 
 // checkRemovedFiles returns an error if a flag that a temporary component does not get names a missing host file.
-func (r *Runner) checkRemovedFiles(pod *Pod, component controlplane.Component, isRemoved func(name string) bool) error {
+func (r *Runner) checkRemovedFiles(pod *Pod, component controlplane.Component) error {
 	for _, flag := range component.Flags() {
 		file := component.Get(flag)
-		if !isRemoved(flag) || !strings.HasSuffix(flag, "file") || pod.isUncertain(file) {
+		if !component.NeedsUnrehearsedFile(flag) || pod.isUncertain(file) {
 			continue
 		}
 		hostFile, err := controlplane.HostFile(pod.Source.Pod, component.Container, file)

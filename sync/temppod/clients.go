@@ -51,7 +51,7 @@ func (r *Runner) addClient(pod *Pod, env Environment, client controlplane.Compon
 	if err != nil {
 		return err
 	}
-	if err := r.checkRemovedFiles(pod, client, isOutwardClientFlag); err != nil {
+	if err := r.checkRemovedFiles(pod, client); err != nil {
 		return err
 	}
 	files := map[string][]byte{}

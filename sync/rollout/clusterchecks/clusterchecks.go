@@ -33,16 +33,19 @@ type Checker struct {
 
 	// digestDroppingEndpoint is the last revision that was found to drop the address of an endpoint that answers.
 	digestDroppingEndpoint string
-	// digestCuttingOffEtcd is the same for a client URL of etcd.
+	// digestCuttingOffEtcd is the same for a client URL of etcd. After a restart, it also stands for refusedPeerListeners.
 	digestCuttingOffEtcd string
 	// digestChangingKMS is the same for the settings of a KMS plugin that works.
 	digestChangingKMS string
+	// refusedPeerListeners is true for each listener of etcd that was in use when a commit last tried to drop it.
+	refusedPeerListeners map[controlplane.Endpoint]bool
 }
 
 // New returns a Checker.
 func New(prober Prober, store *state.Store, waiter Waiter, log logrus.FieldLogger) *Checker {
 	refused := findRefusedDigest(store)
-	return &Checker{prober: prober, store: store, waiter: waiter, log: log, digestCuttingOffEtcd: refused, digestChangingKMS: refused}
+	return &Checker{prober: prober, store: store, waiter: waiter, log: log, digestCuttingOffEtcd: refused, digestChangingKMS: refused,
+		refusedPeerListeners: map[controlplane.Endpoint]bool{}}
 }
 
 // Plan describes a change that has not begun.

@@ -124,11 +124,12 @@ func (c *Checker) FindDroppedEndpoint(ctx context.Context, p Plan, change guard.
 	return objections
 }
 
-// ForgetRefusal makes FindDroppedEndpoint, FindEtcdCutoffs and AllowKMSRepair send their requests again.
+// ForgetRefusal makes FindDroppedEndpoint, FindEtcdCutoffs, FindPeerCutoffs and AllowKMSRepair send their requests again.
 func (c *Checker) ForgetRefusal() {
 	c.digestDroppingEndpoint = ""
 	c.digestCuttingOffEtcd = ""
 	c.digestChangingKMS = ""
+	clear(c.refusedPeerListeners)
 }
 
 // CheckEndpointIsBack refuses the automatic retry of a revision with which the endpoint was lost, while the endpoint is down.

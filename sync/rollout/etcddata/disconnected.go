@@ -46,6 +46,11 @@ func (Disconnected) CheckSnapshotSpace(context.Context, render.Manifest) error {
 // WouldBootstrapCluster implements Member.
 func (Disconnected) WouldBootstrapCluster(context.Context, render.Manifest) bool { return false }
 
+// Membership implements Member. The list is empty.
+func (Disconnected) Membership(context.Context, *corev1.Pod) (etcd.Membership, error) {
+	return etcd.Membership{}, nil
+}
+
 // IdentifyCluster implements Member.
 func (Disconnected) IdentifyCluster(context.Context, render.Manifest) *state.EtcdCluster { return nil }
 

@@ -40,6 +40,8 @@ type Member interface {
 
 	// WouldBootstrapCluster reports whether a new member would start a second cluster although this node already belongs to one.
 	WouldBootstrapCluster(ctx context.Context, next render.Manifest) bool
+	// Membership returns the member list, which needs no quorum.
+	Membership(ctx context.Context, pod *corev1.Pod) (etcd.Membership, error)
 	// IdentifyCluster returns the cluster of a member, or nil if it is unknown.
 	IdentifyCluster(ctx context.Context, member render.Manifest) *state.EtcdCluster
 	// CheckSameCluster returns an error if a member has left a cluster or has evicted other members.

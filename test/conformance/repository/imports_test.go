@@ -38,7 +38,7 @@ var floor = map[string]int{
 	"sync/agent":                             9,
 	"sync/rollout":                           8,
 	"sync/rollout/pulls":                     7,
-	"sync/rollout/clusterchecks":             6,
+	"sync/rollout/clusterchecks":             7,
 	"sync/rollout/standins":                  6,
 	"sync/rollout/etcddata":                  6,
 	"sync/rollout/upgraderepair":             6,

@@ -44,6 +44,7 @@ func TestKubeletIdentity_WorksWithoutTheLocalAPIServer(t *testing.T) {
 			w.t.Fatal(err)
 		}
 		w.git.Edit("kube-apiserver", goodEtcd, badEtcd)
+		w.git.Repo.Edit("perch.yaml", "overlays:", "overrides: [{guard: EtcdQuorum, of: '"+badEtcd+" without a local member'}]\noverlays:")
 		bad = w.git.Push("Use the wrong etcd port")
 		w.await(3*time.Minute, first.Name+" has installed the commit", func() bool {
 			manifest, _ := os.ReadFile(filepath.Join(first.ManifestDir, "kube-apiserver.yaml"))

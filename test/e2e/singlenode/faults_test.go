@@ -85,14 +85,18 @@ func readyButBreaksTheAPIServer(r *rig) {
 		r.Fatal(err)
 	}
 	r.start()
-	commit := r.pushed("an etcd that the API server cannot reach")
+	r.pushed("an etcd that the API server cannot reach")
+	r.addPrintedOverride()
+	commit := r.pushed("force it")
 	r.awaitRollback(6*time.Minute, commit)
 	rejected := r.status().Rejected
 	if reason := rejected[len(rejected)-1].Reason; !strings.Contains(reason, "kube-apiserver") && !strings.Contains(reason, "API server") {
 		r.Errorf("reason %q", reason)
 	}
 	r.apiServerIsBack()
-	r.git.Revert()
+	r.git.Revert() // This removes the override.
+	r.put(filepath.Join(fleet.Overlay, "etcd-patch.yaml"), string(data))
+	r.pushed("restore etcd's port")
 	r.until(time.Minute, "the revert is noted", func() bool { return r.status().LastSync.Outcome == "Unchanged" })
 }
 

@@ -18,6 +18,7 @@ import (
 func checkGuards(c *comparison) {
 	byChange := map[string][]guard.Objection{} // Objections are cached because many nodes have the same change.
 	cutoffs := map[string][]guard.EtcdCutoff{}
+	peerCutoffs := map[string][]guard.PeerCutoff{}
 	for _, t := range c.transitions {
 		change := guard.Change{Before: t.before, After: t.after, KubeletVersion: t.kubeletVersion}
 		if slices.ContainsFunc(t.after, hasNodeAffinity) {
@@ -27,6 +28,12 @@ func checkGuards(c *comparison) {
 		if _, isCached := byChange[key]; !isCached {
 			byChange[key] = guard.Check(change)
 			cutoffs[key] = guard.FindEtcdCutoffs(change)
+			peerCutoffs[key] = guard.FindPeerCutoffs(change)
+		}
+		for _, cutoff := range peerCutoffs[key] {
+			if !c.suppress(t.Target, cutoff.Objection) {
+				c.warnings.addFor(t.Target, Finding{Message: "a node with other etcd members would refuse this change while the member list has the old URL: " + cutoff.String()})
+			}
 		}
 		for _, o := range slices.Concat(byChange[key], c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
 			switch {
