@@ -59,7 +59,7 @@ func Main(args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(ctx)
+	cmd, err := cli.Execute(ctx, root)
 	if err == nil {
 		return cli.ExitOK
 	}
@@ -103,8 +103,8 @@ Exit codes:
   # Show the current revision, health and suggested next step
   perch status
 
-  # Roll back to the previous revision and hold the node there
-  perch rollback --reason "API server slow since the push"`,
+  # Roll back to a good commit and hold the node there
+  perch rollback 3f2a9c1d0b7e --reason "API server slow since the push"`,
 		Version:       cli.Version,
 		SilenceUsage:  true,
 		SilenceErrors: true,

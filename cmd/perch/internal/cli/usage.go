@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -16,18 +18,47 @@ var syncCommands = []string{"perch once", "perch run", "perch sync", "perch rele
 // NewCommandGroup configures cmd as a parent of subcommands and returns it. An unknown subcommand is an error that
 // suggests similar names.
 func NewCommandGroup(cmd *cobra.Command) *cobra.Command {
-	cmd.SuggestionsMinimumDistance = 2
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return nil
-		}
-		message := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
-		if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
-			message += "; did you mean " + strings.Join(suggestions, " or ") + "?"
-		}
-		return errors.New(message)
-	}
+	cmd.Args = rejectSubcommand
 	return cmd
+}
+
+// rejectSubcommand reports the first argument, if there is one, as an unknown subcommand.
+func rejectSubcommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
+	cmd.SuggestionsMinimumDistance = 2
+	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+		message += "; did you mean " + strings.Join(suggestions, " or ") + "?"
+	}
+	return errors.New(message)
+}
+
+// Execute runs a command line, and returns the selected command. It also rejects an unknown subcommand where cobra would
+// print a help text and succeed: below a command that cannot run, after "help", and with --help.
+func Execute(ctx context.Context, root *cobra.Command) (*cobra.Command, error) {
+	var unknownErr error
+	printHelp := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if unknownErr = checkHelpTopic(cmd, cmd.Flags().Args()); unknownErr == nil {
+			printHelp(cmd, args)
+		}
+	})
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"}) //nolint:errcheck // The command was just added.
+	help.Args = func(_ *cobra.Command, args []string) error { return checkHelpTopic(root, args) }
+	cmd, err := root.ExecuteContextC(ctx)
+	return cmd, cmp.Or(err, unknownErr)
+}
+
+// checkHelpTopic returns an error unless args name a command below parent. That command's own arguments may follow.
+func checkHelpTopic(parent *cobra.Command, args []string) error {
+	cmd, rest, err := parent.Find(args)
+	if err != nil || cmd.Runnable() && !cmd.HasSubCommands() {
+		return err
+	}
+	return rejectSubcommand(cmd, rest)
 }
 
 // WithUsageHint appends the usage line of cmd to err, along with a hint if args contain a common mistake.
