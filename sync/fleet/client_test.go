@@ -96,14 +96,14 @@ func TestAServerThatIsNotTheClusters(t *testing.T) {
 	}
 }
 
-// A proxy that is meant for the Git server is asked for the API server, too.
+// A proxy that is meant for the Git server is asked for the API server, too, if the direct connection fails.
 func TestAProxyThatRefusesIsNamed(t *testing.T) {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	defer proxy.Close()
 	for name, value := range map[string]string{"HTTPS_PROXY": proxy.URL, "https_proxy": "", "NO_PROXY": "", "no_proxy": ""} {
 		t.Setenv(name, value)
 	}
-	c, err := newAPIClient(Config{Access: apiclient.Access{Kubeconfig: write(t, fmt.Sprintf(kubeconfig, "tls-server-name: x", "https://kubernetes.example.com:6443", "token: t"))}}, quick.request)
+	c, err := newAPIClient(Config{Access: apiclient.Access{Kubeconfig: write(t, fmt.Sprintf(kubeconfig, "tls-server-name: x", strings.Replace(proxy.URL, "http://127.0.0.1", "https://0.0.0.0", 1), "token: t"))}}, quick.request)
 	if err != nil {
 		t.Fatal(err)
 	}

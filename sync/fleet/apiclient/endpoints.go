@@ -2,6 +2,7 @@ package apiclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -37,14 +38,49 @@ func newEndpoints(c Access, config *rest.Config, timeout time.Duration) ([]*endp
 		if i > 0 {
 			serverConfig.ServerName = "" // tls-server-name applies only to the server of the kubeconfig.
 		}
-		e, err := newEndpoint(c, serverConfig, timeout)
+		routes, err := listRoutes(c, serverConfig)
 		if err != nil {
 			return nil, err
 		}
-		e.source = address.source
-		endpoints = append(endpoints, e)
+		for _, route := range routes {
+			e, err := newEndpoint(c, route, timeout)
+			if err != nil {
+				return nil, err
+			}
+			e.source = address.source
+			endpoints = append(endpoints, e)
+		}
 	}
 	return endpoints, nil
+}
+
+// listRoutes returns one configuration for each way to a server, in order of preference. An agent's proxy is usually meant
+// for Git and cannot reach the cluster, but it may also be the only way there. It therefore follows the direct route, which
+// delays a new client by fallbackDelay if it hangs. As in kubectl, an operator's proxy and a proxy-url are never bypassed.
+func listRoutes(c Access, config *rest.Config) ([]*rest.Config, error) {
+	proxy, err := findProxy(config.Host)
+	switch {
+	case config.Proxy == nil && err != nil && c.IsOperator: // An agent reports an invalid proxy when it fetches from Git.
+		return nil, &permanentError{err}
+	case config.Proxy != nil || proxy == nil:
+		return []*rest.Config{config}, nil
+	}
+	proxied := rest.CopyConfig(config)
+	proxied.Proxy = http.ProxyURL(proxy)
+	if c.IsOperator {
+		return []*rest.Config{proxied}, nil
+	}
+	return []*rest.Config{config, proxied}, nil
+}
+
+// findProxy returns the environment's proxy for a server, or nil.
+func findProxy(address string) (*url.URL, error) {
+	proxyForURL, proxyErr := access.ProxyFromEnvironment()
+	server, err := url.Parse(address)
+	if err := errors.Join(proxyErr, err); err != nil {
+		return nil, err
+	}
+	return proxyForURL(server)
 }
 
 func newEndpoint(c Access, config *rest.Config, timeout time.Duration) (*endpoint, error) {
@@ -56,14 +92,7 @@ func newEndpoint(c Access, config *rest.Config, timeout time.Duration) (*endpoin
 		TLSHandshakeTimeout: timeout, IdleConnTimeout: 2 * IdleTimeout, MaxResponseHeaderBytes: 64 << 10}
 	// An operator may have a slow link. For a thousand agents, compression would only cost the API server CPU time.
 	transport.DisableCompression = !c.IsOperator
-	if transport.Proxy == nil {
-		proxyForURL, err := access.ProxyFromEnvironment()
-		if err != nil {
-			return nil, &permanentError{err}
-		}
-		transport.Proxy = func(r *http.Request) (*url.URL, error) { return proxyForURL(r.URL) }
-		transport.OnProxyConnectResponse = access.CheckProxyResponse
-	}
+	transport.OnProxyConnectResponse = access.CheckProxyResponse
 	authenticated, err := rest.HTTPWrappersForConfig(config, transport)
 	if err != nil {
 		return nil, c.newKubeconfigError(err)

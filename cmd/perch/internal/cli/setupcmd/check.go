@@ -4,6 +4,7 @@ package setupcmd
 import (
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/checks"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -33,7 +35,8 @@ its signature, decryption keys, the kubelet, the container runtime, etcd, rollou
 slots, the agent's credential and the node's certificates. The command also suggests
 settings that shorten downtime. Each warning and failure comes with a fix.
 
-The command changes nothing, and works whether or not the agent is running.
+The command changes nothing, and works whether or not the agent is running. While
+perch.service runs, the checks use its proxy variables instead of those of your shell.
 
 Exit codes:
   0  no check failed; there may be warnings
@@ -46,6 +49,9 @@ Exit codes:
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := secretfile.UseServiceCredentials(); err != nil {
+				return cli.WrapFailure(err)
+			}
+			if err := useServiceProxy(cmd, o.ConfigPath); err != nil {
 				return cli.WrapFailure(err)
 			}
 			meter := newFetchMeter(cmd)
@@ -66,6 +72,22 @@ Exit codes:
 			}
 		},
 	})
+}
+
+// useServiceProxy replaces the proxy variables of this process with those of the service, if they are known.
+func useServiceProxy(cmd *cobra.Command, configPath string) error {
+	service, isKnown := systemd.ReadEnvironment(cmd.Context(), configPath)
+	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "NO_PROXY", "no_proxy"} {
+		if !isKnown || service[name] == os.Getenv(name) {
+			continue
+		}
+		// The values can contain a password.
+		cmd.PrintErrf("%s differs between this shell and perch.service; the checks use the service's setting.\n", name)
+		if err := os.Setenv(name, service[name]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r CheckReport) printText(width int, out io.Writer) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -28,6 +29,8 @@ type Unit struct {
 	IsEnabled bool
 	// hidesHome is true if the unit cannot access home directories and has its own temporary directories.
 	hidesHome bool
+	// mainPID is "0" unless the agent is running.
+	mainPID string
 }
 
 // configFlagPattern matches the --config flag in the ExecStart property.
@@ -36,7 +39,7 @@ var configFlagPattern = regexp.MustCompile(` --config[= ](\S+)`)
 // Find returns the unit that runs the agent with the configuration at configPath. It returns ErrOtherConfig for a
 // custom path that the unit does not use, so that an experiment cannot start or stop the node's real agent.
 func Find(ctx context.Context, configPath string) (*Unit, error) {
-	output, err := runSystemctl(ctx, "show", unitName, "--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectHome")
+	output, err := runSystemctl(ctx, "show", unitName, "--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectHome,MainPID")
 	properties := parseProperties(output)
 	unitConfig := config.DefaultPath
 	if match := configFlagPattern.FindStringSubmatch(properties["ExecStart"]); match != nil {
@@ -54,7 +57,19 @@ func Find(ctx context.Context, configPath string) (*Unit, error) {
 		IsActive:  slices.Contains([]string{"active", "activating", "reloading"}, properties["ActiveState"]),
 		IsEnabled: properties["UnitFileState"] == "enabled",
 		hidesHome: properties["ProtectHome"] == "yes",
+		mainPID:   properties["MainPID"],
 	}, nil
+}
+
+// ReadEnvironment returns the variables of the running service that uses the configuration at configPath. They come from
+// its process, because the unit shows neither the content of EnvironmentFile= nor whether an edit has taken effect.
+func ReadEnvironment(ctx context.Context, configPath string) (variables map[string]string, isKnown bool) {
+	unit, err := Find(ctx, configPath)
+	if err != nil {
+		return nil, false
+	}
+	data, err := os.ReadFile("/proc/" + unit.mainPID + "/environ")
+	return parseProperties(strings.ReplaceAll(string(data), "\x00", "\n")), err == nil
 }
 
 // resolvePath returns the canonical form of a path, as far as it exists.
