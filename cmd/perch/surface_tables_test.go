@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/certificates"
+	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/enroll"
@@ -61,6 +62,7 @@ var printed = map[string]any{
 	"perch prepare-join":         repocmd.JoinPreparation{},
 	"perch render":               repocmd.RenderResult{},
 	"perch renew-certificates":   renewal.Result{},
+	"perch rollback --dry-run":   control.RollbackPreview{},
 	"perch restart":              nodecmd.OperationResult{},
 	"perch setup":                setup.Report{},
 	"perch status":               status.Node{},

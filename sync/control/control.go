@@ -165,41 +165,13 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 	if err != nil {
 		return CommandResult{}, err
 	}
-	held := state.ReadHolds(n.Dir, n.HoldFile).Node
-	if to == "" && held != nil {
-		to = held.Revision // Repeating the command must not undo the first rollback.
-	}
-	isExplicit := to != ""
-	if !isExplicit {
-		if to = stored.PreviousDigest(); to == "" {
-			return CommandResult{}, &ConflictError{"nothing was changed: the previous revision is unknown, or the last commit only adopted Pods that were " +
-				"already running; specify one of the revisions from `perch history`"}
-		}
-	}
-	target, err := state.FindRevision(n.Dir, to)
-	switch isNotFound := errors.As(err, new(*state.NotFoundError)); {
-	case isNotFound && isExplicit:
-		return CommandResult{}, &ConflictError{err.Error()}
-	case isNotFound:
-		return CommandResult{}, &ConflictError{"no revision to roll back to: the previous Pods were not managed by perch, or their revision is no longer " +
-			"stored; specify one of the revisions from `perch history`"}
-	case err != nil:
+	target, err := n.selectTarget(stored, to)
+	if err != nil {
 		return CommandResult{}, err
 	}
-	isHeldByFile := held != nil && held.File == n.HoldFile && n.HoldFile != ""
-	if isHeldByFile {
-		return CommandResult{}, &ConflictError{fmt.Sprintf("the node is %s, which also prevents rollbacks; remove the file first", held)}
-	}
-	if err := verifyStoredRevision(n.Dir, target); err != nil {
-		return CommandResult{}, &ConflictError{fmt.Sprintf("revision %s cannot be restored: %v; run `perch history` to list the other stored revisions", target.Short(), err)}
-	}
-	if rejection := stored.Rejection(target.Digest); rejection != nil {
-		return CommandResult{}, &ConflictError{fmt.Sprintf("revision %s is blocked on this node; to use it anyway, run `perch retry %s`. Rollback reason: %s", target.Short(), target.Short(), rejection.Reason)}
-	}
-	change := stored.InProgress
-	isAutoRollback := change != nil && change.IsRollingBack() && !change.Rollback.Blameless
-	if isAutoRollback && change.To.Digest == target.Digest {
-		return CommandResult{}, &ConflictError{fmt.Sprintf("the node is currently rolling back revision %s: %s; to use it anyway, wait for the rollback to finish, then run `perch retry %s`", target.Short(), change.Rollback.Reason, target.Short())}
+	message := fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until you run `perch release`", target.Short(), target.ShortCommit())
+	if isRunning(stored, target) {
+		message = fmt.Sprintf("nothing was undone: the node already runs revision %s of commit %s; it will stay and be held there until you run `perch release`", target.Short(), target.ShortCommit())
 	}
 	reason = sanitize.Text(reason, maxReasonBytes)
 	result, err := n.updateHolds(func(h *state.Holds) {
@@ -217,7 +189,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		// Resetting the time makes the agent retry a rollback that was attempted before this command.
 		hold.Since = currentTime()
 		h.Node = &hold
-	}, fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until you run `perch release`", target.Short(), target.ShortCommit()))
+	}, message)
 	result.Target = &target
 	if commits := stored.Facts.Revision(target.Digest).Commits; len(commits) > 0 && commits[len(commits)-1] != target.Commit {
 		result.Message += fmt.Sprintf("; the later commit %.12s has the same Pods", commits[len(commits)-1])
@@ -226,6 +198,52 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		result.Message += fmt.Sprintf("; commit %s is suspect, so the rollback blocks it until you push a fix or run `perch retry`", stored.Confirmed.ShortCommit())
 	}
 	return result, err
+}
+
+// selectTarget returns the revision that a rollback restores, or a ConflictError if the rollback cannot start.
+func (n Node) selectTarget(stored state.State, to string) (state.Origin, error) {
+	held := state.ReadHolds(n.Dir, n.HoldFile).Node
+	if to == "" && held != nil {
+		to = held.Revision // Repeating the command must not undo the first rollback.
+	}
+	isExplicit := to != ""
+	if !isExplicit {
+		if to = stored.PreviousDigest(); to == "" {
+			return state.Origin{}, &ConflictError{"nothing was changed: the previous revision is unknown, or the last commit only adopted Pods that were " +
+				"already running; specify one of the revisions from `perch history`"}
+		}
+	}
+	target, err := state.FindRevision(n.Dir, to)
+	switch isNotFound := errors.As(err, new(*state.NotFoundError)); {
+	case isNotFound && isExplicit:
+		return state.Origin{}, &ConflictError{err.Error()}
+	case isNotFound:
+		return state.Origin{}, &ConflictError{"no revision to roll back to: the previous Pods were not managed by perch, or their revision is no longer " +
+			"stored; specify one of the revisions from `perch history`"}
+	case err != nil:
+		return state.Origin{}, err
+	}
+	isHeldByFile := held != nil && held.File == n.HoldFile && n.HoldFile != ""
+	if isHeldByFile {
+		return state.Origin{}, &ConflictError{fmt.Sprintf("the node is %s, which also prevents rollbacks; remove the file first", held)}
+	}
+	if err := verifyStoredRevision(n.Dir, target); err != nil {
+		return state.Origin{}, &ConflictError{fmt.Sprintf("revision %s cannot be restored: %v; run `perch history` to list the other stored revisions", target.Short(), err)}
+	}
+	if rejection := stored.Rejection(target.Digest); rejection != nil {
+		return state.Origin{}, &ConflictError{fmt.Sprintf("revision %s is blocked on this node; to use it anyway, run `perch retry %s`. Rollback reason: %s", target.Short(), target.Short(), rejection.Reason)}
+	}
+	change := stored.InProgress
+	isAutoRollback := change != nil && change.IsRollingBack() && !change.Rollback.Blameless
+	if isAutoRollback && change.To.Digest == target.Digest {
+		return state.Origin{}, &ConflictError{fmt.Sprintf("the node is currently rolling back revision %s: %s; to use it anyway, wait for the rollback to finish, then run `perch retry %s`", target.Short(), change.Rollback.Reason, target.Short())}
+	}
+	return target, nil
+}
+
+// isRunning reports whether a revision is confirmed, and no change is in progress.
+func isRunning(stored state.State, revision state.Origin) bool {
+	return stored.InProgress == nil && stored.IsConvergingTo(revision.Digest)
 }
 
 // verifyStoredRevision returns an error if a stored revision is corrupt, in which case a rollback to it must not start.

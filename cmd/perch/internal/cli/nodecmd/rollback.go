@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,9 +22,9 @@ import (
 func NewRollbackCommand(o *cli.Options) *cobra.Command {
 	var request api.Request
 	var overrides []string
-	var wait bool
+	var wait, isDryRun bool
 	cmd := cli.WithOutputFlag(o, &cobra.Command{
-		Use:   "rollback [DIGEST]",
+		Use:   "rollback [COMMIT]",
 		Short: "Roll back to a retained revision and hold the node there",
 		Long: `Roll this node back to the previous revision, or to the retained revision whose
 digest or commit starts with the given prefix (see "perch history"). The rollback
@@ -31,6 +32,10 @@ uses the same transaction as any other change. The node is then held, so that th
 next poll does not undo the rollback; "perch release" makes it follow Git again.
 Repeating the command without an argument selects the same revision. It works
 without Git, an API server or a running agent.
+
+The command first prints what it will undo, and never asks. Name the good commit,
+except to abort a change: on a node that never ran the bad commit, the previous
+revision lacks a good one, and after a revert, it is the bad one.
 
 A change in progress is aborted first, without blocking its revision. If the node
 does not become healthy on the requested revision, it returns to the revision that
@@ -54,12 +59,12 @@ Exit codes:
   3  the requested revision was unhealthy and was rolled back
   4  refused
   5  degraded`,
-		Example: `  # Undo the last change
-  perch rollback --reason "API server slow since the push"
+		Example: `  # Show what a rollback to the previous revision would undo
+  perch rollback --dry-run
 
-  # Roll back to a specific revision
+  # Roll back to a good commit
   perch history
-  perch rollback 3f2a9c1d0b7e
+  perch rollback 3f2a9c1d0b7e --reason "API server slow since the push"
 
   # Force an etcd downgrade, at your own risk
   perch rollback --override "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16"`,
@@ -74,6 +79,14 @@ Exit codes:
 			}
 			if request.Overrides, err = parseOverrides(overrides); err != nil {
 				return cli.WithExitCode(cli.ExitUsage, err)
+			}
+			preview, err := assembly.NewControlNode(c).PreviewRollback(request.To)
+			if isDryRun {
+				return printDryRun(o, cmd, preview, err)
+			}
+			// A failed preview must not prevent the rollback, which reports its own errors.
+			if err == nil {
+				cmd.PrintErr(preview)
 			}
 			result, err := runOperation(cmd, c, operation{
 				route:   "rollback",
@@ -98,7 +111,22 @@ Exit codes:
 	cmd.Flags().StringVar(&request.Reason, "reason", "", "`reason` for the rollback, shown in the node's status")
 	cmd.Flags().StringArrayVar(&overrides, "override", nil, "override a guard, given as `GUARD: OF` exactly as shown in the refusal (can be repeated)")
 	cmd.Flags().BoolVar(&wait, "wait", true, "wait for the outcome of the rollback")
+	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "only show what would be undone; guards are not checked")
 	return cmd
+}
+
+// printDryRun prints a preview, or returns its error with the exit code that the rollback would have.
+func printDryRun(o *cli.Options, cmd *cobra.Command, preview control.RollbackPreview, err error) error {
+	if errors.As(err, new(*control.ConflictError)) {
+		return cli.WithExitCode(cli.ExitRefused, err)
+	}
+	if err != nil {
+		return cli.WrapFailure(err)
+	}
+	return cli.WrapFailure(o.Print(cmd.OutOrStdout(), preview, func(out io.Writer) error {
+		_, err := fmt.Fprintf(out, "%sDry run: nothing was changed, and guards were not checked.\n", preview)
+		return err
+	}))
 }
 
 // parseOverrides parses the values of --override.
