@@ -33,6 +33,7 @@ var floor = map[string]int{
 	"cmd/perch/internal/cli":                 11,
 	"cmd/perch/internal/config":              10,
 	"cmd/perch/internal/humanize":            -1,
+	"cmd/perch/internal/pitfalls":            3,
 	"cmd/perch/internal/explain":             3,
 	"cmd/perch/internal/cli/terminal":        0,
 	"sync/agent":                             9,

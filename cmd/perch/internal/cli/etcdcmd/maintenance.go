@@ -8,10 +8,12 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/maintenance"
+	"github.com/perch-gitops/perch/cmd/perch/internal/pitfalls"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 func newRemoveMemberCommand(o *cli.Options) *cobra.Command {
@@ -83,6 +85,7 @@ func withCluster(o *cli.Options, cmd *cobra.Command, run func(*cobra.Command, co
 		node.SetName(c.Node.Name)
 		_, _, hasServer := controlplane.FindAmong(installed.ListPods(), controlplane.APIServer)
 		cluster := maintenance.Cluster{Node: node, Etcd: manager.Etcd, Member: member, IsEtcdHost: !hasServer, Operator: flags.newOperator(flags.newConsole(cmd))}
+		cluster.NeedsDiscoveryFile = pitfalls.NeedsDiscoveryFile(installed, volumes.New(c.State.Volumes).ReadMountedFile)
 		return toExitError(run(cmd, c, cluster, args))
 	}
 	return cmd

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/cmd/perch/internal/pitfalls"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -22,7 +23,11 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/volumes"
 )
+
+// warningManifest is not among state.WarningKinds, because the agent never reports it.
+const warningManifest state.WarningKind = "manifest"
 
 // NewPlanCommand returns the plan command.
 func NewPlanCommand(o *cli.Options) *cobra.Command {
@@ -98,6 +103,11 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 		p.Newest = polled.Newest()
 	}
 	p.Warnings = append(p.Warnings, polled.Warnings()...)
+	for _, m := range polled.Revision.Manifests {
+		for _, message := range pitfalls.Find(m, volumes.New(c.State.Volumes, c.Secrets.Identities...).ReadMountedFile) {
+			p.Warnings = append(p.Warnings, state.Warning{Kind: warningManifest, Message: "Pod " + m.String() + ": " + message})
+		}
+	}
 	var agentStatus status.Node
 	if err := api.NewClient(c.Socket).Get(ctx, "status", &agentStatus); err == nil {
 		p.addAgentState(agentStatus)

@@ -176,7 +176,7 @@ func (r NodeResult) printText(out io.Writer) error {
 		r.printEtcdHostSteps(w)
 	} else if added != "" {
 		w.Printf("\nInstall kubeadm and perch on %s, and join it with the COMMIT that the other nodes then run:\n\n%s\n",
-			added, join.Steps{Survivor: r.edit.Survivor, Node: added, Commit: "COMMIT", HasExternalEtcd: r.edit.AddedMember.Name == ""})
+			added, join.Steps{Survivor: r.edit.Survivor, Node: added, Commit: "COMMIT", HasExternalEtcd: r.edit.AddedMember.Name == "", NeedsDiscoveryFile: r.edit.NeedsDiscoveryFile})
 	}
 	return w.Err
 }

@@ -121,3 +121,16 @@ func TestNode_LeavesASharedComponentAlone(t *testing.T) {
 		gittest.AssertErrorContains(t, err, "components/graceful/kustomization.yaml would also change")
 	}
 }
+
+func TestNode_PrintsAJoinThatTheAPIServersAllow(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--anonymous-auth=true":  "kubeadm token create --print-join-command",
+		"--anonymous-auth=false": "cp-4# kubeadm join --discovery-file /root/discovery.conf --control-plane",
+	} {
+		repo := newNodeRepository(t, "1.37")
+		repo.Edit("base/kube-apiserver.yaml", "    - kube-apiserver\n", "    - kube-apiserver\n    - "+flag+"\n")
+		if output, err := runNodeCommand(t, repo.Dir, "add cp-4 --ip 192.0.2.14"); err != nil || !strings.Contains(output, want) {
+			t.Errorf("got %v, want %q in\n%s", err, want, output)
+		}
+	}
+}

@@ -13,6 +13,15 @@ import (
 // DefaultPatchDir is where perch prepare-join writes its patches for kubeadm.
 const DefaultPatchDir = "/etc/kubernetes/perch/patches"
 
+// discoveryFileSteps gives the new node a kubeconfig with only the cluster's address, its CA and a bootstrap token. The token
+// must be in the file, or kubeadm would still request cluster-info anonymously (cmd/kubeadm/app/discovery/file).
+const discoveryFileSteps = `server=$(kubectl --kubeconfig=/etc/kubernetes/admin.conf config view --minify -o jsonpath='{..server}')
+  %[1]s# kubectl --kubeconfig=/root/discovery.conf config set-cluster kubernetes --server="$server" --certificate-authority=/etc/kubernetes/pki/ca.crt --embed-certs
+  %[1]s# kubectl --kubeconfig=/root/discovery.conf config set-credentials join --token="$(kubeadm token create)"
+  %[1]s# kubectl --kubeconfig=/root/discovery.conf config set-context join --cluster=kubernetes --user=join
+  %[1]s# kubectl --kubeconfig=/root/discovery.conf config use-context join
+  %[1]s# scp -p /root/discovery.conf %[2]s:/root/`
+
 // Steps describes the commands that join one node.
 type Steps struct {
 	// Survivor is a node of the cluster, and Node is the new one.
@@ -22,6 +31,8 @@ type Steps struct {
 	Members []string
 	// HasExternalEtcd is true if the node runs no etcd.
 	HasExternalEtcd bool
+	// NeedsDiscoveryFile is true if an API server may deny the anonymous request of kubeadm's token discovery.
+	NeedsDiscoveryFile bool
 }
 
 // String returns each command after the name of the node that runs it. The commands need root.
@@ -40,15 +51,22 @@ func (s Steps) String() string {
 			"  " + quote(s.Survivor) + "# " + upload + " --config cluster-configuration.yaml"
 		legend = "The second of these prints KEY, and the third prints the start of the join command."
 	}
+	token := "kubeadm token create --print-join-command --certificate-key KEY"
+	joinFlags := "…"
+	if s.NeedsDiscoveryFile {
+		token = fmt.Sprintf(discoveryFileSteps, quote(s.Survivor), node)
+		joinFlags = "--discovery-file /root/discovery.conf --control-plane --certificate-key KEY"
+		legend = "The join uses a discovery file, because the API servers may deny anonymous requests. Add the flags that prepare-join prints.\nThe upload prints KEY."
+	}
 	return fmt.Sprintf(`  %[1]s# %[5]s
-  %[1]s# kubeadm token create --print-join-command --certificate-key KEY
+  %[1]s# %[7]s
   %[1]s# scp -rp /etc/perch %[2]s:/etc/
   %[2]s# %[3]s
-  %[2]s# kubeadm join … --patches %[4]s
+  %[2]s# kubeadm join %[8]s --patches %[4]s
   %[2]s# perch setup --start
 
 %[6]s
-KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend)
+KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend, token, joinFlags)
 }
 
 // quote makes one shell word of a text. etcd does not restrict the names of its members.

@@ -17,6 +17,8 @@ type Cluster struct {
 	Node status.Node
 	// IsEtcdHost is true if this node runs no API server.
 	IsEtcdHost bool
+	// NeedsDiscoveryFile is true if an API server may deny the anonymous request of kubeadm's token discovery.
+	NeedsDiscoveryFile bool
 	// DefragmentsAll includes the members with little unused space, which may still hold deleted values.
 	DefragmentsAll bool
 }

@@ -139,7 +139,7 @@ func (c Cluster) printJoinSteps(ctx context.Context, name string, peerURLs []str
 	if err != nil {
 		return fmt.Errorf("list the remaining members: %w; to see the next steps, run this command again with --delete-node", err)
 	}
-	steps := join.Steps{Survivor: c.Node.Name, Node: name, Commit: "COMMIT"}
+	steps := join.Steps{Survivor: c.Node.Name, Node: name, Commit: "COMMIT", NeedsDiscoveryFile: c.NeedsDiscoveryFile}
 	if c.Node.Confirmed != nil && c.Node.Confirmed.Commit != "" {
 		steps.Commit = c.Node.Confirmed.Commit
 	}

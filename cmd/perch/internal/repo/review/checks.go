@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/pitfalls"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -42,6 +43,7 @@ var checks = []check{
 	{run: warnAboutEtcdIdentities},
 	{run: warnAboutGracefulSettings, isAdvice: true},
 	{run: warnAboutRepeatedFlags},
+	{run: warnAboutPitfalls, isAdvice: true},
 	{run: warnAboutRemovedNodes},
 	{run: warnAboutLargeFiles},
 }
@@ -143,6 +145,17 @@ func warnAboutGracefulSettings(c *comparison) {
 	for _, result := range results {
 		for _, problem := range controlplane.CheckGracefulSettings(scaffold.RunningPods(result.Manifests), topology) {
 			c.warnings.addFor(result.Target, Finding{Pod: problem.Pod, Message: problem.Message + "; " + problem.Fix})
+		}
+	}
+}
+
+// warnAboutPitfalls warns about the settings that pass a rollout, and fail later.
+func warnAboutPitfalls(c *comparison) {
+	for _, result := range c.after.listValidResults() {
+		for _, m := range result.Manifests {
+			for _, message := range pitfalls.Find(m, pitfalls.ReadRenderedFile) {
+				c.warnings.addFor(result.Target, Finding{Pod: m.String(), Message: message})
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/pitfalls"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -41,6 +42,8 @@ type NodeEdit struct {
 	// Survivor is a node of the same role that stays.
 	Survivor   string
 	IsEtcdHost bool
+	// NeedsDiscoveryFile is true if an API server may deny the anonymous request of kubeadm's token discovery.
+	NeedsDiscoveryFile bool
 	// These are the etcd members of the three nodes. The component has no name if the node has no member.
 	SurvivingMember, AddedMember, RemovedMember controlplane.Component
 	// NewEndpoints and OldEndpoints hold the client URLs that the etcd cluster gains and loses.
@@ -90,6 +93,7 @@ func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, er
 	e.result.IsEtcdHost = e.IsEtcdHost
 	e.result.Survivor = e.survivors[0].Name
 	e.result.SurvivingMember, _ = findMember(e.before[e.result.Survivor])
+	e.result.NeedsDiscoveryFile = pitfalls.NeedsDiscoveryFile(slices.Concat(slices.Collect(maps.Values(e.before))...), pitfalls.ReadRenderedFile)
 	e.result.RemovedMember, _ = findMember(e.before[change.Removed])
 	return e.result, nil
 }

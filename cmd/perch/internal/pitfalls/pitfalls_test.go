@@ -1,0 +1,122 @@
+package pitfalls
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/configmap"
+)
+
+func parsePod(t *testing.T, spec string) render.Manifest {
+	t.Helper()
+	m, err := render.Parse("pod.yaml", []byte("apiVersion: v1\nkind: Pod\nmetadata: {name: pod, namespace: kube-system}\nspec:\n"+spec))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+// newServer returns an API server that mounts files at /config.
+func newServer(t *testing.T, flags string, files ...configmap.File) render.Manifest {
+	t.Helper()
+	dir := configmap.Directory{Files: files}
+	m := parsePod(t, "  containers: [{name: c, image: i, volumeMounts: [{name: v, mountPath: /config}], command: [kube-apiserver, "+flags+"]}]\n"+
+		"  volumes: [{name: v, hostPath: {path: "+dir.Path()+"}}]")
+	m.Volumes = []configmap.Directory{dir}
+	return m
+}
+
+func expectWarning(t *testing.T, m render.Manifest, want string) {
+	t.Helper()
+	got := strings.Join(Find(m, ReadRenderedFile), "\n")
+	if (got == "") != (want == "") || !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if strings.Contains(got, "VALUE") {
+		t.Errorf("the warning quotes a value: %s", got)
+	}
+}
+
+func TestFind_ArgumentSlips(t *testing.T) {
+	const folded, quoted = "--a of container c contains another flag", "--a of container c has quotes"
+	for _, c := range []struct{ program, items, want string }{
+		{"web", "- --a=VALUE\n - --b=VALUE", folded},
+		{"web", "- --a\n\n  - '--b=VALUE'", folded},
+		{"web", "- -a=VALUE\n - -b", "-a of"},
+		{"web", "- -pVALUE\n - -b", "item 2"},
+		{"web", "- --a\n- VALUE\n - --b", "item 3"},
+		{"etcd", "- --a=VALUE\n  --b=VALUE", folded},
+		{"etcd", "- --a=a VALUE\n - --b", folded},
+		{"web", `- --a="VALUE"`, quoted},
+		{"etcd", `- --a='VALUE'`, quoted},
+		{"etcd", `- --a=“VALUE”`, quoted},
+		{"etcd", `- --a=""`, quoted},
+		{"etcd", `- --a=VALUE \`, "--a of container c ends"},
+		{"etcd", "- >\n  --a=VALUE\n- --b", "--a of container c ends"},
+		{"etcd", "- \"--a=b\"\n- --b=-\n- --c=Team A - Berlin\n- --d=\"a,b\",\"c\"\n- --e={\"a\":\"b\"}", ""},
+		{"web", "- --exec=tar -cf - --gzip .\n- |\n  --template=text\n- --b", ""},
+		{"sh", "- -ec\n- cat - --number", ""},
+		{"sh", "- -c\n- |\n  exec etcd --a=\"b\" \\\n    --c='d'", ""},
+	} {
+		t.Run(c.items, func(t *testing.T) {
+			items := strings.ReplaceAll("\n"+c.items, "\n", "\n    ")
+			for _, start := range []string{"command:\n    - " + c.program, "command: [" + c.program + "]\n    args:"} {
+				spec := "  containers:\n  - name: c\n    image: i\n    " + start + items + "\n"
+				expectWarning(t, parsePod(t, spec), c.want)
+				expectWarning(t, parsePod(t, strings.ReplaceAll(spec, "\n", "\r\n")), c.want)
+			}
+		})
+	}
+	expectWarning(t, parsePod(t, "  containers: [{name: d, image: i}]\n  initContainers: [{name: c, image: i, args: [--a='b']}]"), quoted)
+}
+
+func TestFind_PodSecurity(t *testing.T) {
+	const flag = "--admission-control-config-file"
+	for _, c := range []struct{ plugin, flags, want string }{
+		{plugin: "configuration: {defaults: {enforce: baseline}, exemptions: {namespaces: [other]}}", want: flag},
+		{plugin: "path: own", want: flag},
+		{plugin: "path: /config/own", want: flag},
+		{plugin: "path: missing"},
+		{plugin: "path: own", flags: "'--disable-admission-plugins=A,PodSecurity', --disable-admission-plugins=B"},
+		{plugin: "path: own, configuration: {defaults: {enforce: privileged}}"},
+		{plugin: "configuration: {defaults: {warn: restricted}}"},
+		{plugin: "configuration: {defaults: {enforce: baseline}, exemptions: {namespaces: [kube-system]}}"},
+		{plugin: "configuration: {defaults: {enforce: baseline}, exemptions: {usernames: ['" + daemonSetUser + "']}}"},
+	} {
+		t.Run(c.plugin+c.flags, func(t *testing.T) {
+			expectWarning(t, newServer(t, flag+"=/config/main, "+c.flags,
+				configmap.File{Path: "main", Data: []byte("plugins:\r\n- {name: Other, configuration: {}}\r\n- {name: PodSecurity, " + c.plugin + "}\r\n")},
+				configmap.File{Path: "own", Secret: true, Data: []byte(`{"defaults": {"enforce": "restricted"}}`)}), c.want)
+		})
+	}
+}
+
+func TestFind_AnonymousRequests(t *testing.T) {
+	const flag = "--authentication-config"
+	for _, c := range []struct {
+		flags, file, want string
+		isUnknown         bool
+	}{
+		{},
+		{flags: "--anonymous-auth"},
+		{flags: "--anonymous-auth=False", want: "--anonymous-auth"},
+		{flags: "--anonymous-auth=false, --enable-bootstrap-token-auth=false"},
+		{flags: flag + "=/config/main", file: "jwt: []"},
+		{flags: flag + "=/config/main", file: "anonymous: {enabled: true}"},
+		{flags: flag + "=/config/main", file: "anonymous:\r\n  enabled: false\r\n", want: flag},
+		{flags: flag + "=/config/main", file: "anonymous: {enabled: true, conditions: [{path: /livez}]}", want: flag},
+		{flags: flag + "=/config/main", file: "anonymous: {enabled: true, conditions: [{path: /livez}, {path: " + clusterInfoPath + "}]}"},
+		{flags: flag + "=/config/encrypted", isUnknown: true},
+		{flags: flag + "=/elsewhere", isUnknown: true},
+	} {
+		t.Run(c.flags+" "+c.file, func(t *testing.T) {
+			m := newServer(t, "--enable-bootstrap-token-auth=true, "+c.flags,
+				configmap.File{Path: "encrypted", Encrypted: &configmap.EncryptedFile{}}, configmap.File{Path: "main", Data: []byte(c.file)})
+			expectWarning(t, m, c.want)
+			if got := NeedsDiscoveryFile(render.Manifests{m}, ReadRenderedFile); got != (c.want != "" || c.isUnknown) {
+				t.Errorf("NeedsDiscoveryFile returned %t", got)
+			}
+		})
+	}
+}
