@@ -19,5 +19,6 @@ spec:
       requests: {cpu: 100m} # Without a request, a busy node leaves the container almost no CPU time.
     readinessProbe:
       tcpSocket: {host: 127.0.0.1, port: 8443}
+      periodSeconds: 2 # Every change on the node soaks until this probe could have failed three times.
     volumeMounts: [{name: config, mountPath: /usr/local/etc/haproxy}]
   volumes: [{name: config, configMap: {name: haproxy}}]
