@@ -2,11 +2,13 @@ package agent_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -50,4 +52,22 @@ func TestAgent_ReportsImageWarningOnce(t *testing.T) {
 	}
 	s.push("etcd:3.6.2")
 	syncAndCount(0)
+}
+
+func TestAgent_RepeatedRollbackFindsALoadedImage(t *testing.T) {
+	s := newSite(t)
+	s.push("web:1")
+	s.sync(lifecycle.Confirmed)
+	first := s.Store.State().Confirmed.Digest
+	s.push("web:2")
+	s.sync(lifecycle.Confirmed)
+	pullErr := errors.New("the registry is down")
+	s.node.pull = func(context.Context, render.Manifests) error { return pullErr }
+	s.hold(at(first))
+	s.Requests.RecheckHolds()
+	s.sync(lifecycle.Refused)
+
+	pullErr = nil
+	s.Requests.RecheckHolds()
+	s.sync(lifecycle.Confirmed)
 }

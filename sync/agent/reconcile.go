@@ -175,6 +175,7 @@ func (a *Agent) startAttempt(req *request) {
 	req.repair = unchanged
 	if targetChanged := a.Requests.take(req); targetChanged {
 		a.fix = fixAttempt{}
+		a.Rollout.Images().EndBackoff() // The operator may have loaded a missing image.
 	}
 }
 
