@@ -78,6 +78,7 @@ func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error 
 	if len(pending) == 0 && len(set) == len(c.in.set) {
 		return nil
 	}
+	check.skipsSoak = check.skipsSoak || c.in.isRepairPending(pending)
 	want := health.DesiredState{Running: set, Removed: findDisplacedPods(pending), SkipsSoak: check.skipsSoak}
 	if c.in.IsRollingBack() {
 		want.Timeout = rollbackStepTimeout

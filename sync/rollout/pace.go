@@ -3,12 +3,14 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file decides how long a change waits between two writes. Whatever it skips, every Pod must stay healthy for the soak
@@ -44,6 +46,14 @@ func needsSoak(written manifestdir.Change, pending []manifestdir.Change) bool {
 	}
 }
 
+// isRepairPending reports whether a rollback has yet to restore a Pod that may be broken, so that a soak would only prolong an outage.
+// An automatic rollback would ignore the result anyway.
+func (in installation) isRepairPending(pending []manifestdir.Change) bool {
+	goesBack := in.Kind == state.KindRollback || in.Kind == state.KindRevert
+	wasBroken := func(change manifestdir.Change) bool { return in.Baseline[change.File] != "" }
+	return in.IsRollingBack() || (goesBack && slices.ContainsFunc(pending, wasBroken))
+}
+
 func replacesOnlyAPIClient(change manifestdir.Change) bool {
 	return change.ReplacesAPIClient() && !isAPIServerStop(change) && !isEtcdChange(change)
 }
@@ -60,11 +70,15 @@ func longestProbeDelay(t *ledger.Change, running render.Manifests) time.Duration
 	}
 	var longestSeconds int64
 	for _, manifest := range running {
-		if manifest.Stamp.Attempt > t.Attempt || len(controlplane.Detect(manifest.Pod)) > 0 {
-			continue
-		}
+		isWritten := manifest.Stamp.Attempt > t.Attempt
+		mayBeOwnCheck := !isWritten && len(controlplane.Detect(manifest.Pod)) == 0
 		for _, container := range controlplane.LongRunningContainers(manifest.Pod.Spec) {
-			if probe := container.ReadinessProbe; probe != nil {
+			// After an update in place, the kubelet can report the new container as ready until its startup probe is first due
+			// (isContainerStarted in pkg/kubelet/prober/prober_manager.go).
+			if probe := container.StartupProbe; probe != nil && isWritten && manifest.Stamp.UID != "" {
+				longestSeconds = max(longestSeconds, int64(cmp.Or(probe.PeriodSeconds, 10))+1)
+			}
+			if probe := container.ReadinessProbe; probe != nil && mayBeOwnCheck {
 				timeout := int64(cmp.Or(probe.TimeoutSeconds, 1))
 				period := max(int64(cmp.Or(probe.PeriodSeconds, 10)), timeout)
 				longestSeconds = max(longestSeconds, period*int64(cmp.Or(probe.FailureThreshold, 3))+timeout)

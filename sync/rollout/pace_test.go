@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
@@ -155,5 +156,81 @@ func TestRollout_RollsBackAPodThatFailsInTheLastSoak(t *testing.T) {
 			has(t, m.apply(next, lifecycle.RolledBack), name+":v1.37.2 does not start")
 			has(t, m.apply(next, lifecycle.Refused), "is blocked")
 		})
+	}
+}
+
+func TestRollback_DoesNotSoakWhileAPodIsBroken(t *testing.T) {
+	const soaks, hurries = "etcd soak(1) apiserver soak(2)", "etcd check(1) apiserver soak(2)"
+	newRevision := func(commit string, isChanged bool) state.Revision {
+		return newPacedRevision(t, commit, []pacedPod{{name: "etcd", isChanged: isChanged}, {name: "kube-apiserver", isChanged: isChanged}})
+	}
+	good, bad := newRevision("c1", false), newRevision("c2", true)
+	requested := good
+	requested.Source = state.SourceOperator
+	for name, tt := range map[string]struct {
+		next       state.Revision
+		brokenFile string
+		isAborted  bool
+		want       string
+	}{
+		"an operator's rollback":                {next: requested, brokenFile: "kube-apiserver.yaml", want: hurries},
+		"one that has restored the broken Pod":  {next: requested, brokenFile: "etcd.yaml", want: soaks},
+		"the revert of an unfinished change":    {next: good, brokenFile: "kube-apiserver.yaml", isAborted: true, want: hurries},
+		"a commit, whose etcd may be a new one": {next: good, brokenFile: "kube-apiserver.yaml", want: soaks},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.mustApply(good, lifecycle.Confirmed)
+			if tt.isAborted {
+				m.interruptAt(withPods(bad, "web=web:1"), "web:1")
+			} else {
+				m.mustApply(bad, lifecycle.Confirmed)
+			}
+			m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) {
+				return map[string]string{tt.brokenFile: "it crashes"}, nil
+			}
+			steps := m.recordSteps()
+			_, _ = m.Apply(t.Context(), tt.next) // The steps show the result.
+			if got := strings.Join(*steps, " "); !strings.Contains(got, tt.want) {
+				t.Errorf("steps = %q, want %q", got, tt.want)
+			}
+		})
+	}
+	t.Run("an automatic rollback", func(t *testing.T) {
+		m := newMachine(t)
+		m.mustApply(good, lifecycle.Confirmed)
+		steps := m.recordSteps()
+		record := m.judge
+		m.judge = func(ctx context.Context, want health.DesiredState) error {
+			if err := record(ctx, want); want.Running.Digest() != bad.Digest {
+				return err
+			}
+			return &health.UnhealthyError{Reason: "the API server crashes"}
+		}
+		m.mustApply(bad, lifecycle.RolledBack)
+		if got, want := strings.Join(*steps, " "), soaks+" "+hurries; got != want {
+			t.Errorf("steps = %q, want %q", got, want)
+		}
+	})
+}
+
+func TestRollout_OutwaitsTheStartupProbeOfAPodThatIsUpdatedInPlace(t *testing.T) {
+	m := newMachine(t)
+	m.updates()
+	var minSoak time.Duration
+	m.judge = func(_ context.Context, want health.DesiredState) error {
+		minSoak = want.MinSoak
+		return nil
+	}
+	for _, step := range []struct {
+		web, dns string
+		want     time.Duration
+	}{{"web:1", "dns:1", 0}, {"web:2", "dns:1", 11 * time.Second}, {"web:2", "dns:2", 0}} {
+		next := revision("c1", "dns="+step.dns)
+		next.Manifests = append(next.Manifests, manifestOf(t, "web.yaml", pod("web", step.web)+"    startupProbe: {tcpSocket: {port: 80}}\n"))
+		m.mustApply(withPods(next), lifecycle.Confirmed)
+		if minSoak != step.want {
+			t.Errorf("with %s and %s, MinSoak = %s, want %s", step.web, step.dns, minSoak, step.want)
+		}
 	}
 }

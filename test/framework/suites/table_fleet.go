@@ -74,7 +74,7 @@ func fleetShards() []Shard {
 		Shard{
 			// The nightly workflow omits this shard.
 			Name: "fleet-clients-manual", setup: []string{buildComponents + " kubernetes-1.36"},
-			tests: []string{"TestClients_DuringManualUpgrade", "TestClients_DuringManualMinorUpgrade"},
+			tests: []string{"TestClients_DuringManualUpgrade", "TestClients_DuringManualMinorUpgrade", "TestPace_OfGoodCommits"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringManualUpgrade", "graceful")},
 		},
