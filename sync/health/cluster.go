@@ -113,11 +113,16 @@ func (p *ClusterProber) CheckPeerAdmission(ctx context.Context, installed render
 // CheckKMS asks the API server among the installed Pods about its KMS providers; see kubeapi.Client.CheckKMS.
 func (p *ClusterProber) CheckKMS(ctx context.Context, installed render.Manifests) error {
 	p.config.Heartbeat()
-	client, isUsable := p.newLocalKubeletClient(installed)
+	return p.newProbeClient(installed).CheckKMS(ctx)
+}
+
+// newProbeClient returns a client for the health endpoints of this node's API server. It is anonymous if the kubelet has no credential.
+func (c *connection) newProbeClient(installed render.Manifests) kubeapi.Client {
+	client, isUsable := c.newLocalKubeletClient(installed)
 	if !isUsable {
 		client = kubeapi.Client{URL: locateAPIServerURL(installed).String(), TLS: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // The request is local, and has no credential.
 	}
-	return client.CheckKMS(ctx)
+	return client
 }
 
 func (p *ClusterProber) askOtherServer(ctx context.Context, server string) error {

@@ -39,3 +39,13 @@ func (n *Node) StartTimes(ctx context.Context, manifests render.Manifests) (map[
 	}
 	return startTimes, nil
 }
+
+// ProbeAPIServer reports whether the kubelet and the API server in a Pod pass /healthz, and when the latter has started. That
+// path includes the KMS providers and etcd.
+func (n *Node) ProbeAPIServer(ctx context.Context, installed render.Manifest) (startedAt time.Time, isHealthy bool) {
+	n.config.Heartbeat()
+	pods := render.Manifests{installed}
+	starts, _ := n.StartTimes(ctx, pods) // An unknown container does not count as running.
+	start, isRunning := starts[installed.File]
+	return start.Time, isRunning && n.client.CheckHealthz(ctx) == nil && n.newProbeClient(pods).Get(ctx, "/healthz", nil) == nil
+}

@@ -55,7 +55,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		}
 	}
 	stored := r.store.State()
-	t := &ledger.Change{Transaction: state.Transaction{
+	t := &ledger.Change{RehearsedStart: p.rehearsedStart, Transaction: state.Transaction{
 		Kind:      p.kind,
 		Source:    p.next.Source,
 		FromStore: p.next.Source != state.SourceGit,

@@ -10,7 +10,6 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -222,6 +221,7 @@ func (ins *installer) applyChange(ctx context.Context, t *ledger.Change, change 
 		}
 		return cmp.Or(ins.edits.checkNoNewEdit(change), ins.checkFileAvailable(t, change))
 	}
+	servers := ins.listInterruptible(ctx, t, change)
 	write := func() error {
 		if ins.edits.checkNoNewEdit(change) == nil {
 			ins.edits.saveBeforeWrite(change)
@@ -233,7 +233,7 @@ func (ins *installer) applyChange(ctx context.Context, t *ledger.Change, change 
 			ins.mirrors.isCurrent = false
 			ins.log.WithField("pod", change.Pod()).Info("updated the manifest: the kubelet replaces containers of the running Pod")
 		} else {
-			ins.interruptAPIServerForEtcd(ctx, change)
+			ins.interrupt(ctx, servers)
 			ins.log.WithField("pod", change.Pod()).Info(actionMessages[change.Action])
 		}
 		ins.waiter.reportWrite(change, t.IsRollingBack())
@@ -293,32 +293,6 @@ func (ins *installer) timeoutSuffix() string {
 		return ""
 	}
 	return ", which may take " + window.FormatDuration(ins.settings.HealthTimeout)
-}
-
-// interruptAPIServerForEtcd kills the local API server after the manifest of etcd was replaced, if InterruptAPIServer is
-// set. The API server cannot serve requests without etcd. While it is listening, however, the kubelet waits 34 seconds for
-// it to delete etcd's mirror Pod before starting the new containers, and etcd waits 7 seconds for its connections to
-// close. An API server that is restarting causes neither delay.
-func (ins *installer) interruptAPIServerForEtcd(ctx context.Context, change manifestdir.Change) {
-	restartsEtcd := change.Action == manifestdir.Replace && manifestset.RunsEtcd(*change.New)
-	if !ins.settings.InterruptAPIServer || !restartsEtcd {
-		return
-	}
-	scan, err := ins.dir.Scan()
-	if err != nil {
-		return // The next step reports the same error.
-	}
-	for _, manifest := range scan.Pods() {
-		_, wouldNotReturn := ins.store.State().StartFailures.Find(manifest)
-		if wouldNotReturn || !controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
-			continue
-		}
-		if err := ins.node.KillContainers(ctx, manifest); err != nil {
-			ins.log.WithError(err).WithField("pod", manifest.String()).Warn("failed to interrupt the API server; etcd will be down for longer")
-			continue
-		}
-		ins.log.WithField("pod", manifest.String()).Info("interrupted the API server to speed up the restart of etcd")
-	}
 }
 
 // installTarget installs the target of a change, and stops at the first Pod that does not become healthy. The rollback

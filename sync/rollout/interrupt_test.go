@@ -13,7 +13,7 @@ func TestTheAPIServerIsInterruptedForItsEtcdAndForNothingElse(t *testing.T) {
 	m := newMachine(t)
 	m.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) { return false, write() }
 	var interrupted []string
-	m.InterruptAPIServer = true
+	m.InterruptAPIServer = new(true)
 	m.rebuild()
 	m.Interrupt = func(_ context.Context, manifest render.Manifest) error {
 		interrupted = append(interrupted, manifest.Name+" while the folder had "+m.files())

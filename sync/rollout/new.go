@@ -86,8 +86,8 @@ type Settings struct {
 	KubeletPullsImages bool
 	// ForbidEtcdBootstrap refuses every change that could create an etcd cluster; see checkEtcdBootstrapAllowed.
 	ForbidEtcdBootstrap bool
-	// InterruptAPIServer kills the API server when the manifest of etcd is replaced; see interruptAPIServerForEtcd.
-	InterruptAPIServer bool
+	// InterruptAPIServer kills the API server when the manifest of etcd is replaced. If it is nil, a rehearsal decides.
+	InterruptAPIServer *bool
 	// RestartKubeletCommand, if not empty, is the command that restarts the kubelet; see restartStuckKubelet.
 	RestartKubeletCommand []string
 	// HealthTimeout is the timeout of a health check. Progress messages omit it if it is zero.
@@ -127,7 +127,7 @@ func New(d Dependencies, s Settings) *Rollout {
 	}
 	r.preflight = &preflight{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks, member: d.Etcd,
-		storage: d.Storage, volumeDir: d.Volumes,
+		storage: d.Storage, volumeDir: d.Volumes, updater: r.updater,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
 		rehearsals: r.rehearsals, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
 	}

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
@@ -42,6 +43,8 @@ type Node interface {
 	FindURLConflicts(ctx context.Context, set render.Manifests) (render.Manifests, error)
 	// ObserveKubelet is called on each poll with the content of the manifest directory.
 	ObserveKubelet(ctx context.Context, inPlace render.Manifests)
+	// ProbeAPIServer reports whether the kubelet and the API server in a Pod are healthy, and when the latter has started.
+	ProbeAPIServer(ctx context.Context, installed render.Manifest) (startedAt time.Time, isHealthy bool)
 	// KillContainers kills a Pod's containers, which the kubelet then restarts.
 	KillContainers(ctx context.Context, manifest render.Manifest) error
 	// StopPod stops all sandboxes with the name of a Pod.
@@ -102,3 +105,8 @@ func (UncheckedNode) VolumesInUse(context.Context) ([]string, error) {
 
 // StopPod implements Node.
 func (UncheckedNode) StopPod(context.Context, render.Manifest) error { return nil }
+
+// ProbeAPIServer implements Node.
+func (UncheckedNode) ProbeAPIServer(context.Context, render.Manifest) (time.Time, bool) {
+	return time.Time{}, false
+}

@@ -60,6 +60,8 @@ type plan struct {
 	keySearch *keysurvey.Search
 	// leaderFiles lists the files whose Pods must have a working leader after the change.
 	leaderFiles []string
+	// rehearsedStart is the result of rehearseInterruption.
+	rehearsedStart ledger.RehearsedStart
 	// endpoint is the control-plane endpoint if it must answer after the change, or nil.
 	endpoint *kubeapi.Endpoint
 	// needsAdmission is true if the API server must give a verdict on a Pod after the change.

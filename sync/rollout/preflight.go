@@ -78,6 +78,7 @@ type preflight struct {
 	volumes        *mounts.Manager
 	repairer       upgraderepair.Repairer
 	rehearsals     *rehearsals
+	updater        inPlaceUpdater
 	skew           *SkewChecker
 	standInChecker standInChecker
 	clusterChecks  *clusterchecks.Checker
@@ -143,6 +144,7 @@ func (pf *preflight) checksWithSlot() []preflightCheck {
 		{run: pf.acquireSlot, hasSideEffects: true},
 		{run: pf.skew.recheckClusterSkew, hasSideEffects: true},
 		{run: pf.rehearse, hasSideEffects: true},
+		{run: pf.rehearseInterruption, hasSideEffects: true},
 		{run: pf.findLeaders, hasSideEffects: true},
 		{run: pf.probeCluster, hasSideEffects: true},
 		{run: pf.probeExternalEtcd, hasSideEffects: true},

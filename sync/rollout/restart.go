@@ -110,6 +110,7 @@ func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 			{run: pf.checkQuorum, hasSideEffects: true},
 			{run: pf.checkPeers, hasSideEffects: true},
 			{run: pf.rehearseRestart, hasSideEffects: true},
+			{run: pf.rehearseInterruption, hasSideEffects: true},
 			{run: pf.findLeaders, hasSideEffects: true},
 			{run: pf.awaitTimeSlice, hasSideEffects: true},
 		},
@@ -144,7 +145,7 @@ func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
 	if len(pods) == 0 {
 		return nil
 	}
-	if _, err := pf.rehearseInstalled(ctx, p, pods); err != nil {
+	if _, err := pf.rehearseInstalled(ctx, p, pods, ""); err != nil {
 		return err
 	}
 	if err := p.omitFromRestart(pf.store.State().StartFailures.Select(pods)); err != nil {

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -31,8 +32,8 @@ const (
 )
 
 // rehearseInstalled starts installed Pods in a rehearsal, and replaces their stored failures. The verdict Passed means that the
-// installed manifest has just started.
-func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render.Manifests) (results rehearsal.Results, err error) {
+// installed manifest has just started. waitingDigest is the revision that a failure delays, or empty.
+func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render.Manifests, waitingDigest string) (results rehearsal.Results, err error) {
 	var versions []string
 	for _, m := range pods { // A repair during the rehearsal must count as a change.
 		versions = append(versions, hashHostFiles(m))
@@ -56,12 +57,8 @@ func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render
 		if result.Verdict != temppod.Failed {
 			continue
 		}
-		failure := state.StartFailure{Pod: result.Pod, Digest: m.Digest, HostFiles: versions[i], Time: time.Now().UTC(),
-			Reason: result.Message, Output: result.Output, WaitingDigest: previous.WaitingDigest}
-		if p.restart == nil {
-			failure.WaitingDigest = p.next.Digest
-		}
-		failures = append(failures, failure)
+		failures = append(failures, state.StartFailure{Pod: result.Pod, Digest: m.Digest, HostFiles: versions[i], Time: time.Now().UTC(),
+			Reason: result.Message, Output: result.Output, WaitingDigest: cmp.Or(waitingDigest, previous.WaitingDigest)})
 	}
 	return results, pf.store.SaveStartFailures(failures)
 }
@@ -69,7 +66,7 @@ func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render
 // listProtectedPods returns the installed control plane Pods that a plan stops, except for those that have been failing.
 func (pf *preflight) listProtectedPods(p *plan) render.Manifests {
 	files := manifestset.Files(p.writtenManifests())
-	if pf.settings.InterruptAPIServer && slices.ContainsFunc(p.changes, isEtcdChange) {
+	if interrupts := pf.settings.InterruptAPIServer; interrupts != nil && *interrupts && slices.ContainsFunc(p.changes, isEtcdChange) {
 		files = append(files, manifestset.FindAPIServerFile(p.inPlace))
 	}
 	if slices.ContainsFunc(p.changes, isAPIServerStop) { // The leaders among its clients exit.
@@ -133,7 +130,7 @@ func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results
 	if len(suspects) == 0 {
 		return nil
 	}
-	if _, err := pf.rehearseInstalled(ctx, p, suspects); err != nil {
+	if _, err := pf.rehearseInstalled(ctx, p, suspects, p.next.Digest); err != nil {
 		return err
 	}
 	if failures := pf.store.State().StartFailures.Select(suspects); len(failures) > 0 {
@@ -164,10 +161,18 @@ func (r *Rollout) PruneStartFailures(isAwaited func(state.StartFailure) bool) er
 	}))
 }
 
-// hashHostFiles identifies the versions of a Pod's certificates, and of the files that its flags name. It hashes no content,
-// which may be secret.
+// hashHostFiles identifies the versions of a Pod's files on the host. It hashes no content, which may be secret.
 func hashHostFiles(m render.Manifest) string {
-	var files, versions []string
+	var versions []string
+	for _, info := range statHostFiles(m) {
+		versions = append(versions, fmt.Sprint(info.Name(), info.Size(), info.Mode(), info.ModTime().UnixNano()))
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, versions)))
+}
+
+// statHostFiles describes a Pod's certificates, and the files that its flags name.
+func statHostFiles(m render.Manifest) (infos []os.FileInfo) {
+	var files []string
 	for _, certificate := range certificates.Find(render.Manifests{m}) {
 		files = append(files, certificate.File)
 	}
@@ -179,8 +184,8 @@ func hashHostFiles(m render.Manifest) string {
 	}
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
-			versions = append(versions, fmt.Sprint(file, info.Size(), info.Mode(), info.ModTime().UnixNano()))
+			infos = append(infos, info)
 		}
 	}
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, versions)))
+	return infos
 }

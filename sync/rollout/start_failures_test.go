@@ -275,7 +275,7 @@ func TestRestart_InterruptsNoAPIServerThatCannotStartAgain(t *testing.T) {
 			interrupts bool
 			failures   int
 		}{{"etcd", false, 0}, {"web", true, 0}, {"etcd", true, 1}} {
-			h.InterruptAPIServer = step.interrupts
+			h.InterruptAPIServer = &step.interrupts
 			h.rebuild()
 			_ = h.restartPods(rollout.Restart{Pods: []string{"kube-system/" + step.pod}}, lifecycle.Confirmed)
 			if failures := h.Store.State().StartFailures; len(failures) != step.failures {

@@ -29,6 +29,14 @@ type Change struct {
 	SharedAdmissionFailure error
 	// StopMeter stops measuring the downtime of the API server. It is nil if nothing is being measured.
 	StopMeter func() health.Downtime
+	// RehearsedStart is the zero value unless the change may kill the API server. It is not stored, so a crash ends that permission.
+	RehearsedStart RehearsedStart
+}
+
+// RehearsedStart identifies a manifest and the versions of its host files, with which a Pod has started in a rehearsal.
+type RehearsedStart struct {
+	Digest, HostFiles string
+	Time              time.Time
 }
 
 // HasRollbackTarget reports whether the change has a revision to return to. A change that only upgrades etcd loses it

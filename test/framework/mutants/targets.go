@@ -28,6 +28,8 @@ var targets = []target{
 		"excuse", "lacksQuorum", "mayCauseOutage", "probeExternalEtcd", "pinServingPlugin", "unpinPlugins", "staysUnready",
 		// Pods that could not start again
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
+		// Kills and soaks
+		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
@@ -51,7 +53,7 @@ var targets = []target{
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
 	{dir: "sync/fleet", conditions: []string{"revertsLostMember"}},
-	{dir: "sync/health", conditions: []string{"HasJoined"}},
+	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "sync/agent", conditions: []string{
 		// Slots

@@ -109,6 +109,11 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, args: "-updates=1"},
 		},
 		Shard{
+			Name: "node-interruption", tests: []string{"TestInterruption_Downtime"},
+			full:  variant{nodes: 2, exclusive: true},
+			smoke: variant{nodes: 1, tests: subtests("TestInterruption_Downtime", "perch/Adoption")},
+		},
+		Shard{
 			Name: "node-downtime",
 			tests: []string{
 				"TestAnotherImageGoesInPlace", "TestAnotherImageGoesInPlaceOfAnOlderKubelet", "TestAnotherImageGoesInPlaceOfAnEtcdAlone",

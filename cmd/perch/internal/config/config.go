@@ -133,8 +133,8 @@ type Runtime struct {
 	// PullImages enables pulling images before a change. It defaults to true. If it is false, the kubelet pulls them.
 	PullImages *bool `json:"pullImages,omitempty"`
 	// InterruptAPIServer kills the API server's containers when etcd is replaced, so that both recover in seconds
-	// instead of a minute.
-	InterruptAPIServer bool `json:"interruptAPIServer,omitempty"`
+	// instead of a minute. If it is unset, that happens only to an API server without another member that has just started in a rehearsal.
+	InterruptAPIServer *bool `json:"interruptAPIServer,omitempty"`
 	// StopStuck stops the sandbox of a previous Pod that outlives its grace period by 30 seconds.
 	StopStuck bool `json:"stopStuck,omitempty"`
 }

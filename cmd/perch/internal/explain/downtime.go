@@ -33,6 +33,8 @@ type Downtime struct {
 	// Seconds is the maximum time until the server is started again. It excludes the startup time, which cannot be
 	// derived from the manifest.
 	Seconds int64 `json:"seconds"`
+	// IsInterruptible is true if most of that time is spent waiting for an API server, which the node may be able to kill.
+	IsInterruptible bool `json:"shortenedByInterruption,omitempty"`
 
 	// SuggestedFlag is a flag that would reduce the downtime and that the new Pod does not set.
 	SuggestedFlag string `json:"shortenedBy,omitempty"`
@@ -46,6 +48,9 @@ func (d Downtime) String() string {
 		subject += " (and every API server that depends on it)"
 	}
 	text := fmt.Sprintf("%s is down for up to %d s plus its startup time", subject, d.Seconds)
+	if d.IsInterruptible {
+		text += ", or for less than half of that if perch can interrupt the API server"
+	}
 	if d.SuggestedFlag != "" {
 		text += fmt.Sprintf("; %s would reduce later restarts to %d s", d.SuggestedFlag, d.ReducedSeconds)
 	}
@@ -83,6 +88,7 @@ func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[str
 			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: estimateShutdown(server, gracePeriodSeconds(change.Old.Pod))}
 			if server.Name == controlplane.Etcd && !isInPlace {
 				d.Seconds += mirrorPodDeletionSeconds
+				d.IsInterruptible = true
 			}
 			if newServer, ok := controlplane.Find(change.New.Pod, server.Name); ok {
 				if flag, seconds := suggestShutdownFlag(newServer); seconds < d.Seconds {

@@ -306,6 +306,10 @@ func (kubelet) StartTimes(context.Context, render.Manifests) (map[string]health.
 	return nil, nil
 }
 
+func (kubelet) ProbeAPIServer(context.Context, render.Manifest) (time.Time, bool) {
+	return time.Time{}, false
+}
+
 func (kubelet) MeasureAPIServerDowntime(context.Context, bool, ...render.Manifests) func() health.Downtime {
 	return func() health.Downtime { return health.Downtime{} }
 }

@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -31,9 +32,10 @@ func checkDowntime(_ context.Context, n *Node) Result {
 				fmt.Sprintf("add %s to %s in the repository", d.SuggestedFlag, d.Server)))
 		}
 	}
-	if len(filterByComponent(manifests, controlplane.Etcd)) > 0 && !n.Config.Runtime.InterruptAPIServer {
+	canInterrupt := *cmp.Or(n.Config.Runtime.InterruptAPIServer, n.Config.Health.Rehearse)
+	if len(filterByComponent(manifests, controlplane.Etcd)) > 0 && !canInterrupt {
 		problems = append(problems, warn("when the etcd Pod is replaced, the kubelet first waits for a request to the API server to time out",
-			"set runtime.interruptAPIServer in "+n.options.ConfigPath+" to let perch kill the API server at that point"))
+			"keep the defaults of runtime.interruptAPIServer and health.rehearse in "+n.options.ConfigPath+" to let perch kill the API server at that point"))
 	}
 	return combine(problems, pass("no setting would shorten restarts"))
 }
