@@ -24,7 +24,7 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-pod-is-failing
       summary: A static Pod on {{ $labels.instance }} is failing
       description: >-
-        The Pod has not been ready for two minutes, or keeps crashing. Run `perch status` on the node for the Pod and the
+        The Pod has not been ready for two minutes, or keeps crashing. Run `perch status NODE` for the Pod and the
         reason. If it began to fail after a commit, perch holds that commit back but does not roll it back: revert it.
   - alert: PerchRolledBack
     expr: increase(perch_syncs_total{outcome="RolledBack"}[1h]) > 0
@@ -35,7 +35,7 @@ groups:
       summary: A revision was rolled back on {{ $labels.instance }}
       description: >-
         The node is back on its last good revision because the new one failed its health checks or an operator ran
-        `perch rollback`. Run `perch status` and `perch history` on the node for details. Push a fix or revert the
+        `perch rollback`. Run `perch status NODE` and `perch history NODE` for details. Push a fix or revert the
         commit; a blocked revision is not retried on this node or on other nodes that use rollout slots. After `perch
         rollback`, or without rollout slots, other nodes still apply the revision. To stop them, run `perch fleet
         pause`, or `perch hold` on each node.
@@ -47,7 +47,7 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-change-takes-too-long
       summary: A change on {{ $labels.instance }} has been in progress for {{ $value | humanizeDuration }}
       description: >-
-        Run `perch status` on the node to see what the change is waiting for, and `journalctl -u perch` for its history.
+        Run `perch status NODE` to see what the change is waiting for, and `journalctl -u perch` there for its history.
         Common causes are a Pod that does not terminate, an unresponsive kubelet or container runtime, and a
         crash-looping agent.
   - alert: PerchDrift
@@ -59,7 +59,7 @@ groups:
       summary: Manifests on {{ $labels.instance }} have drifted
       description: >-
         {{ $value }} manifests differ from the confirmed revision and have not been repaired. Either `drift: report` is
-        set or something keeps modifying them. Run `perch status` on the node to list them and `perch plan` to see the
+        set or something keeps modifying them. Run `perch status NODE` to list them and `perch plan` there to see the
         diff. Commit the edits or let perch repair the drift.
   - alert: PerchWarning
     expr: perch_warnings{kind!~"pod|source"} > 0
@@ -69,7 +69,7 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#perch-has-a-warning
       summary: perch on {{ $labels.instance }} has a warning of kind {{ $labels.kind }}
       description: >-
-        The node is still syncing from Git. Run `perch status` on the node for a description of the problem and how to
+        The node is still syncing from Git. Run `perch status NODE` for a description of the problem and how to
         fix it.
   - alert: PerchHeld
     expr: perch_held == 1 or perch_held_pods > 0
@@ -79,7 +79,7 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-node-is-held
       summary: A hold on {{ $labels.instance }} has been active for more than a day
       description: >-
-        New commits are not applied to a held node or Pod. Run `perch status` on the node to see the hold and its
+        New commits are not applied to a held node or Pod. Run `perch status NODE` to see the hold and its
         reason, and the command that removes it.
   - alert: PerchWindowWaiting
     expr: perch_waiting{for="window"} == 1
@@ -109,7 +109,7 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-certificate-expires
       summary: A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
       description: >-
-        {{ $labels.used_by }} uses {{ $labels.file }}. Run `perch status` on the node for renewal instructions and other
+        {{ $labels.used_by }} uses {{ $labels.file }}. Run `perch status NODE` for renewal instructions and other
         certificates that are due. Renew kubeadm certificates with `perch renew-certificates --force`. Pods read
         most certificates only at startup, so this alert continues until you have run `perch restart`.
   - alert: PerchCertificateEnded
@@ -133,8 +133,8 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#backups-are-old
       summary: The newest backup on {{ $labels.instance }} is {{ $value | humanizeDuration }} old
       description: >-
-        Run `perch status` on the node for the cause, and check backup.schedule in the agent configuration. Then run
-        `perch etcd backup`.
+        Run `perch status NODE` for the cause, and check backup.schedule in the agent configuration. Then run
+        `perch etcd backup` there.
   - alert: PerchBackupCopyOld
     expr: time() - (perch_backup_copy_timestamp_seconds > 0) > 26 * 3600 and perch_etcd_size_bytes > 0
     for: 10m
@@ -143,8 +143,8 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#backups-are-old
       summary: The newest off-node backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old
       description: >-
-        Newer backups would be lost with the node's disk. Run `perch status` on the node for the cause, and then
-        `perch etcd backup`.
+        Newer backups would be lost with the node's disk. Run `perch status NODE` for the cause, and then
+        `perch etcd backup` there.
   - alert: PerchBackupUnproven
     expr: time() - perch_backup_drill_timestamp_seconds > 72 * 3600 and perch_backup_timestamp_seconds > 0 and perch_etcd_size_bytes > 0
     for: 2h
@@ -194,7 +194,7 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-commit-is-not-trusted
       summary: "{{ $labels.instance }} refused a commit or tag without a trusted signature"
       description: >-
-        The node stays on its last good revision. Run `perch status` on the node to see the commit and the key. If the
+        The node stays on its last good revision. Run `perch status NODE` to see the commit and the key. If the
         push was legitimate, re-sign it or add the key to source.verify. Otherwise, the repository may be compromised;
         secure it first.
   - alert: PerchRefusedByHistory
@@ -205,8 +205,8 @@ groups:
       runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-commit-is-not-trusted
       summary: "{{ $labels.instance }} refused a commit that does not descend from the last accepted commit"
       description: >-
-        A branch or tag was rewound or rewritten, and the node stays on its current revision. Run `perch status` on the
-        node to see both commits. If this was intentional, push a merge commit that has the accepted commit as a parent.
+        A branch or tag was rewound or rewritten, and the node stays on its current revision. Run `perch status NODE`
+        to see both commits. If this was intentional, push a merge commit that has the accepted commit as a parent.
         Otherwise, the repository or the connection to it may be compromised.
   - alert: PerchSourceStale
     expr: perch_source_stale == 1
@@ -217,7 +217,7 @@ groups:
       summary: "{{ $labels.instance }} has not fetched an acceptable commit recently"
       description: >-
         The node may be missing fixes, and an attacker may be withholding commits. Check the alarm and the last error in
-        `perch status` on the node. The thresholds are set in source.alarms.
+        `perch status NODE`. The thresholds are set in source.alarms.
   - alert: PerchMirrorFollowed
     expr: perch_source_fallback{why="failed"} == 1
     for: 30m
@@ -227,7 +227,7 @@ groups:
       summary: "{{ $labels.instance }} is using a mirror because its primary Git server is failing"
       description: >-
         New commits reach the node only after the mirror replicates them, and the node cannot verify that the mirror is
-        current. Run `perch status` on the node to see the server's error. Common causes are an expired token and a
+        current. Run `perch status NODE` to see the server's error. Common causes are an expired token and a
         server outage.
   - alert: PerchSyncFails
     expr: perch_last_sync_outcome{outcome="Failed"} == 1
@@ -238,8 +238,8 @@ groups:
       summary: Syncs on {{ $labels.instance }} are failing
       description: >-
         The node is unchanged but no longer receives updates from Git. The server may be unreachable, the commit may
-        fail to render, or a disk may be full. Check the last error in `perch status` on the node, and run `perch sync
-        --wait` to retry immediately.
+        fail to render, or a disk may be full. Check the last error in `perch status NODE`, and run `perch sync
+        --wait` there to retry immediately.
   - alert: PerchRefused
     expr: perch_last_sync_outcome{outcome="Refused"} == 1
     for: 30m
@@ -249,7 +249,7 @@ groups:
       summary: "{{ $labels.instance }} refused the desired revision"
       description: >-
         The revision is blocked by a guard, was rolled back earlier, uses an image that cannot be pulled, or is not
-        trusted. The last error in `perch status` on the node gives the cause and how to allow the revision. Push a fix.
+        trusted. The last error in `perch status NODE` gives the cause and how to allow the revision. Push a fix.
 - name: perch-agent
   rules:
   - alert: PerchAgentDown

@@ -59,9 +59,9 @@ func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 					"%s. Rollback reason: %s",
 					w.Commit, node.Name, block.Time.UTC().Format(time.RFC3339), block.Until.UTC().Format(time.RFC3339), retryCommand(w.Commit), block.Reason)
 			case !w.IsFix && mustEvaluate:
-				waitErr = newRetryAfterError(groupRetryInterval, "commit %.12s is waiting to be evaluated by node %s, where commit %.12s failed; run `perch status` on that "+
-					"node for details; to proceed anyway, run %s",
-					w.Commit, node.Name, cmp.Or(block.FailedOnWorker, block.Commit), retryCommand(w.Commit))
+				waitErr = newRetryAfterError(groupRetryInterval, "commit %.12s is waiting to be evaluated by node %s, where commit %.12s failed; run `perch status %s` "+
+					"for details; to proceed anyway, run %s",
+					w.Commit, node.Name, cmp.Or(block.FailedOnWorker, block.Commit), node.Name, retryCommand(w.Commit))
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func checkNodeUpdated(w Request, group nodeselect.Group, node *Node) error {
 func describeDelay(node *Node, commit string) string {
 	switch {
 	case node.DesiredCommit != commit && node.WaitingFor == lifecycle.WaitingForFix:
-		return ", and failed to apply the newest commit that it fetched; run `perch status` on that node for details"
+		return ", and failed to apply the newest commit that it fetched; run `perch status " + node.Name + "` for details"
 	case node.DesiredCommit != commit:
 		return " and has not evaluated it; if perch no longer runs on that node, run `kubectl label node " + node.Name + " perch/group-` to remove it from the group"
 	// A node reports this reason until its change has finished.

@@ -66,7 +66,7 @@ func (w Request) newRegressionError(node Node) error {
 	r := node.Regression
 	if !r.isSuspect(w.Commit) {
 		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting to be evaluated by node %s, where a Pod has been failing since commit %.12s; "+
-			"run `perch status` on that node for details; to proceed anyway, run %s", w.Commit, node.Name, r.Origin, retryCommand(w.Commit))
+			"run `perch status %s` for details; to proceed anyway, run %s", w.Commit, node.Name, r.Origin, node.Name, retryCommand(w.Commit))
 	}
 	if r.IsPending {
 		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting until node %s shows whether it has fixed the Pod that began to fail after commit %.12s",

@@ -12,6 +12,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
@@ -74,7 +75,8 @@ var failureVerbs = map[lifecycle.Outcome]string{
 func NewStatus(v fleet.Verdict) Status {
 	switch {
 	case v.Failure != nil:
-		return Status{State: Failure, Description: describeFailure(v) + ": " + v.Failure.Reason, isRegression: v.Failure.Suspect != ""}
+		reason := strings.ReplaceAll(v.Failure.Reason, "`perch status` on the node", "`perch status "+v.Failure.Node+"`")
+		return Status{State: Failure, Description: describeFailure(v) + ": " + reason, isRegression: v.Failure.Suspect != ""}
 	case v.Outcome == lifecycle.Confirmed && v.Ahead == v.Nodes:
 		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit" + describeUncounted(v)}
 	case v.Outcome == lifecycle.Confirmed:

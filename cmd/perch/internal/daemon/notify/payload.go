@@ -102,7 +102,9 @@ func formatSlackText(node string, e Event) string {
 		fmt.Fprintf(&b, "\ncommit %s %s", sanitize.ShortHash(r.Commit), escapeMentions(r.Subject))
 	}
 	if e.Message != "" {
-		fmt.Fprintf(&b, "\n%s", escapeMentions(e.Message))
+		// The host may have no Node, or the API may be down.
+		commands := fmt.Sprintf("`perch status %[1]s` or `ssh %[1]s sudo perch status`", node)
+		fmt.Fprintf(&b, "\n%s", escapeMentions(strings.ReplaceAll(e.Message, "`perch status` on the node", commands)))
 	}
 	return b.String()
 }
