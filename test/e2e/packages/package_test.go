@@ -21,6 +21,7 @@ func TestADebianPackage(t *testing.T) {
 	r.scene("what its unit keeps from it, it says, and how to change that", advised)
 	r.scene("its credentials are systemd's, and can be replaced", handedOver)
 	r.scene("a loop that hangs is restarted, and ends what it had begun", hung)
+	r.scene("it writes its status file, and starts without it", checkStatusFile)
 	r.scene("it is removed, and the Pods stay", removed)
 	r.scene("it is installed again, and purged", purged)
 }

@@ -58,6 +58,9 @@ func (r *rig) gone() {
 	if r.exists("/usr/bin/perch") {
 		r.Error("/usr/bin/perch is still there")
 	}
+	if r.exists("/var/log/perch") {
+		r.Error("/var/log/perch is still there")
+	}
 	if running := strings.Fields(r.do("sh", "-c", "cat /proc/[0-9]*/comm")); slices.Contains(running, "perch") || !slices.Contains(running, "kubelet") {
 		r.Errorf("want the kubelet to run and perch not to; there is %v", running)
 	}

@@ -54,7 +54,7 @@ func fleetShards() []Shard {
 		inUseShard("fleet-webhook-outage", outage+"/the_backend_is_down", outage),
 		hostsShard("fleet-etcd-hosts", "kubectl", "TestExternalEtcd_WithJoinedHosts/a_moved_client_port_is_refused",
 			"TestExternalEtcd_WithJoinedHosts", "TestExternalEtcd_ReplacesMachines"),
-		hostsShard("fleet-workers", "addons", "TestWorkers_ComeAndGo/a_new_worker_joins_and_gets_the_next_commit", "TestWorkers_ComeAndGo"),
+		hostsShard("fleet-workers", "addons", "TestWorkers_ComeAndGo/a_new_worker_joins_and_gets_the_next_commit", "TestWorkers_ComeAndGo", "TestStatus_ReadsNodesWithAKubeconfig"),
 		hostsShard("fleet-production", "", "TestKMS_ChangesItsKey/one_commit_adds_a_plugin", "TestKMS_ChangesItsKey", "TestLargeEtcd_Benchmark"),
 		hostsShard("fleet-external-backup", "minio", "TestExternalEtcd_AsAService/a_backup_passes_its_drill",
 			"TestExternalEtcd_WithStandaloneHosts", "TestExternalEtcd_AsAService"),

@@ -48,13 +48,17 @@ install "$new"
 ln -s /usr/lib/systemd/system/perch.service "$wanted"
 
 say 'a downgrade works, too'
+mkdir -p /var/log/perch && touch /var/log/perch/status # A killed agent leaves this file.
 install --force-confold "$old"
+[ ! -e /var/log/perch ] || die 'the status file outlasts a downgrade'
 kept 'downgrade'
 install "$new"
 kept 'upgrade after a downgrade'
 
 say 'a removal leaves all that is not the program'
+mkdir -p /var/log/perch && touch /var/log/perch/status
 dpkg --no-triggers -r perch | tee /tmp/said
+[ ! -e /var/log/perch ] || die 'the status file outlasts the package'
 grep -q 'manifests are untouched' /tmp/said || die 'it does not say so'
 [ ! -e /usr/bin/perch ] || die 'the program is there'
 kept 'removal'
