@@ -49,6 +49,8 @@ type site struct {
 	checked bool   // health is checked
 	// data, if not nil, replaces the state of etcd and its backups.
 	data agent.DataSource
+	// output is what a crashed program has printed.
+	output string
 	// becomesHealthy, if not nil, delays each successful health check until it is closed.
 	becomesHealthy <-chan struct{}
 
@@ -121,7 +123,7 @@ func (s *site) start(source, drift string) {
 		s.node.Report = func(_ context.Context, set render.Manifests) (health.Report, error) {
 			now := health.Report{Evidence: "kubelet Pods API"}
 			for _, manifest := range set {
-				now.Pods = append(now.Pods, health.PodReport{Pod: manifest.String(), Ready: true, Known: true})
+				now.Pods = append(now.Pods, health.PodReport{Pod: manifest.String(), Ready: true, Known: true, Output: s.output})
 			}
 			return now, nil
 		}
@@ -141,7 +143,7 @@ func (s *site) start(source, drift string) {
 func (s *site) adjust(r *rollout.Dependencies, a *agent.Dependencies) {
 	r.Node = assembly.HealthCheckNode{Node: r.Node, Check: func(_ context.Context, want health.DesiredState) error {
 		if strings.Contains(want.Running[0].Pod.Spec.Containers[0].Image, "3.6.666") {
-			return &health.UnhealthyError{Reason: "it crashes"}
+			return &health.UnhealthyError{Reason: "it crashes", Output: s.output}
 		}
 		if s.becomesHealthy != nil {
 			<-s.becomesHealthy

@@ -143,6 +143,7 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	if result.Outcome == lifecycle.Unchanged && isSameDrift && !warningsChanged {
 		return
 	}
+	hadDrift := len(last.Drift) > 0
 	last.Drift = a.drift.all()
 	var published *state.LastSync
 	if result.Outcome != lifecycle.Unchanged && result.Outcome != lifecycle.Interrupted {
@@ -160,7 +161,7 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 	a.saveRecord()
 	a.publishStatus(published)
 	// The fleet must not wait for the next sync, which may be a day away.
-	if result.Outcome == lifecycle.Degraded {
+	if hasDrift := len(last.Drift) > 0; result.Outcome == lifecycle.Degraded || hasDrift != hadDrift {
 		a.fleet.report(ctx)
 	}
 }

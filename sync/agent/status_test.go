@@ -119,3 +119,23 @@ func TestWhatTheCommitBeforeHasWaitedForIsNotSaidOfTheNextOne(t *testing.T) {
 	}
 	s.sync(lifecycle.Held)
 }
+
+func TestAgent_ReportsDriftToTheFleetBetweenPolls(t *testing.T) {
+	s := newSite(t)
+	s.ReportDrift = true
+	o := s.others()
+	s.push("etcd:1")
+	s.sync(lifecycle.Confirmed)
+	s.running(t, "0 3 1 1 *")
+	s.soon("the first sync is over", func() bool { return s.lastSync().Outcome == lifecycle.Unchanged })
+	hasDrift := func() bool {
+		o.mutex.Lock()
+		defer o.mutex.Unlock()
+		return len(o.told[len(o.told)-1].LastSync.Drift) > 0
+	}
+	original := s.file("etcd.yaml")
+	s.edit("etcd.yaml", strings.Replace(original, "etcd:1", "etcd:by-hand", 1))
+	s.soon("the drift is reported", hasDrift)
+	s.edit("etcd.yaml", original)
+	s.soon("its end is reported", func() bool { return !hasDrift() })
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // endpointRetries is the number of requests that follow a failed one. Behind a load balancer without hairpinning, a share of a
@@ -37,4 +38,10 @@ func tryEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error {
 	}
 	endpoint.Addresses = slices.Repeat(endpoint.Addresses, endpointRetries)
 	return endpoint.Check(ctx)
+}
+
+// CanReadStatus is false if something that `perch status NODE` needs is known to be down: the node's kubelet, its agent, or the endpoint.
+func (f Fleet) CanReadStatus(m Member) bool {
+	isEndpointDown := f.EndpointFailure != nil || slices.ContainsFunc(m.Warnings, func(w Warning) bool { return w.Kind == state.WarningEndpoint })
+	return m.Ready && !m.IsAgentStopped && !isEndpointDown
 }

@@ -31,6 +31,8 @@ type Config struct {
 	apiclient.Access
 	// ExpectedPath, if not empty, is the directory that an operator expects the nodes to follow; see Identity.Paths.
 	ExpectedPath string
+	// LeaderKubeconfig, if not empty, is used only to read the leaders' Leases that Access may not read. The agent never sets it.
+	LeaderKubeconfig string
 	// ListedNodes holds the nodes in the fleet file of an operator's clone, if there is one.
 	ListedNodes []nodeselect.Node
 	// Path is the directory of the fleet file in the repository. It is empty for the root.

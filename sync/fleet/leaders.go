@@ -18,6 +18,8 @@ const (
 	maxLeaders = 8
 	// minStaleLeaseAge outlasts a new election, and the restart of a component that has lost its API server.
 	minStaleLeaseAge = 90 * time.Second
+	// leaderKubeconfigTimeout is short, because that kubeconfig names the control-plane endpoint, which may be down.
+	leaderKubeconfigTimeout = 5 * time.Second
 )
 
 // Leader is the state of a leader election. Renewals of its Lease also stop if etcd rejects all writes, which /readyz does not show.
@@ -39,15 +41,31 @@ func readLeaders(ctx context.Context, c Config, f Fleet) (leaders []Leader, err 
 		return nil, err
 	}
 	defer client.Close()
+	fallbackCtx, cancel := context.WithTimeout(ctx, leaderKubeconfigTimeout)
+	defer cancel()
 	for _, name := range leases {
 		var lease coordinationv1.Lease
-		err := client.Get(ctx, "/apis/coordination.k8s.io/v1/namespaces/"+name.Namespace+"/leases/"+name.Name, &lease)
-		if err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) && !apiclient.HasStatusCode(err, http.StatusForbidden) {
+		path := "/apis/coordination.k8s.io/v1/namespaces/" + name.Namespace + "/leases/" + name.Name
+		if err := client.Get(ctx, path, &lease); apiclient.HasStatusCode(err, http.StatusForbidden) {
+			lease = readForbiddenLease(fallbackCtx, c, path)
+		} else if err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
 			return nil, err
 		}
 		leaders = append(leaders, newLeader(name, lease.Spec, f.Time))
 	}
 	return leaders, nil
+}
+
+// readForbiddenLease reads a Lease with Config.LeaderKubeconfig. If that is absent, unreadable or expired, the Lease is empty and
+// counts as not checked, so that the rest of the verdict stands.
+func readForbiddenLease(ctx context.Context, c Config, path string) (lease coordinationv1.Lease) {
+	client, err := apiclient.New(apiclient.Access{Kubeconfig: c.LeaderKubeconfig, IsOperator: true, Version: c.Version}, leaderKubeconfigTimeout)
+	if err != nil {
+		return lease
+	}
+	defer client.Close()
+	client.Get(ctx, path, &lease) //nolint:errcheck // The Lease stays empty.
+	return lease
 }
 
 // listLeases returns the Leases that the members have published. It skips invalid names, which could select another resource.

@@ -27,6 +27,8 @@ type Overview struct {
 	Subjects map[string]string `json:"subjects,omitempty"`
 	// IsHeld is true if an operator holds the node or one of its Pods.
 	IsHeld bool `json:"held,omitempty"`
+	// HasDrift is true if the agent has left an edited manifest or mounted file in place.
+	HasDrift bool `json:"drifted,omitempty"`
 	// FetchFailingSince is zero unless the last fetch from source.url has failed.
 	FetchFailingSince time.Time `json:"fetchFailingSince,omitzero"`
 	Polling
@@ -36,6 +38,7 @@ type Overview struct {
 
 func encodeOverview(node status.Node, agentVersion string, polling Polling) string {
 	overview := Overview{Agent: agentVersion, Polling: polling, Subjects: listSubjects(node), IsHeld: node.Held != nil || len(node.HeldPods) > 0}
+	overview.HasDrift = node.LastSync != nil && len(node.LastSync.Drift) > 0
 	if failure := node.FetchFailure(); failure != nil {
 		overview.FetchFailingSince = failure.Since
 	}

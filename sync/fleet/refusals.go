@@ -1,10 +1,12 @@
 package fleet
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -16,6 +18,8 @@ const AnnotationRefused = "perch/refused"
 
 const (
 	maxRefusals = 5
+	// maxDetailsBytes leaves room for the objections of several guards, with their overrides.
+	maxDetailsBytes = 3000
 	// reasonRewind is gitsrc.ReasonRewind.
 	reasonRewind = "rewind"
 )
@@ -29,6 +33,9 @@ type Refusal struct {
 	Code   string    `json:"code"`
 	Reason string    `json:"reason"`
 	Time   time.Time `json:"time"`
+	// Details is the whole error with its remedy, in several lines. It is set only while the node refuses the commit, and not by
+	// releases up to 0.8.0.
+	Details string `json:"details,omitempty"`
 }
 
 // trackRefusals updates the stored refusals and returns the value of AnnotationRefused.
@@ -61,6 +68,12 @@ func updateRefusals(previous []Refusal, node status.Node, block *rule.Block, now
 		isObsolete := r.Code == reasonRewind || now.Sub(r.Time) > maxRollbackAge
 		return hasAccepted(node, r.Commit) || (isObsolete && !isCurrent(r))
 	})
+	for i, r := range next {
+		next[i].Details = ""
+		if isCurrent(r) {
+			next[i].Details = cmp.Or(r.Details, sanitize.TruncateMiddle(node.LastSync.Error, maxDetailsBytes))
+		}
+	}
 	return next[:min(len(next), maxRefusals)]
 }
 

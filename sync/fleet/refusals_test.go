@@ -65,3 +65,15 @@ func TestRefusals_Lifetime(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusals_HaveDetailsOnlyWhileTheyLast(t *testing.T) {
+	var refusals []Refusal
+	for _, step := range []struct{ commit, err, want string }{{"a", "first", "first"}, {"a", "varying", "first"}, {"b", "other", ""}, {"a", "again", "again"}} {
+		node := newRefusingNode(step.commit, state.ReasonImage, "a cause")
+		node.LastSync.Error = step.err
+		refusals = updateRefusals(refusals, node, nil, time.Now())
+		if got := refusals[len(refusals)-1].Details; got != step.want {
+			t.Errorf("%+v: the details of commit a are %q", step, got)
+		}
+	}
+}

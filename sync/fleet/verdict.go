@@ -43,6 +43,8 @@ type Failure struct {
 	// Reason is text that the node has published. It never contains output that may quote a Secret or a host file.
 	Reason string    `json:"reason"`
 	Time   time.Time `json:"time,omitzero"`
+	// Details is Refusal.Details.
+	Details string `json:"details,omitempty"`
 	// RetryAfter is set if the commit is not known to be the cause, and the node retries it after this time.
 	RetryAfter time.Time `json:"retryAfter,omitzero"`
 	// Suspect is set if the node has confirmed the commit. It is the commit after which a Pod began to fail.
@@ -167,7 +169,7 @@ func listFailures(f Fleet, commit string) []Failure {
 		if block := m.findBlock(commit); block != nil && !m.isRetrying(*block, f.Control) {
 			failures = append(failures, m.newBlockFailure(*block))
 		} else if refusal := m.findRefusal(commit); refusal != nil {
-			failures = append(failures, Failure{Node: m.Name, Reason: refusal.Reason, Time: refusal.Time, outcome: lifecycle.Refused})
+			failures = append(failures, Failure{Node: m.Name, Reason: refusal.Reason, Details: refusal.Details, Time: refusal.Time, outcome: lifecycle.Refused})
 		}
 	}
 	for _, node := range f.Departed {

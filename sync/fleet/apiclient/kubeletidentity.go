@@ -38,7 +38,7 @@ type KubeletIdentity struct {
 }
 
 // siblingKubeconfigs are the files next to kubelet.conf in which kubeadm may have written the control-plane endpoint
-// (cmd/kubeadm/app/phases/kubeconfig). Their credentials are never used.
+// (cmd/kubeadm/app/phases/kubeconfig). The agent never uses their credentials.
 var siblingKubeconfigs = []string{"admin.conf", "super-admin.conf", "bootstrap-kubelet.conf"}
 
 // AsKubelet returns the access of a kubelet identity without its impersonation.

@@ -174,10 +174,14 @@ func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, err
 	var candidates []string
 	if readOnly && f.Context == "" && agentConfig.Kubernetes.IsEnabled() {
 		agent := assembly.ClusterConfig(agentConfig, cli.Version)
+		if isReadable(agent.Kubeconfig) { // Any other kubeconfig may belong to another cluster.
+			c.LeaderKubeconfig = filepath.Join(filepath.Dir(agentConfig.Kubelet.KubeconfigPath), "admin.conf")
+		}
 		if agent.Kubelet != nil && isReadable(agent.Kubeconfig) {
 			agent.Namespace = c.Namespace
 			agent.ExpectedPath = c.ExpectedPath
 			agent.ListedNodes = c.ListedNodes
+			agent.LeaderKubeconfig = c.LeaderKubeconfig
 			return agent, nil
 		}
 		candidates = append(candidates, agent.Kubeconfig)

@@ -52,7 +52,8 @@ The output also lists problems that need an operator, and the reason why each no
 is waiting, as it appears in that node's log. If a kubelet has another version than
 the control plane, it lists all kubelets by version, including those without perch.
 
-This command only reads Nodes and Leases.`,
+This command only reads Nodes and Leases. If it uses the identity of a node's agent,
+it reads the leaders' Leases, and nothing else, with that node's admin.conf.`,
 		Example: `  perch fleet status
   perch fleet status --watch
 
@@ -194,7 +195,11 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	}
 	for _, problem := range s.Problems {
 		if problem != s.Verdict.Reason {
-			printField("Problem", s.omitShownCauses(problem), colors.Red)
+			headline, details, _ := strings.Cut(s.omitShownCauses(problem), "\n")
+			printField("Problem", headline, colors.Red)
+			for line := range strings.Lines(sanitize.TruncateMiddle(details, maxMessageBytes)) {
+				printLine(&w.Writer, "  "+line)
+			}
 		}
 	}
 	if s.Nodes == 0 {
@@ -207,6 +212,12 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		label = ""
 	}
 	return w.Err
+}
+
+// printLine prints an untrusted line with its indentation. It does not wrap the line, because users copy overrides from the output.
+func printLine(w *terminal.Writer, line string) {
+	indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
+	w.Printf("%s%s\n", indent, sanitize.Text(line, maxMessageBytes))
 }
 
 func (s Status) printVerdict(printField func(label, value string, color terminal.ColorFunc), colors terminal.Colorizer) {
@@ -324,7 +335,9 @@ func (s Status) listWaitReasons() []string {
 	var reasons []terminal.Reason
 	for _, g := range s.Groups {
 		for _, n := range g.Nodes {
-			reasons = append(reasons, terminal.Reason{Subject: n.Name, Message: s.omitShownCauses(n.Reason)})
+			// Nodes with the same reason share one line.
+			reason := strings.ReplaceAll(n.Reason, "`perch status "+n.Name+"`", "`perch status NODE`")
+			reasons = append(reasons, terminal.Reason{Subject: n.Name, Message: s.omitShownCauses(reason)})
 		}
 	}
 	return terminal.SummarizeReasons(reasons)

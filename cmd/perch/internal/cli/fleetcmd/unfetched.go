@@ -58,3 +58,20 @@ func (c *clone) findPushedCommit(ctx context.Context, branch, dir string) string
 	}
 	return last.Hash
 }
+
+// findBranchWithout returns the branch of origin that all nodes follow, if neither it nor any node has a commit. The clone may be
+// outdated, so that is no reason to stop waiting.
+func (c *clone) findBranchWithout(ctx context.Context, members []fleet.Member, commit string) string {
+	branch := members[0].Overview.Branch()
+	mayHaveCommit := func(m fleet.Member) bool {
+		return m.Overview.Branch() != branch || m.DesiredCommit == commit || m.Newest == commit
+	}
+	head := c.openCommit("refs/remotes/origin/" + branch)
+	if head == nil || head.Hash == commit || slices.ContainsFunc(members, mayHaveCommit) {
+		return ""
+	}
+	if isPushed, isKnown := c.isDescendant(ctx, head.Hash, commit); isPushed || !isKnown {
+		return ""
+	}
+	return "origin/" + branch
+}

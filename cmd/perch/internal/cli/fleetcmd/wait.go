@@ -232,6 +232,9 @@ func (w *waiter) judgeFleet(ctx context.Context, f fleet.Fleet, awaited string) 
 		return isDescendant
 	})
 	result := newWaitResult(f, verdict, func(commit string) bool { return w.clone.dir != "" && unknown[commit] })
+	if branch := w.clone.findBranchWithout(ctx, f.Members, awaited); branch != "" && verdict.Running == 0 {
+		w.printWarning(fmt.Errorf("the nodes follow %s, which lacks commit %.12s in this clone; push or merge it, unless the clone is outdated", branch, awaited))
+	}
 	w.soak.apply(f, result)
 	if awaited != w.commit {
 		result.Commit = w.commit

@@ -37,6 +37,9 @@ type WaitResult struct {
 	Unwatched []string `json:"unwatched,omitempty"`
 	// Unseen lists the hosts that were not waited for, apart from those in Uncounted; see fleet.Fleet.
 	Unseen []string `json:"unseen,omitempty"`
+
+	// canReadStatus is true if `perch status NODE` can reach the node of the failure.
+	canReadStatus bool
 }
 
 // WaitingNode is a node that does not run the awaited commit yet.
@@ -59,7 +62,7 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 			if !remaining[node.Name] {
 				continue
 			}
-			reason := sanitize.Message(explainRemainingNode(node, verdict.Commit, isMissing), maxReasonBytes)
+			reason := sanitize.Message(explainRemainingNode(node, verdict.Commit, isMissing), maxMessageBytes)
 			waiting := WaitingNode{Node: node.Name, Running: node.Running, Reason: reason}
 			if node.Slot != nil {
 				changing = append(changing, waiting)
@@ -68,12 +71,17 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 			}
 		}
 	}
+	result := &WaitResult{Verdict: verdict, Cluster: f.Identity, Unseen: f.Unseen}
 	for _, m := range f.Members {
+		if verdict.Failure != nil && verdict.Failure.Node == m.Name {
+			result.canReadStatus = f.CanReadStatus(m)
+		}
 		if slices.Contains(verdict.Recovering, m.Name) && !remaining[m.Name] {
 			changing = append(changing, WaitingNode{Node: m.Name, Running: m.Commit, Reason: "a Pod that was failing has not been ready for long enough yet"})
 		}
 	}
-	return &WaitResult{Verdict: verdict, Cluster: f.Identity, Unseen: f.Unseen, Waiting: append([]WaitingNode{}, slices.Concat(changing, others)...)}
+	result.Waiting = append([]WaitingNode{}, slices.Concat(changing, others)...)
+	return result
 }
 
 // explainRemainingNode returns the reason why a node does not count as running a commit.
@@ -128,8 +136,7 @@ func (r *WaitResult) describeProgress() string {
 func (r *WaitResult) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	for _, line := range append(r.formatLines(), "cluster: "+r.Cluster.Summarize()) {
-		indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
-		w.Printf("%s%s\n", indent, sanitize.Text(line, maxMessageBytes))
+		printLine(w, line)
 	}
 	return w.Err
 }
@@ -154,6 +161,12 @@ func (r *WaitResult) formatLines() []string {
 		}
 		if !failure.RetryAfter.IsZero() {
 			lines = append(lines, "the commit may not be the cause; unless it is superseded, the node retries it after "+failure.RetryAfter.UTC().Format(time.RFC3339))
+		}
+		for line := range strings.Lines(sanitize.TruncateMiddle(failure.Details, maxMessageBytes)) {
+			lines = append(lines, "  "+line)
+		}
+		if r.canReadStatus {
+			return append(lines, fmt.Sprintf("run `perch status %s` or `perch history %[1]s` for details", failure.Node))
 		}
 		return append(lines, "run `perch status` or `perch history` on that node for details")
 	}
@@ -180,7 +193,7 @@ func (r *WaitResult) formatLines() []string {
 		lines = append(lines, "the soak cannot see the Pods on "+listNodes(r.Unwatched)+", where perch is too old, has no health checks, or runs from a timer")
 	}
 	for _, node := range r.Uncounted {
-		lines = append(lines, "control plane node "+node+" was not counted, because it is in no rollout group; run `perch status` on it to see its commit")
+		lines = append(lines, "control plane node "+node+" was not counted, because it is in no rollout group; run `perch status "+node+"` to see its commit")
 	}
 	if len(r.Unseen) > 0 {
 		lines = append(lines, "not waited for: "+describeUnseenHosts(r.Unseen, "perch status"))

@@ -17,9 +17,11 @@ import (
 func (v *view) explainWait(m fleet.Member) string {
 	hasErrorMessage := m.Message != "" && m.Outcome != lifecycle.Confirmed
 	hasTargetCommit := m.DesiredCommit != "" && m.DesiredCommit == v.commit
-	switch {
+	switch refusal := findCurrentRefusal(m); {
 	case m.WaitingFor == lifecycle.WaitingForFix && !m.Overview.FetchFailingSince.IsZero():
 		return "the agent cannot fetch from Git; run `perch status` on the node for details"
+	case refusal != nil:
+		return "cannot apply commit " + sanitize.ShortHash(refusal.Commit) + ": " + refusal.Reason
 	case m.WaitingFor == lifecycle.WaitingForFix && hasErrorMessage && !hasTargetCommit:
 		return "cannot apply the latest commit it has fetched: " + m.Message
 	case m.DesiredCommit == "":

@@ -68,7 +68,7 @@ func TestReport_RefersToTheStatusOfAHeldNode(t *testing.T) {
 	for _, check := range []string{lifecycle.CheckHold, lifecycle.CheckPodHold} {
 		f := groups(runs)
 		f.Members = append(f.Members, member("c-2", "canary", func(m *fleet.Member) { m.WaitingFor = check }))
-		if reason := find(t, NewReport(f), "c-2").Reason; !strings.Contains(reason, "held by an operator; run `perch status`") {
+		if reason := find(t, NewReport(f), "c-2").Reason; !strings.Contains(reason, "held by an operator; run `perch status c-2`") {
 			t.Errorf("a node that waits for %s has the reason %q, want the advice to run perch status", check, reason)
 		}
 	}

@@ -1,6 +1,10 @@
 package fleetview
 
 import (
+	"cmp"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -24,19 +28,34 @@ func (v *view) listRefusingMembers() []fleet.Member {
 	return members
 }
 
-// describeRefusals returns one line for each distinct reason why nodes that run the fleet's target commit refuse a
-// later one. Refusals by other nodes are covered by explainWait.
+// findCurrentRefusal returns the commit that a node refuses by itself, or nil if it only repeats a block. A released agent marks
+// that commit only by naming it in its message.
+func findCurrentRefusal(m fleet.Member) *fleet.Refusal {
+	for _, r := range m.Refused {
+		isLater := r.Commit != m.DesiredCommit && strings.Contains(m.Message, sanitize.ShortHash(r.Commit))
+		if isRefusing(m) && (r.Details != "" || isLater) {
+			return &r
+		}
+	}
+	return nil
+}
+
+// describeRefusals returns each distinct reason why nodes refuse the latest commit, with its remedy. It leaves a node that only
+// refuses its blocked target to explainWait.
 func (v *view) describeRefusals() []string {
 	var reasons []string
 	nodesByReason := map[string][]string{}
 	for _, m := range v.listRefusingMembers() {
-		if !v.isUpdated(m) {
+		reason := m.Message
+		if refusal := findCurrentRefusal(m); refusal != nil {
+			reason = cmp.Or(refusal.Details, reason)
+		} else if !v.isUpdated(m) {
 			continue
 		}
-		if len(nodesByReason[m.Message]) == 0 {
-			reasons = append(reasons, m.Message)
+		if len(nodesByReason[reason]) == 0 {
+			reasons = append(reasons, reason)
 		}
-		nodesByReason[m.Message] = append(nodesByReason[m.Message], m.Name)
+		nodesByReason[reason] = append(nodesByReason[reason], m.Name)
 	}
 	for i, reason := range reasons {
 		reasons[i] = formatNodes(nodesByReason[reason]) + " cannot apply the latest commit: " + reason

@@ -3,6 +3,7 @@ package fleetview
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -41,7 +42,7 @@ func NewReport(f fleet.Fleet) Report {
 	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing) && !slices.ContainsFunc(v.Members, v.hasRegression)
 	r.Problems = v.listProblems(r)
 	r.Summary = v.summarize(r)
-	r.Verdict = v.decideVerdict(r)
+	r.Verdict = v.avoidLogin(v.decideVerdict(r))
 	return r
 }
 
@@ -109,6 +110,9 @@ func (v *view) buildNode(m fleet.Member) Node {
 	}
 	if !v.isUpdated(m) && !hasAcquiredSlot {
 		n.Reason = v.explainWait(m)
+	}
+	if v.CanReadStatus(m) {
+		n.Reason = strings.ReplaceAll(n.Reason, "run `perch status` on the node", "run `perch status "+m.Name+"`")
 	}
 	n.addOverview(m, v.Time)
 	n.State = v.computeState(n, isRefusing(m))

@@ -190,7 +190,7 @@ func TestWhyANodeWaits(t *testing.T) {
 			}
 		}), "cp-1", StateWaiting, "this node waits one minute for a node to join it"},
 		"for its window":       {three(func(f *fleet.Fleet) { f.Members[0].WaitingFor = "window" }), "cp-1", StateWaiting, "maintenance window"},
-		"an operator holds it": {three(func(f *fleet.Fleet) { f.Members[0].WaitingFor = "hold" }), "cp-1", StateWaiting, "held by an operator; run `perch status`"},
+		"an operator holds it": {three(func(f *fleet.Fleet) { f.Members[0].WaitingFor = "hold" }), "cp-1", StateWaiting, "held by an operator; run `perch status cp-1`"},
 		"it is degraded": {three(func(f *fleet.Fleet) {
 			f.Members[0].Outcome, f.Members[0].Message, f.Members[0].WaitingFor = "Degraded", "etcd does not get healthy", ""
 			f.Slots = []rule.Slot{slot("cp-0", "cp", "cp-1")}

@@ -57,7 +57,7 @@ func (v *view) summarize(r Report) string {
 		parts = append(parts, pluralize(len(pausedGroups), "group")+" "+strings.Join(pausedGroups, ", ")+" paused")
 	}
 	for _, c := range r.Blocked {
-		if c.Commit != r.Commit || c.Retried {
+		if !r.isStoppedBy(c) {
 			continue
 		}
 		text := "blocked by node " + c.Node
@@ -106,7 +106,7 @@ func (v *view) listProblems(r Report) []string {
 		}
 	}
 	j := newJudge(r)
-	for _, finding := range []Verdict{j.findStoppedAgents(), j.findHeldNodes()} {
+	for _, finding := range []Verdict{j.findStoppedAgents(), j.findHeldNodes(), j.findDrift()} {
 		if finding.Reason != "" {
 			problems = append(problems, finding.Reason)
 		}

@@ -44,7 +44,7 @@ func (j judge) findMissingLeader() Verdict {
 			continue
 		}
 		reason := fmt.Sprintf("no %s has renewed its Lease for %s, so none leads or etcd rejects writes", leader.Component, duration.HumanDuration(j.Time.Sub(leader.RenewedAt)))
-		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status; perch etcd status", Node: candidates[0].Name}
+		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: candidates[0].Name}
 	}
 	return Verdict{}
 }

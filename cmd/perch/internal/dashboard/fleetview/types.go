@@ -149,6 +149,8 @@ type Node struct {
 	IsAgentStopped bool `json:"agentStopped,omitempty"`
 	// IsHeld is true if an operator holds the node or one of its Pods.
 	IsHeld bool `json:"held,omitempty"`
+	// HasDrift is true if the agent has left an edited manifest or mounted file in place.
+	HasDrift bool `json:"drifted,omitempty"`
 	// FetchFailingSince is set while the node cannot fetch from its Git server.
 	FetchFailingSince time.Time `json:"fetchFailingSince,omitzero"`
 	// ControlPlane is nil on a worker, and empty if the agent has not published it.

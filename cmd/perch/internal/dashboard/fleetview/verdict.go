@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -54,16 +55,28 @@ func (v *view) decideVerdict(r Report) Verdict {
 	}
 	all := newJudge(r)
 	present := all.narrow(func(n Node) bool { return !n.isAbsentWorker() })
+	change := present.findChange()
 	return cmp.Or(
 		v.findControlPlaneTrouble(all),
 		all.findStuckWorker(),
 		v.findAbsentWorkers(all),
 		v.findTrouble(present),
 		present.findStalledRollout(),
-		present.findChange(),
-		v.findEndpointFailure(),
+		v.findEndpointFailure(change),
+		present.findDrift(),
+		change,
 		v.describeWellFleet(all),
 	)
+}
+
+// avoidLogin turns `perch status` on a node into `perch status NODE`, unless that is known not to work.
+func (v *view) avoidLogin(verdict Verdict) Verdict {
+	isReadable := func(m fleet.Member) bool { return m.Name == verdict.Node && v.CanReadStatus(m) }
+	if verdict.Command == "perch status" && slices.ContainsFunc(v.Members, isReadable) {
+		verdict.Command += " " + verdict.Node
+		verdict.Node = ""
+	}
+	return verdict
 }
 
 // findTrouble reports faults first, then whatever keeps commits from arriving, and then the remaining warnings.
@@ -171,6 +184,11 @@ func (j judge) findHeldNodes() Verdict {
 	return j.findNodes("is held by an operator", "are held by an operator", func(n Node) bool { return n.IsHeld && !n.isInMaintenance() })
 }
 
+// findDrift skips a node with a slot, whose change or maintenance may end the drift.
+func (j judge) findDrift() Verdict {
+	return j.findNodes("has drifted from Git", "have drifted from Git", func(n Node) bool { return n.HasDrift && n.Slot == nil })
+}
+
 // needsFix reports whether a node waits for something that no other node will bring about. One that has refused an earlier commit
 // may only have yet to fetch the fix.
 func (j judge) needsFix(n Node) bool {
@@ -193,10 +211,18 @@ func (j judge) findWarning(matches func(state.WarningKind) bool) Verdict {
 	return Verdict{}
 }
 
+// isStoppedBy reports whether a block keeps nodes from the latest commit. That includes a step before a barrier, which other nodes
+// may have passed.
+func (r Report) isStoppedBy(c BlockedCommit) bool {
+	isAtStep := func(n Node) bool { return n.Target == c.Commit && n.Newest == cmp.Or(r.Newest, r.Commit) }
+	hasNodeAtStep := func(g Group) bool { return slices.ContainsFunc(g.Nodes, isAtStep) }
+	return !c.Retried && (c.Commit == r.Commit || slices.ContainsFunc(r.Groups, hasNodeAtStep))
+}
+
 // findBlockedCommit points to the node, because only its status has the output of the failed program.
 func (j judge) findBlockedCommit() Verdict {
 	for _, c := range j.Blocked {
-		if c.Commit != j.Commit || c.Retried {
+		if !j.isStoppedBy(c) {
 			continue
 		}
 		failed := cmp.Or(c.FailedOnWorker, c.Commit)
@@ -242,11 +268,11 @@ func (j judge) findChange() Verdict {
 	return Verdict{State: VerdictChanging, Reason: cmp.Or(finding.Reason, j.Summary), Command: "perch fleet status --watch"}
 }
 
-// findEndpointFailure covers the minutes before an agent warns about the endpoint. It follows findChange, because a change of the
+// findEndpointFailure covers the minutes before an agent warns about the endpoint. It yields to a change, because one of the
 // load balancer may interrupt the endpoint for a moment.
-func (v *view) findEndpointFailure() Verdict {
+func (v *view) findEndpointFailure(change Verdict) Verdict {
 	failure := v.EndpointFailure
-	if failure == nil {
+	if failure == nil || change.State == VerdictChanging {
 		return Verdict{}
 	}
 	reason := fmt.Sprintf("on node %s, the control-plane endpoint %s does not answer", failure.Node, failure.URL)

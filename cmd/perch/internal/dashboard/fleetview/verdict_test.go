@@ -51,6 +51,16 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 	pause := func(f *fleet.Fleet, _ *fleet.Member) { f.Control.Paused = new(mark("freeze")) }
 	disturbPod := func(_ *fleet.Fleet, m *fleet.Member) { m.Overview.ControlPlane.Pods[0].Health = status.Unhealthy }
 	stopWatching := func(_ *fleet.Fleet, m *fleet.Member) { m.WatchesPods = false }
+	degrade := func(_ *fleet.Fleet, m *fleet.Member) { m.Outcome = lifecycle.Degraded }
+	drift := func(_ *fleet.Fleet, m *fleet.Member) { m.Overview.HasDrift = true }
+	blockStep := func(newest string) fleetChange {
+		return func(_ *fleet.Fleet, m *fleet.Member) {
+			m.Commit = oldCommit
+			m.DesiredCommit = "step"
+			m.Newest = newest
+			blocks("step")(m)
+		}
+	}
 	loseEndpoint := func(f *fleet.Fleet, m *fleet.Member) {
 		f.EndpointFailure = &fleet.EndpointFailure{URL: "https://192.0.2.10:8443", Node: m.Name}
 	}
@@ -63,7 +73,17 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 		"nothing":                           {nil, "Well|every node is ready, runs the latest fetched commit, and reports no problem||"},
 		"Pods that are not watched":         {[]fleetChange{stopWatching}, "no agent watches the Pods of node cp-2||"},
 		"an inconclusive rehearsal":         {[]fleetChange{warn(state.WarningRehearsal)}, "Well|"},
-		"another warning":                   {[]fleetChange{warn(state.WarningBackup)}, "NeedsAttention|on node cp-2, a warning|perch status|cp-2"},
+		"another warning":                   {[]fleetChange{warn(state.WarningBackup)}, "NeedsAttention|on node cp-2, a warning|perch status cp-2|"},
+		"that warning without the endpoint": {[]fleetChange{warn(state.WarningBackup), loseEndpoint}, "|perch status|cp-2"},
+		"a warning about the endpoint":      {[]fleetChange{warn(state.WarningEndpoint)}, "|perch status|cp-2"},
+		"a degraded node without a kubelet": {[]fleetChange{degrade, makeUnready}, "is degraded|perch status|cp-2"},
+		"a degraded node without an agent":  {[]fleetChange{degrade, stopAgent}, "is degraded|perch status|cp-2"},
+		"drift":                             {[]fleetChange{drift}, "NeedsAttention|node cp-2 has drifted from Git|perch status cp-2|"},
+		"drift before a change":             {[]fleetChange{drift, lag}, "has drifted"},
+		"drift during a change":             {[]fleetChange{drift, takeSlot}, "Changing|"},
+		"drift and a worse problem":         {[]fleetChange{drift, loseEndpoint}, "does not answer"},
+		"a blocked step":                    {[]fleetChange{blockStep(newCommit)}, "was rolled back on node cp-2|perch status cp-2|"},
+		"that step before a fix is fetched": {[]fleetChange{blockStep("superseded")}, "Changing|"},
 		"that warning during a rollout":     {[]fleetChange{warn(state.WarningBackup), takeSlot}, "NeedsAttention|on node cp-2, a warning|"},
 		"etcd's warning during a rollout":   {[]fleetChange{warn(state.WarningEtcd), takeSlot}, "NeedsAttention|"},
 		"a node that lags":                  {[]fleetChange{lag}, "Changing|node cp-2 has yet to apply"},
@@ -95,6 +115,26 @@ func TestReport_DistrustsTheLastWordOfASilentNode(t *testing.T) {
 		nodes := reportAfter(change).Groups[0].Nodes
 		if own, other := nodes[1].ControlPlane.Pods[0].Health, nodes[0].ControlPlane.Pods[0].Health; own != status.Unknown || other != status.Healthy {
 			t.Errorf("the Pod of a %s node is %s, and that of another node is %s", name, own, other)
+		}
+	}
+}
+
+func TestReport_ListsLesserProblemsBesideABlock(t *testing.T) {
+	const fix = "f1f1f1f1f1f1"
+	for name, c := range map[string]struct{ message, details, want string }{
+		"a refused fix":      {"cut", "a typo\nits remedy", "node cp-2 cannot apply the latest commit: a typo\nits remedy|"},
+		"a released agent":   {"commit " + fix + ": a typo", "", "node cp-2 cannot apply the latest commit: commit " + fix + ": a typo|"},
+		"an earlier refusal": {"the commit is blocked", "", ""},
+	} {
+		r := reportAfter(func(_ *fleet.Fleet, m *fleet.Member) {
+			m.Commit = oldCommit
+			blocks(newCommit)(m)
+			cannotRun(c.message)(m)
+			m.Refused = []fleet.Refusal{{Commit: fix, Reason: "a typo", Details: c.details}}
+			m.Overview.HasDrift = true
+		})
+		if strings.Join(r.Problems, "|") != c.want+"node cp-2 has drifted from Git" || !strings.Contains(r.Verdict.Reason, "rolled back") {
+			t.Errorf("%s: the verdict is %q, and the problems are %q", name, r.Verdict.Reason, r.Problems)
 		}
 	}
 }
