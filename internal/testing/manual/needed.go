@@ -34,6 +34,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 	"docs/install.md": {
 		"Archive":                   {"sh": 1},
 		"Check a node":              {"sh": 1},
+		"Downgrade perch":           {"sh": 2},
 		"Download a release":        {"sh": 1},
 		"First start":               {"sh": 1},
 		"Make the repository":       {"sh": 1},

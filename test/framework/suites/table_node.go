@@ -231,9 +231,9 @@ func serverShards() []Shard {
 		},
 		Shard{
 			Name: "package-upgrade", tag: "package", packages: []string{"e2e/packages"},
-			tests: []string{"TestPackage_UpgradesTheLastRelease"},
+			tests: []string{"TestPackage_UpgradesTheLastRelease", "TestPackage_DowngradesToTheLastRelease"},
 			full:  variant{nodes: 2},
-			smoke: variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: append(subtests("TestPackage_DowngradesToTheLastRelease", "an_idle_node_restarts_no_Pod"), "TestPackage_UpgradesTheLastRelease")},
 		},
 		Shard{
 			Name: "package-setup", tag: "package", packages: []string{"e2e/packages"},

@@ -20,6 +20,7 @@ var toured = map[string]map[string]string{
 		"First start":               "TestSetup_RunsAsInstallDocumentsIt",
 		"Check a node":              "TestSetup_RunsAsInstallDocumentsIt",
 		"Try it without any change": "TestSetup_TrialChangesNothing",
+		"Downgrade perch":           "TestPackage_DowngradesToTheLastRelease",
 	},
 	"docs/everyday-changes.md": {"Push a change": "TestEverydayChanges_AreConfirmed", "Rotate the service account key": "TestEverydayChanges_OnThreeNodes"},
 	"docs/external-etcd.md":    {"Control-plane nodes": "TestExternalEtcd_AsAService", "Restore a backup": "TestExternalEtcd_WithStandaloneHosts"},
@@ -77,7 +78,7 @@ func commands(text string) (blocks []string) { return manual.FindBlocks(text, "s
 // Untested commands in the documentation go stale.
 func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	ci, tests := manual.Read(t, ".ci/run"), ""
-	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/hosts", "e2e/kubeadm", "e2e/singlenode"} {
+	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/hosts", "e2e/kubeadm", "e2e/singlenode", "e2e/packages"} {
 		files, _ := filepath.Glob("../../" + folder + "/*_test.go") //nolint:errcheck // the pattern is good
 		for _, file := range files {
 			tests += manual.Read(t, filepath.Join("test/integration/scripts", file))
