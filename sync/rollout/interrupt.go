@@ -24,7 +24,7 @@ const (
 	// backoffResetDuration is how long a container must have run for the kubelet to restart it at once. Otherwise, a kill could
 	// keep it down for five minutes (HasExpiredFunc in NewMainKubelet, pkg/kubelet/kubelet.go).
 	backoffResetDuration = 10 * time.Minute
-	// maxRehearsalAge is how long a rehearsal justifies a kill. A snapshot and the wait for the peers lie between them.
+	// maxRehearsalAge is how long a rehearsal justifies a kill. The wait for the peers lies between them.
 	maxRehearsalAge = 5 * time.Minute
 )
 

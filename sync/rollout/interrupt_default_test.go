@@ -223,3 +223,28 @@ func TestRollout_InterruptsTheAPIServerOnlyForSomeChanges(t *testing.T) {
 		runInterruption(t, name, nil, test)
 	}
 }
+
+func TestRollout_RehearsesNoInterruptionWhileWaitingForASnapshot(t *testing.T) {
+	fail := func(context.Context, render.Manifest) error { return errors.New("the disk is nearly full") }
+	for name, obstacle := range map[string]func(*interruptionHost){
+		"it would not fit": func(h *interruptionHost) { h.Etcd.CheckSnapshotSpace = fail },
+		"it fails":         func(h *interruptionHost) { h.Etcd.Snapshot = fail },
+	} {
+		runInterruption(t, name, nil, func(h *interruptionHost) {
+			h.useEtcd(new(member).hooks())
+			obstacle(h)
+			var log strings.Builder
+			h.Log.(*logrus.Logger).SetOutput(&log)
+			for range 3 {
+				if _, err := h.Apply(h.t.Context(), h.tuneEtcd()); err == nil || !strings.Contains(err.Error(), "nearly full") {
+					h.t.Fatalf("Apply() = %v, want a wait for the snapshot", err)
+				}
+			}
+			if got := strings.Count(log.String(), "rehearsed the current Pod"); got > 0 {
+				h.t.Errorf("the API server was rehearsed %d times during the wait", got)
+			}
+			h.useEtcd(new(member).hooks())
+			h.wantKills(h.tuneEtcd(), 1, 1)
+		})
+	}
+}

@@ -144,13 +144,13 @@ func (pf *preflight) checksWithSlot() []preflightCheck {
 		{run: pf.acquireSlot, hasSideEffects: true},
 		{run: pf.skew.recheckClusterSkew, hasSideEffects: true},
 		{run: pf.rehearse, hasSideEffects: true},
-		{run: pf.rehearseInterruption, hasSideEffects: true},
 		{run: pf.findLeaders, hasSideEffects: true},
 		{run: pf.probeCluster, hasSideEffects: true},
 		{run: pf.probeExternalEtcd, hasSideEffects: true},
 		{run: pf.awaitTimeSlice, hasSideEffects: true},
 		{run: pf.checkSnapshotSpace, hasSideEffects: true},
 		{run: pf.takeSnapshots, hasSideEffects: true},
+		{run: pf.rehearseInterruption, hasSideEffects: true}, // Its result is not stored, so each retry of a later wait would repeat it.
 	}
 }
 
