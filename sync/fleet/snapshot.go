@@ -39,7 +39,8 @@ func ReadSnapshot(ctx context.Context, c Config, name string) (snapshot status.S
 func (c *apiClient) getSnapshot(ctx context.Context, name string) (status.Snapshot, error) {
 	var data json.RawMessage
 	path := apiclient.NodePath(name) + "/proxy/logs/perch/" + status.SnapshotFile
-	err := c.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: path, MaxResponseBytes: maxSnapshotBytes}, &data)
+	// The kubelet's route declares no media type, so it rejects any specific one (pkg/kubelet/server, InstallSystemLogHandler).
+	err := c.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: path, Header: http.Header{"Accept": {"*/*"}}, MaxResponseBytes: maxSnapshotBytes}, &data)
 	if apiclient.HasStatusCode(err, http.StatusNotFound) {
 		err = errors.New("its kubelet has no status file: the agent is stopped, is 0.8.0 or older, cannot write to /var/log/perch, or has another state.statusDir")
 	}

@@ -65,7 +65,7 @@ func (r *rig) awaitOnLaptop(command, want string) {
 	var output string
 	defer func() { r.Say("laptop$ %s\n%s", command, output) }()
 	laptop := testutil.In(r.t, r.t.TempDir(), "KUBECONFIG="+r.Kubeconfig, testutil.Path(filepath.Dir(agenttest.Perch())))
-	for deadline := time.Now().Add(6 * time.Minute); !hasText(output, want); time.Sleep(2 * time.Second) {
+	for deadline := time.Now().Add(4 * time.Minute); !hasText(output, want); time.Sleep(2 * time.Second) {
 		if time.Now().After(deadline) {
 			r.t.Fatalf("%q does not print %q", command, want)
 		}
