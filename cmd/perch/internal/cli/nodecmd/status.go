@@ -156,8 +156,12 @@ func withNodeArgument(o *cli.Options, cmd *cobra.Command, printSnapshot func(io.
 	cmd.Flags().StringVar(&r.cluster.Path, "path", "", "`directory` in the repository that NODE must follow\n(default: the cluster that contains the working directory)")
 	runLocally := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		local, configErr := config.Load(o.ConfigPath)
 		selectsCluster := r.cluster != fleetcmd.ClusterFlags{}
+		// The configuration may be a pipe, which can be read only once.
+		if _, err := os.Stat(o.ConfigPath); err == nil && len(args) == 0 && !selectsCluster {
+			return runLocally(cmd, nil)
+		}
+		local, configErr := config.Load(o.ConfigPath)
 		switch {
 		case len(args) == 0 && selectsCluster:
 			return errors.New("--kubeconfig, --context and --path require NODE")
