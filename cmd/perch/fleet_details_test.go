@@ -99,7 +99,7 @@ func TestFleetCommands_PrintTheWholeRemedy(t *testing.T) {
 		t.Fatalf("no guard has refused the commit: %s", &result)
 	}
 	for _, text := range []string{result.String(), s.run("fleet", "status", kubeconfig)} {
-		if !strings.Contains(text, strings.ReplaceAll(overrides, "\n", "\n  ")) || !strings.Contains(text, "`perch status cp-1`") {
+		if !strings.Contains(text, strings.ReplaceAll(overrides, "\n", "\n  ")) || !strings.Contains(text, "run `perch status`") {
 			t.Errorf("want the next command, and these overrides:%s\ngot:\n%s", overrides, text)
 		}
 	}

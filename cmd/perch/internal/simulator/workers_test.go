@@ -178,11 +178,7 @@ func (f *workerFleet) awaitControlPlane() bool {
 			return false
 		}
 		verdict := fleetview.NewReport(snapshot).Verdict
-		named, isRemote := strings.CutPrefix(verdict.Command, "perch status ")
-		if !isRemote {
-			named = verdict.Node
-		}
-		if strings.HasPrefix(named, workerPrefix) && !f.hasWorkerNode(named) {
+		if strings.HasPrefix(verdict.Node, workerPrefix) && !f.hasWorkerNode(verdict.Node) {
 			f.fault("advice: the verdict names a deleted Node: %+v", verdict)
 		}
 		for _, k := range f.workers {

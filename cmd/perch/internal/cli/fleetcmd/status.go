@@ -231,8 +231,8 @@ func (s Status) printVerdict(printField func(label, value string, color terminal
 	default:
 		printField("Verdict", "Needs attention: "+v.Reason, colors.Red)
 	}
-	next := "run `" + v.Command + "`"
-	if v.Node != "" {
+	next := "run `" + cmp.Or(v.RemoteCommand, v.Command) + "`"
+	if v.Node != "" && v.RemoteCommand == "" {
 		next += " on " + v.Node
 	}
 	printField("Next", next, terminal.NoColor)

@@ -52,7 +52,7 @@ func TestVerdict_OnLeaders(t *testing.T) {
 	}
 	checkVerdicts(t, map[string]verdictCase{
 		"renewed":                   {elect(false, 1), "^Well.*no problem: @$"},
-		"stale":                     {elect(true, 1), "^NeedsAttention: no kube-scheduler has renewed.*perch status cp-1@$"},
+		"stale":                     {elect(true, 1), "^NeedsAttention: no kube-scheduler has renewed.*perch status@cp-1$"},
 		"the only node is changing": {combine(elect(true, 1), giveSlotToControlPlane), "^Changing"},
 		"one of two is changing":    {combine(elect(true, 2), giveSlotToControlPlane), "^NeedsAttention"},
 		"forbidden":                 {func(f *fleet.Fleet) { f.Leaders = []fleet.Leader{{Lease: schedulerLease}} }, "^Well.*kube-scheduler was not checked"},

@@ -29,6 +29,8 @@ type Verdict struct {
 	Command string `json:"command,omitempty"`
 	// Node is the node on which to run Command. It is empty if any machine with a kubeconfig or a clone will do.
 	Node string `json:"node,omitempty"`
+	// RemoteCommand, if not empty, does the same as Command without a login to Node.
+	RemoteCommand string `json:"remoteCommand,omitempty"`
 }
 
 // judge derives the verdict from the rest of a report. Each of its findings is the zero Verdict if it does not apply.
@@ -69,12 +71,11 @@ func (v *view) decideVerdict(r Report) Verdict {
 	)
 }
 
-// avoidLogin turns `perch status` on a node into `perch status NODE`, unless that is known not to work.
+// avoidLogin offers `perch status NODE` for `perch status` on a node, unless that is known not to work.
 func (v *view) avoidLogin(verdict Verdict) Verdict {
 	isReadable := func(m fleet.Member) bool { return m.Name == verdict.Node && v.CanReadStatus(m) }
 	if verdict.Command == "perch status" && slices.ContainsFunc(v.Members, isReadable) {
-		verdict.Command += " " + verdict.Node
-		verdict.Node = ""
+		verdict.RemoteCommand = "perch status " + verdict.Node
 	}
 	return verdict
 }

@@ -53,6 +53,12 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 	stopWatching := func(_ *fleet.Fleet, m *fleet.Member) { m.WatchesPods = false }
 	degrade := func(_ *fleet.Fleet, m *fleet.Member) { m.Outcome = lifecycle.Degraded }
 	drift := func(_ *fleet.Fleet, m *fleet.Member) { m.Overview.HasDrift = true }
+	runAgent := func(version string, pollGapSeconds int64) fleetChange {
+		return func(_ *fleet.Fleet, m *fleet.Member) {
+			m.AgentVersion = version
+			m.Overview.Polling = fleet.Polling{Follows: "main", PollGapSeconds: pollGapSeconds}
+		}
+	}
 	blockStep := func(newest string) fleetChange {
 		return func(_ *fleet.Fleet, m *fleet.Member) {
 			m.Commit = oldCommit
@@ -73,16 +79,19 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 		"nothing":                           {nil, "Well|every node is ready, runs the latest fetched commit, and reports no problem||"},
 		"Pods that are not watched":         {[]fleetChange{stopWatching}, "no agent watches the Pods of node cp-2||"},
 		"an inconclusive rehearsal":         {[]fleetChange{warn(state.WarningRehearsal)}, "Well|"},
-		"another warning":                   {[]fleetChange{warn(state.WarningBackup)}, "NeedsAttention|on node cp-2, a warning|perch status cp-2|"},
-		"that warning without the endpoint": {[]fleetChange{warn(state.WarningBackup), loseEndpoint}, "|perch status|cp-2"},
-		"a warning about the endpoint":      {[]fleetChange{warn(state.WarningEndpoint)}, "|perch status|cp-2"},
-		"a degraded node without a kubelet": {[]fleetChange{degrade, makeUnready}, "is degraded|perch status|cp-2"},
-		"a degraded node without an agent":  {[]fleetChange{degrade, stopAgent}, "is degraded|perch status|cp-2"},
-		"drift":                             {[]fleetChange{drift}, "NeedsAttention|node cp-2 has drifted from Git|perch status cp-2|"},
+		"another warning":                   {[]fleetChange{warn(state.WarningBackup)}, "NeedsAttention|on node cp-2, a warning|perch status|cp-2|perch status cp-2|"},
+		"that warning without the endpoint": {[]fleetChange{warn(state.WarningBackup), loseEndpoint}, "|perch status|cp-2||"},
+		"a warning about the endpoint":      {[]fleetChange{warn(state.WarningEndpoint)}, "|perch status|cp-2||"},
+		"a degraded node without a kubelet": {[]fleetChange{degrade, makeUnready}, "is degraded|perch status|cp-2||"},
+		"a degraded node without an agent":  {[]fleetChange{degrade, stopAgent}, "is degraded|perch status|cp-2||"},
+		"an agent with a status file":       {[]fleetChange{degrade, runAgent("v0.9.0-dev.1", 60)}, "|perch status|cp-2|perch status cp-2|"},
+		"a released agent":                  {[]fleetChange{degrade, runAgent("v0.8.0", 60)}, "|perch status|cp-2||"},
+		"an agent that runs from a timer":   {[]fleetChange{degrade, runAgent("v0.9.0", 0)}, "|perch status|cp-2||"},
+		"drift":                             {[]fleetChange{drift}, "NeedsAttention|node cp-2 has drifted from Git|perch status|cp-2|perch status cp-2|"},
 		"drift before a change":             {[]fleetChange{drift, lag}, "has drifted"},
 		"drift during a change":             {[]fleetChange{drift, takeSlot}, "Changing|"},
 		"drift and a worse problem":         {[]fleetChange{drift, loseEndpoint}, "does not answer"},
-		"a blocked step":                    {[]fleetChange{blockStep(newCommit)}, "was rolled back on node cp-2|perch status cp-2|"},
+		"a blocked step":                    {[]fleetChange{blockStep(newCommit)}, "was rolled back on node cp-2|perch status|cp-2|perch status cp-2|"},
 		"that step before a fix is fetched": {[]fleetChange{blockStep("superseded")}, "Changing|"},
 		"that warning during a rollout":     {[]fleetChange{warn(state.WarningBackup), takeSlot}, "NeedsAttention|on node cp-2, a warning|"},
 		"etcd's warning during a rollout":   {[]fleetChange{warn(state.WarningEtcd), takeSlot}, "NeedsAttention|"},
@@ -103,7 +112,7 @@ func TestReport_StartsWithTheWorstFinding(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := reportAfter(c.changes...).Verdict
-			if got := strings.Join([]string{v.State, v.Reason, v.Command, v.Node}, "|"); !strings.Contains(got, c.want) {
+			if got := strings.Join([]string{v.State, v.Reason, v.Command, v.Node, v.RemoteCommand, ""}, "|"); !strings.Contains(got, c.want) {
 				t.Errorf("the verdict is %q, want %q", got, c.want)
 			}
 		})

@@ -11,11 +11,12 @@ export const getVerdictTitle = (verdict) => titles.get(verdict.state) ?? 'Unknow
 export const staleVerdict = { state: 'Unknown', reason: 'the cluster cannot be read, so everything below may be outdated' };
 
 export function showVerdict(section, verdict) {
+  const place = verdict.node && !verdict.remoteCommand ? ` on ${verdict.node}` : '';
   section.dataset.state = verdict.state;
   renderIfChanged(section, JSON.stringify(verdict), () => [
     el('span', { class: 'verdict-mark', 'aria-hidden': 'true' }, marks.get(verdict.state) ?? '?'),
     el('div', {}, el('h2', {}, getVerdictTitle(verdict)), el('p', { class: 'reason' }, verdict.reason),
-      verdict.command && el('p', { class: 'next' }, 'Next, run ', el('code', {}, verdict.command), verdict.node && ` on ${verdict.node}`)),
+      verdict.command && el('p', { class: 'next' }, 'Next, run ', el('code', {}, verdict.remoteCommand ?? verdict.command), place)),
   ]);
 }
 
