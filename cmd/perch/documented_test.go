@@ -61,9 +61,13 @@ func fields(typ reflect.Type, path string) (all []string) {
 	return all
 }
 
-// usages returns the subcommands of a command, with their flags.
+// usages returns the subcommands of a command, with the flags that their help does not describe.
 func usages(c *cobra.Command) (all []string) {
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) { all = append(all, "--"+f.Name) })
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Usage == "" {
+			all = append(all, "--"+f.Name)
+		}
+	})
 	for _, sub := range c.Commands() {
 		if !slices.Contains([]string{"api", "fleet", "config", "etcd"}, sub.Name()) { // a topic of help, and three that only have others below them
 			all = append(all, sub.CommandPath())

@@ -78,8 +78,7 @@ func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*clust
 	}
 	c.runOnLaptop(ctx, "fleet", "perch fleet wait --timeout 1m")
 	rules := strings.ReplaceAll(manual.Blocks(t, "docs/secrets.md", "Set up", "yaml")[0], "age1…, age1…", identities[0].Recipient)
-	c.runInClone(ctx, "cat > .sops.yaml <<'END'\n"+rules+"END\ngit add -A; git commit -qm 'Add the recipients'\n"+
-		"git remote add origin "+exampleURL+"; git push -qu origin main")
+	c.runInClone(ctx, "cat > .sops.yaml <<'END'\n"+rules+"END\ngit add -A; git commit -qm 'Add the recipients'\n"+pushCommand)
 	return c
 }
 

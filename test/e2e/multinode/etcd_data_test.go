@@ -35,7 +35,7 @@ func TestEtcdData_SurvivesOneLineChanges(t *testing.T) {
 	a.run("the data moves to another disk", func(t *testing.T) { a.moveEtcdData(ctx, t, a.Nodes[0]) })
 }
 
-const pushCommand = "git push -q " + exampleURL + " main"
+const pushCommand = "git push -q origin main"
 
 func addEtcdFlag(flag string) string { return `s|^    - etcd$|&\n    - ` + flag + `|` }
 

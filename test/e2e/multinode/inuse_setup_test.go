@@ -49,7 +49,7 @@ func newClusterInUse(ctx context.Context, t *testing.T, morePods map[string]stri
 // push runs commands in the operator's clone, pushes their result, and returns the commit. The nodes poll at once.
 func (c clusterInUse) push(ctx context.Context, subject, commands string) string {
 	c.t.Helper()
-	c.runOnLaptop(ctx, "fleet", fmt.Sprintf("%s\ngit add -A && git commit -qm %q && git push -q %s main", commands, subject, exampleURL))
+	c.runOnLaptop(ctx, "fleet", fmt.Sprintf("%s\ngit add -A && git commit -qm %q && %s", commands, subject, pushCommand))
 	for _, m := range c.Nodes {
 		c.await(time.Minute, m.Name+" polls", func() bool { // An agent may be starting.
 			_, err := c.tryOnNode(ctx, m, "perch sync")

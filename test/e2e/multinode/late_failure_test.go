@@ -42,7 +42,7 @@ func TestLateFailure_KeepsAControllerManagerThatCanLead(t *testing.T) {
 	if err := a.Do(ctx, http.MethodPost, "/api/v1/nodes", worker, nil); err != nil {
 		t.Fatal(err)
 	}
-	const push = " && git push -q " + exampleURL + " main\n"
+	const push = " && " + pushCommand + "\n"
 
 	a.run("the commit is blocked, and a leader returns", func(t *testing.T) {
 		longestGap := a.measureLeaderGap(ctx)

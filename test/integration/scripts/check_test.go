@@ -58,7 +58,7 @@ func TestCheck_Scenarios(t *testing.T) {
 			says(t, results[name], "pass: ")
 		}
 		for name := range results {
-			says(t, manual.Read(t, "docs/cli.md"), "| `"+name+"` |")
+			says(t, manual.Section(t, "docs/cli.md", "Checks"), "`"+name+"`")
 		}
 
 		n.perch("setup", 0)

@@ -313,7 +313,7 @@ func TestSetup_TrialChangesNothing(t *testing.T) {
 	n := newSetupNode(t, buildSetupTools(t))
 	blocks := manual.Blocks(t, "docs/install.md", "Try it without any change", "sh")
 	run := func(block string) string {
-		const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml" || echo "[exit code $?]"; }` + "\n"
+		const prelude = `perch() { command perch "$@" --config "$PWD/perch.yaml" || echo "[exit code $?]"; }; sudo() { "$@"; }` + "\n"
 		return n.sh(prelude + strings.NewReplacer("https://git.example.com/fleet.git", n.url, "/etc/perch/", n.work+"/").Replace(block))
 	}
 	before := n.snapshot()

@@ -31,7 +31,6 @@ var toured = map[string]map[string]string{
 	"docs/several-clusters.md": {
 		"Add a cluster":       "TestMonorepo_AdoptsAndUpgradesOneCluster",
 		"Upgrade one cluster": "TestMonorepo_AdoptsAndUpgradesOneCluster",
-		"Review a change":     "TestScripts",
 	},
 	"docs/workers.md": {"Nodes with generated names": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/special-cases.md": {

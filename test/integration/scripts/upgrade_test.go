@@ -10,9 +10,9 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
-// What the README of a repository that perch init made says of kubeadm upgrade, as it is written there, on three nodes one after the other. The manifests are kubeadm's; that it
-// writes them so is proved on a real node.
-func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
+// This test records a plain kubeadm upgrade of three nodes with the manual's command. It uses recorded manifests; a test on a real
+// node proves that kubeadm writes them.
+func TestUpgrade_RecordsAPlainUpgradeAsDocumented(t *testing.T) {
 	t.Parallel()
 	work := t.TempDir()
 	kubeadms := filepath.Join(testutil.FindRoot(), "cmd/perch/internal/repo/scaffold/testdata/kubeadm")
@@ -24,26 +24,15 @@ func TestTheWayOfAnUpgradeInARepositorysOwnREADME(t *testing.T) {
 	for _, node := range nodes {
 		run(node, `cp -r "$KUBEADM/1.36/$NODE" manifests; git clone -q ../fleet.git fleet; cd fleet; perch init $([ $NODE = cp-1 ] || echo --into) .; git add -A; git commit -q -m "$NODE"; git push -q origin HEAD:main`)
 	}
-	readme, err := os.ReadFile(filepath.Join(work, "cp-1", "fleet", "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	// The README first recommends perch upgrade, whose first step is reversible.
-	_, commands, _ := strings.Cut(string(readme), "```sh\nperch upgrade")
-	commands, _, _ = strings.Cut("perch upgrade"+commands, "```")
-	out := run("cp-1", "cp -r fleet copy; cd copy; unset -f perch\n"+strings.ReplaceAll(commands, "VERSION", "v1.37.2"))
+	// The manual first recommends perch upgrade, whose first step is reversible.
+	out := run("cp-1", "cp -r fleet copy; cd copy; unset -f perch\nperch upgrade --to v1.37.2\n")
 	if !strings.Contains(out, "(reversible)") || !strings.Contains(out, "git commit") {
 		t.Errorf("the commands print\n%s", out)
-	}
-	_, section, _ := strings.Cut(string(readme), "\n## `kubeadm upgrade`\n")
-	blocks := manual.FindBlocks(section, "sh")
-	if len(blocks) != 1 {
-		t.Fatalf("the section has %d blocks of commands, want 1", len(blocks))
 	}
 	for _, node := range nodes {
 		run(node, "perch once; kubeadm upgrade")
 	}
-	record := strings.NewReplacer("ETCD_VERSION", "3.7.0-0", "VERSION", "v1.37.2").Replace(blocks[0])
+	record := manual.Blocks(t, "docs/operations.md", "Plain kubeadm", "sh")[0]
 	run("cp-1", "cd fleet; git pull -q; unset -f perch\n"+record+"git commit -qam 'Record the upgrade'; git push -q origin HEAD:main")
 	for _, node := range nodes { // that none changes on the way is a test of package scaffold
 		if out := run(node, "perch plan"); !strings.Contains(out, "No changes.") {
