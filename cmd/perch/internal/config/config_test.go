@@ -191,6 +191,8 @@ func TestTheSampleIsTrue(t *testing.T) {
 	named.Etcd.Etcdutl, named.Etcd.Image = "", ""
 	named.Kubernetes.Servers = nil
 	named.Kubelet.KubeconfigPath = ""
+	// The default is neither true nor false, so the sample shows an example.
+	named.Runtime.InterruptAPIServer = nil
 	named.Kubernetes.Coordination = "" // its default depends on the kubeconfig
 	named.Etcd.Endpoint, named.Etcd.CertificateAuthority, named.Etcd.ClientCertificate, named.Etcd.ClientKey = "", "", "", ""
 	named.Source.Verify, named.Source.Limits = short.Source.Verify, short.Source.Limits
