@@ -40,7 +40,7 @@ func (r *rig) reallyConfined() {
 	}
 	for place, writable := range map[string]bool{
 		"/etc": false, "/usr/bin": false, "/var/lib": false, "/var/lib/kubelet": false, "/etc/kubernetes/pki": false, "/run": false,
-		"/var/log": false, "/var/log/perch": true,
+		"/var": false, "/var/log": true,
 		"/etc/kubernetes/manifests": true, "/var/lib/perch": true, "/run/perch": true, "/var/lib/prometheus/node-exporter": true,
 	} {
 		file := place + "/.written-by-a-test"

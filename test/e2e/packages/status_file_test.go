@@ -20,5 +20,6 @@ func checkStatusFile(r *rig) {
 		r.do("sh", "-ec", "systemctl stop perch; cd /var/log; rm -d perch; "+plant+"; systemctl start perch")
 		r.wantProperties("perch", map[string]string{"ActiveState": "active"})
 	}
+	r.do("rm", "/var/log/perch")
 	awaitFile()
 }

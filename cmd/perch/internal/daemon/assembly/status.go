@@ -112,16 +112,16 @@ func (n *Node) shareStatus(ctx context.Context, servers *sync.WaitGroup) {
 // writeSnapshots runs until the context is canceled. A failure is no warning, because it harms only `perch status NODE`, which
 // reports it.
 func (n *Node) writeSnapshots(ctx context.Context, changed <-chan struct{}) {
-	// The unit creates the default directory. An agent that is tried out without the unit and without a cluster leaves /var/log alone.
-	if n.config.State.StatusDir != n.config.DefaultStatusDir() || n.config.Kubernetes.IsEnabled() {
-		os.Mkdir(n.config.State.StatusDir, 0o700) //nolint:errcheck // The directory exists, or the first write fails.
-	}
+	dir := n.config.State.StatusDir
+	// An agent that is tried out by hand and without a cluster leaves /var/log alone.
+	isTrial := dir == n.config.DefaultStatusDir() && os.Getenv("NOTIFY_SOCKET") == "" && !n.config.Kubernetes.IsEnabled()
 	hasFailed := false
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !isTrial {
+		os.Mkdir(dir, 0o700) //nolint:errcheck // The directory exists, or the write fails.
 		data, err := n.takeSnapshot(ctx)
-		err = cmp.Or(err, replaceSnapshot(n.config.State.StatusDir, data))
+		err = cmp.Or(err, replaceSnapshot(dir, data))
 		if err != nil && !hasFailed {
-			n.options.Log.WithError(err).Warn("failed to write the file for `perch status NODE`; if state.statusDir is missing or was replaced, restart perch.service")
+			n.options.Log.WithError(err).Warn("failed to write the file for `perch status NODE`; continuing without it")
 		}
 		hasFailed = err != nil
 		wait.Sleep(ctx, minSnapshotInterval)
