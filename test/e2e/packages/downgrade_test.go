@@ -172,6 +172,11 @@ func (d *downgradeTest) checkWithheldRestart(r *rig) {
 	d.run(r, d.holdScript)
 	d.downgrade(r)
 	awaitRestartReason("held")
+	r.until(time.Minute, "the older release does not promise to spare the Pod", func() bool {
+		return !strings.Contains(r.do("perch", "status"), "could not start again")
+	})
+	// To unblock the earlier commit, the older release rewrites the state without the failure. The newer one has to find it again.
+	r.perch("retry", 0)
 	d.upgrade(r)
 	r.perch("release", 0)
 	awaitRestartReason("could not start again")
@@ -193,9 +198,11 @@ func (d *downgradeTest) checkForgottenSetting(r *rig) {
 	original := r.read(path)
 	r.write(path, original+"state: {statusDir: /var/log/perch}\n", 0o644)
 	d.switchVersion(r, lastReleaseVersion, func() {
-		if output, err := r.runScript("exec 2>&1\n" + d.installScript); err == nil || !strings.Contains(output+err.Error(), "statusDir") {
-			r.Errorf("the commands of the manual do not fail with the name of the setting: %v\n%s", err, output)
+		mark := r.mark()
+		if _, err := r.runScript(d.installScript); err == nil {
+			r.Error("the commands of the manual succeed, although the agent cannot start")
 		}
+		r.until(time.Minute, "the journal names the setting", func() bool { return strings.Contains(r.journal(mark), "state.statusDir: unknown field") })
 		r.write(path, original, 0o644)
 		d.run(r, d.installScript)
 	})
