@@ -2,6 +2,7 @@ package fleetview
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -13,7 +14,8 @@ import (
 // trusted, the node keeps its previous target, so the refusal may be the only sign that there was a push.
 func isRefusing(m fleet.Member) bool {
 	hasFailed := m.Outcome == lifecycle.Refused || m.Outcome == lifecycle.Failed
-	return m.WaitingFor == lifecycle.WaitingForFix && hasFailed
+	hasDetails := slices.ContainsFunc(m.Refused, func(r fleet.Refusal) bool { return r.Details != "" }) // `perch once` publishes no outcome.
+	return m.WaitingFor == lifecycle.WaitingForFix && (hasFailed || hasDetails)
 }
 
 func (v *view) listRefusingMembers() []fleet.Member {

@@ -147,3 +147,14 @@ func TestReport_ListsLesserProblemsBesideABlock(t *testing.T) {
 		}
 	}
 }
+
+func TestReport_ExplainsTheRefusalOfANodeWithoutAnOutcome(t *testing.T) {
+	r := reportAfter(func(_ *fleet.Fleet, m *fleet.Member) {
+		cannotRun("")(m)
+		m.Outcome = ""
+		m.Refused = []fleet.Refusal{{Commit: "f1f1f1f1f1f1", Reason: "a typo", Details: "a typo\nits remedy"}}
+	})
+	if got := strings.Join(r.Problems, "|"); !strings.Contains(got, "its remedy") {
+		t.Errorf("problems = %q, want the remedy", got)
+	}
+}
