@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -73,8 +72,11 @@ func runShape(t *testing.T, name string, shape cluster.Shape) {
 		r.runSubtest(t, "only documented warnings remain", r.awaitEndOfWarnings)
 	}
 	retries := r.bed.Retries
-	fmt.Printf("%s, seed %d: %d of %d pairs passed, with %d acknowledged writes; backoffs ended by hand: %d; wrongly blocked commits: %d\n%s",
-		name, *seed, passed, played, len(r.recorder.History().Writes), len(retries.Backoffs), len(retries.WrongBlocks), strings.Join(append(retries.WrongBlocks, ""), "\n"))
+	fmt.Printf("%s, seed %d: %d of %d pairs passed, with %d acknowledged writes; backoffs ended by hand: %d; wrongly blocked commits: %d\n",
+		name, *seed, passed, played, len(r.recorder.History().Writes), len(retries.Backoffs), len(retries.WrongBlocks))
+	for _, block := range retries.WrongBlocks {
+		fmt.Println(block.Reason)
+	}
 }
 
 // estimateDuration returns the time that a pair takes on three nodes.

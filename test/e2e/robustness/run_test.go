@@ -37,11 +37,15 @@ type run struct {
 	recorder *traffic.Recorder
 	// isBroken is true if the cluster is in no state for another job.
 	isBroken bool
+	// fault is the period of the current pair's fault.
+	fault checks.Period
 }
 
 // play runs a job with its fault, lets the cluster recover, and checks what has happened meanwhile.
 func (r *run) play(ctx context.Context, pair plan.Pair) error {
 	start := time.Now()
+	earlierBlocks := len(r.bed.Retries.WrongBlocks)
+	r.fault = checks.Period{}
 	r.bed.Timeline.Add(timeline.Job, "the pair %s begins", pair)
 	machines := r.bed.FindMachines(pair.Job.Pod)
 	env := jobs.Env{Testbed: r.bed, Recorder: r.recorder, Machine: machines[pair.Choice%len(machines)]}
@@ -51,6 +55,10 @@ func (r *run) play(ctx context.Context, pair plan.Pair) error {
 		err = errors.Join(err, fmt.Errorf("the cluster has not recovered: %w", recoveryErr))
 	}
 	history := r.recorder.History()
+	err = errors.Join(err, checks.CheckBlocks(r.bed.Retries.WrongBlocks[earlierBlocks:], r.fault))
+	if !pair.Job.IsBad {
+		err = errors.Join(err, checks.CheckClients(history, start, r.fault))
+	}
 	var nodes []string
 	for _, m := range r.bed.Machines {
 		if m.IsNode {
@@ -104,6 +112,7 @@ func (r *run) injectFault(ctx context.Context, pair plan.Pair, changing *testbed
 	ctx, cancel := context.WithTimeout(ctx, pair.Duration+finishTimeout)
 	defer cancel()
 	victim := r.chooseVictim(pair, changing)
+	r.fault.Start = time.Now()
 	end, err := pair.Fault.Inject(ctx, r.bed, victim)
 	r.bed.Timeline.Add(timeline.Fault, "%s strikes %s for %s", pair.Fault.Name, victim.Name, pair.Duration)
 	if pair.Step == jobs.Before {
@@ -114,6 +123,7 @@ func (r *run) injectFault(ctx context.Context, pair plan.Pair, changing *testbed
 		wait.Sleep(ctx, pair.Duration)
 	}
 	err = errors.Join(err, end())
+	r.fault.End = time.Now()
 	r.bed.Timeline.Add(timeline.Fault, "%s has ended", pair.Fault.Name)
 	return err
 }

@@ -117,3 +117,40 @@ func TestCheckWarnings_AllowsOnlyThoseThatLinger(t *testing.T) {
 	assertError(t, CheckWarnings("cp-1", []testbed.Warning{{Kind: "rehearsal"}, {Kind: "admission"}}), "")
 	assertError(t, CheckWarnings("cp-1", []testbed.Warning{{Kind: "pod", Message: "Pod etcd is failing"}}), "Pod etcd is failing")
 }
+
+func TestCheckClients_ExcusesOnlyTheFault(t *testing.T) {
+	const want = "writes kept failing"
+	for name, test := range map[string]struct {
+		failures []outage
+		faultEnd int
+		want     string
+	}{
+		"a long series before the fault fails": {[]outage{{100, 130}}, 520, want},
+		"short ones pass":                      {[]outage{{100, 115}, {125, 140}}, 520, ""},
+		"one from an earlier pair passes":      {[]outage{{0, 50}}, 520, ""},
+		"the cluster may recover":              {[]outage{{500, 620}}, 520, ""},
+		"but not for minutes":                  {[]outage{{500, 700}}, 520, want},
+		"unless the fault has lasted as long":  {[]outage{{500, 1000}}, 800, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHistory(traffic.APIServer, map[string][]outage{"a": nil, "b": nil})
+			for _, o := range test.failures {
+				for second := o[0]; second <= o[1]; second += 2 { // The writes in between succeed.
+					h.FailedWrites = append(h.FailedWrites, at(second))
+				}
+			}
+			fault := Period{at(500), at(test.faultEnd)}
+			assertError(t, CheckClients(h, at(60), fault), test.want)
+			delete(h.Successes, traffic.Service{Machine: "b", Kind: traffic.APIServer})
+			assertError(t, CheckClients(h, at(60), fault), "")
+		})
+	}
+}
+
+func TestCheckBlocks_AllowsOnlyASuspicionAfterALongFault(t *testing.T) {
+	short, long := Period{at(0), at(30)}, Period{at(0), at(150)}
+	suspicion := []testbed.WrongBlock{{Reason: "cp-1", IsSuspicion: true}}
+	assertError(t, CheckBlocks(suspicion, long), "")
+	assertError(t, CheckBlocks(suspicion, short), "blocked on cp-1")
+	assertError(t, CheckBlocks([]testbed.WrongBlock{{Reason: "cp-1"}}, long), "blocked on cp-1")
+}

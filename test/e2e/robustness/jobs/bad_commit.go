@@ -15,12 +15,18 @@ import (
 func init() {
 	steps := []Step{Before, Write, NextWrite}
 	for pod, name := range shortNames {
-		register(Job{Name: "bad-" + name, Pod: pod, Steps: steps, Run: func(ctx context.Context, env Env) error {
+		register(Job{Name: "bad-" + name, Pod: pod, Steps: steps, IsBad: true, Run: func(ctx context.Context, env Env) error {
 			return pushBadCommit(ctx, env, newBadEdit(env, pod), "")
 		}})
 	}
+	// A delay in milliseconds keeps this API server running but unready, so only the deadline ends its change.
+	register(Job{Name: "never-ready", Pod: testbed.APIServer, Steps: steps, IsBad: true, Run: func(ctx context.Context, env Env) error {
+		bad := newGoodEdit(env, testbed.APIServer) // The flag shows which processes have the commit.
+		bad.script += `; s|^\( *\)readinessProbe:$|&\n\1  initialDelaySeconds: 15000|`
+		return pushBadCommit(ctx, env, bad, "")
+	}})
 	// The rollback of this commit has to stop an etcd member that works.
-	register(Job{Name: "bad-scheduler-good-etcd", Pod: testbed.Scheduler, Steps: steps, Run: func(ctx context.Context, env Env) error {
+	register(Job{Name: "bad-scheduler-good-etcd", Pod: testbed.Scheduler, Steps: steps, IsBad: true, Run: func(ctx context.Context, env Env) error {
 		return pushBadCommit(ctx, env, newBadEdit(env, testbed.Scheduler), newGoodEdit(env, testbed.Etcd).command())
 	}})
 }

@@ -35,6 +35,8 @@ type Job struct {
 	Pod string
 	// Steps lists the steps that the job takes in every shape.
 	Steps []Step
+	// IsBad is true if the job pushes a mistake, during which clients may fail.
+	IsBad bool
 	// Prepare, if not nil, runs before the fault can begin.
 	Prepare func(ctx context.Context, env Env) error
 	Run     func(ctx context.Context, env Env) error

@@ -44,11 +44,17 @@ type Warning struct{ Kind, Message string }
 // Retries lists the reasons for which the operator has run `perch retry`.
 type Retries struct {
 	// Backoffs would have ended by themselves.
-	Backoffs []string
-	// WrongBlocks have kept a good commit from the nodes until a person intervened.
-	WrongBlocks []string
+	Backoffs    []string
+	WrongBlocks []WrongBlock
 
 	last time.Time
+}
+
+// WrongBlock has kept a good commit from the nodes until a person intervened.
+type WrongBlock struct {
+	Commit, Reason string
+	// IsSuspicion is true if a Pod has failed after the commit was confirmed.
+	IsSuspicion bool
 }
 
 // ReadStatus asks the agent's socket, which takes much less CPU time than `perch status`.
@@ -124,7 +130,8 @@ func (s Status) FindRejection(commits ...string) (reason string, isBlocked bool)
 // retry ends a backoff, a block or the suspicion of a good commit.
 func (b *Testbed) retry(ctx context.Context, m *Machine, status Status, commits []string) error {
 	reason, isBlocked := status.FindRejection(commits...)
-	if reason == "" && status.Regression != nil {
+	isSuspicion := reason == "" && status.Regression != nil
+	if isSuspicion {
 		reason, isBlocked = "a Pod is failing after the commit: "+string(*status.Regression), true
 	}
 	if reason == "" || status.State == "Changing" || time.Since(b.Retries.last) < minRetryInterval {
@@ -139,8 +146,8 @@ func (b *Testbed) retry(ctx context.Context, m *Machine, status Status, commits 
 		return err
 	}
 	b.Timeline.Add(timeline.Job, "perch retry unblocks a good commit on %s", reason)
-	if !slices.Contains(b.Retries.WrongBlocks, reason) {
-		b.Retries.WrongBlocks = append(b.Retries.WrongBlocks, reason)
+	if block := (WrongBlock{Commit: commits[0], Reason: reason, IsSuspicion: isSuspicion}); !slices.Contains(b.Retries.WrongBlocks, block) {
+		b.Retries.WrongBlocks = append(b.Retries.WrongBlocks, block)
 	}
 	if !m.IsNode {
 		_, err := m.Run(ctx, "perch retry")

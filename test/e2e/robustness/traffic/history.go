@@ -60,6 +60,8 @@ type History struct {
 	Verdicts []Verdict
 	// Writes lists the acknowledged writes.
 	Writes []Write
+	// FailedWrites holds the times at which the others have failed, in order.
+	FailedWrites []time.Time
 }
 
 // FindLastSuccess returns the last time at which a service has worked, up to a given one.

@@ -92,6 +92,8 @@ func (r *Recorder) recordResponse(ctx context.Context, service Service, err erro
 	now, series := time.Now(), r.failures[service]
 	if err == nil {
 		r.history.Successes[service] = append(r.history.Successes[service], now)
+	} else if service.Kind == Endpoint {
+		r.history.FailedWrites = append(r.history.FailedWrites, now)
 	}
 	switch {
 	case service.Kind == LocalAPIServer: // The timeline has the view from outside.
