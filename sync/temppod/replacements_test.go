@@ -36,7 +36,7 @@ const (
 
 // accounts has a pattern for each replacement. Use a wildcard only where the code replaces the whole family.
 var accounts = map[string]account{
-	"server --etcd-servers":                {"TestCheck_LoopbackEtcd", "Remote etcd servers"},
+	"server --etcd-servers":                {"TestCheck_LoopbackEtcd", "etcd servers that are not on loopback"},
 	"server --etcd-*file":                  {trustTest, "whether the following files are mounted"},
 	"server --etcd-prefix":                 {test: "TestObjections_APIServerFlags"},
 	"server --etcd-*":                      {gap: "other `--etcd-*` settings"},
