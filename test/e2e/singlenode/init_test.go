@@ -15,7 +15,6 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/testutil"
-	"github.com/perch-gitops/perch/test/framework/fleet"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -83,7 +82,7 @@ func (r *rig) runsWhatKubeadmWrote(asOthers func(manifest []byte) []byte) {
 		r.Fatalf("kubeadm wrote %d manifests, want 4", len(manifests))
 	}
 	for _, file := range slices.Sorted(maps.Keys(manifests)) {
-		fit, err := fleet.Fit(r.n, manifests[file])
+		fit, err := r.fit(r.n, manifests[file])
 		if err != nil {
 			r.Fatal(err)
 		}

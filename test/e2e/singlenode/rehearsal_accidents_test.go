@@ -195,9 +195,15 @@ type goodChange struct {
 }
 
 func configuresAdmission(plugin, configuration string) func(*rig) {
-	return configures(apiServerPod, "--admission-control-config-file",
-		text("apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\nplugins:\n- name: "+plugin+"\n  configuration: "+configuration+"\n"))
+	return configures(apiServerPod, "--admission-control-config-file", text(admissionConfig(plugin, configuration)))
 }
+
+func admissionConfig(plugin, configuration string) string {
+	return "apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\nplugins:\n- name: " + plugin + "\n  configuration: " + configuration + "\n"
+}
+
+const anonymousHealthOnly = "apiVersion: apiserver.config.k8s.io/v1\n" +
+	"kind: AuthenticationConfiguration\nanonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}\n"
 
 var etcdTuning = goodChange{
 	name: "etcd tuning",
@@ -219,8 +225,7 @@ var commonChanges = []goodChange{
 	{name: "an OIDC issuer that is down", edit: func(r *rig) {
 		r.appendFlags(apiServerPod, fmt.Sprintf("--oidc-issuer-url=https://127.0.0.1:%d", r.freePort()), "--oidc-client-id=kubernetes")
 	}},
-	{name: "structured authentication", edit: configures(apiServerPod, "--authentication-config", text("apiVersion: apiserver.config.k8s.io/v1\n"+
-		"kind: AuthenticationConfiguration\nanonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}\n"))},
+	{name: "structured authentication", edit: configures(apiServerPod, "--authentication-config", text(anonymousHealthOnly))},
 	{name: "audit", edit: func(r *rig) { r.useExample("configmaps/audit", "components/audit") }},
 	{name: "Pod ranges", edit: setsFlags(managerPod, "--allocate-node-cidrs=true", "--cluster-cidr=10.244.0.0/16")},
 	{name: "a default node selector", edit: allOf(

@@ -89,13 +89,8 @@ func newCheckedStage(t *testing.T, options node.Options) (*rig, *stage) {
 		r.useExample("secrets/encryption-at-rest", encryptionFolder)
 		r.encryptBy("first", "second")
 		r.putTokenKeys("sa.pub", "front-proxy-ca.crt")
-		r.edit("node/kustomization.yaml", "resources:\n", "configMapGenerator: [{name: token-keys, namespace: kube-system, files: [keys.pem]}]\nresources:\n")
-		r.editPod("kube-apiserver", func(pod *corev1.Pod, c *corev1.Container) {
-			source := corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "token-keys"}}}
-			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "token-keys", VolumeSource: source})
-			c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "token-keys", MountPath: "/etc/token-keys"})
-			c.Command = append(c.Command, "--service-account-key-file=/etc/token-keys/keys.pem", "--shutdown-watch-termination-grace-period=2s")
-		})
+		r.mountConfigMap("token-keys", "keys.pem")
+		r.appendFlags("kube-apiserver", "--service-account-key-file=/etc/token-keys/keys.pem", "--shutdown-watch-termination-grace-period=2s")
 		s.goodCommit = r.pushed("Adopt the node and encrypt Secrets")
 		r.start()
 		r.until(10*time.Minute, "the first commit is confirmed", func() bool { return r.confirmed(s.goodCommit) })
@@ -137,7 +132,10 @@ func setsFlags(pod string, flags ...string) func(*rig) {
 // configures gives a component a flag that names a file on the host. The function content returns the text of that file.
 func configures(pod, flag string, content func(*rig) string) func(*rig) {
 	return func(r *rig) {
-		dir := r.TempDir()
+		dir, err := os.MkdirTemp(r.n.Dir, "extra-") // A confirmed change needs the file after its subtest.
+		if err != nil {
+			r.Fatal(err)
+		}
 		if err := os.WriteFile(filepath.Join(dir, "config.yaml"), []byte(content(r)), 0o600); err != nil {
 			r.Fatal(err)
 		}

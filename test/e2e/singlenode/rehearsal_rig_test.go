@@ -81,7 +81,7 @@ func setUpStage(t *testing.T, r *rig, edit func(manifest []byte) []byte) *stage 
 		r.put("base/"+file, content)
 	}
 	r.put("base/kustomization.yaml", "resources:\n- "+strings.Join(slices.Sorted(maps.Keys(manifests)), "\n- ")+"\n")
-	r.put("node/kustomization.yaml", "resources:\n- ../base\n")
+	r.put("node/kustomization.yaml", "components:\nresources:\n- ../base\n")
 	r.put("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays:\n- {path: node, nodeSelector: {}}\n")
 	s.apiServer = node.WatchAbsence(t.Context(), r.n.APIServerReady)
 	t.Cleanup(s.apiServer.Close)
@@ -201,7 +201,18 @@ func (r *rig) useExample(example, dir string) {
 	if err := os.CopyFS(filepath.Join(r.git.Dir, dir), os.DirFS("../../../examples/"+example)); err != nil {
 		r.Fatal(err)
 	}
-	r.edit("node/kustomization.yaml", "resources:\n", "components: [../"+dir+"]\nresources:\n")
+	r.edit("node/kustomization.yaml", "components:\n", "components:\n- ../"+dir+"\n")
+}
+
+// mountConfigMap gives the API server a file of the node's overlay in /etc/NAME.
+func (r *rig) mountConfigMap(name, file string) {
+	r.Helper()
+	r.edit("node/kustomization.yaml", "resources:\n", "configMapGenerator: [{name: "+name+", namespace: kube-system, files: ["+file+"]}]\nresources:\n")
+	r.editPod(apiServerPod, func(pod *corev1.Pod, c *corev1.Container) {
+		source := corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: name}}}
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: name, VolumeSource: source})
+		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: "/etc/" + name})
+	})
 }
 
 // encryptFile gives the API server an encryption configuration from a Secret.
@@ -211,8 +222,8 @@ func (r *rig) encryptFile(plaintext string) {
 	r.putEncrypted(filepath.Join(encryptionFolder, "encryption.sops.yaml"), plaintext)
 }
 
-// addHaproxy adds a load balancer that runs this machine's haproxy, with the check command of the example.
-func (r *rig) addHaproxy() {
+// addHaproxy adds a load balancer that runs this machine's haproxy, with the check command of the example. It returns its address.
+func (r *rig) addHaproxy() string {
 	r.Helper()
 	haproxy, err := built.Haproxy()
 	if err != nil {
@@ -227,7 +238,8 @@ func (r *rig) addHaproxy() {
 		r.Fatal(err)
 	}
 	port := r.freePort()
-	r.put("haproxy/haproxy.cfg", fmt.Sprintf(balancerConfig, fmt.Sprintf("%s:%d", r.n.IP, port), r.n.IP, r.n.APIServer))
+	address := fmt.Sprintf("%s:%d", r.n.IP, port)
+	r.put("haproxy/haproxy.cfg", fmt.Sprintf(balancerConfig, address, r.n.IP, r.n.APIServer))
 	r.put("haproxy/kustomization.yaml", "namespace: kube-system\nresources: [pod.yaml]\nconfigMapGenerator: [{name: haproxy, files: [haproxy.cfg]}]\n")
 	r.put("haproxy/pod.yaml", fmt.Sprintf(`apiVersion: v1
 kind: Pod
@@ -255,6 +267,7 @@ spec:
   - {name: lib64, hostPath: {path: /usr/lib64}}
 `, example.Annotations["perch/check-command"], port, haproxy))
 	r.edit("node/kustomization.yaml", "resources:\n", "resources:\n- ../haproxy\n")
+	return address
 }
 
 // rehearsedPod is an entry in the output of perch plan --rehearse -o json.

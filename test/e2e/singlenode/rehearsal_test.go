@@ -294,8 +294,9 @@ func addKMSPlugin(r *rig) {
 func (r *rig) mountHostDirectory(name, hostPath, mountPath string) {
 	r.editPod(name, func(pod *corev1.Pod, c *corev1.Container) {
 		source := corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: hostPath, Type: new(corev1.HostPathDirectoryOrCreate)}}
-		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "host", VolumeSource: source})
-		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "host", MountPath: mountPath})
+		volume := "host-" + filepath.Base(mountPath)
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: volume, VolumeSource: source})
+		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: volume, MountPath: mountPath})
 	})
 }
 

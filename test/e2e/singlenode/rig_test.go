@@ -23,6 +23,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
+	"github.com/perch-gitops/perch/test/framework/fleet"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -36,6 +37,9 @@ type rig struct {
 	state  string // the agent's state.dir
 	agent  *agenttest.Process
 	quiet  chan struct{} // closed when the agent's log has ended
+
+	// fit adapts a manifest of kubeadm to the node.
+	fit func(*node.Node, []byte) ([]byte, error)
 }
 
 var binary = agenttest.Perch()
@@ -43,7 +47,7 @@ var binary = agenttest.Perch()
 // newRig starts a node. The health settings are those of the agent, like "deadline: 3m, soak: 3s".
 func newRig(t *testing.T, options node.Options, health ...string) *rig {
 	t.Helper()
-	r := &rig{T: t, n: node.Start(t, options), git: startGit(t), state: filepath.Join(t.TempDir(), "state")}
+	r := &rig{T: t, n: node.Start(t, options), git: startGit(t), state: filepath.Join(t.TempDir(), "state"), fit: fleet.Fit}
 	r.tl = node.NewTimeline(t.Context(), func(format string, args ...any) { // several nodes tell their stories at a time
 		fmt.Printf("%-9s "+format+"\n", append([]any{options.Name}, args...)...)
 	})
@@ -197,6 +201,7 @@ type status struct {
 	LastSync *struct {
 		Time, Outcome, Commit, Error string
 		Drift                        []string
+		Warnings                     []struct{ Message string }
 	}
 }
 

@@ -82,6 +82,16 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestAccidents_NewestKubernetes", "Adoption", "Etcd")},
 		},
 		Shard{
+			Name: "node-commits", tests: []string{"TestCommits_CheapMistakesAndGoodChanges"}, setup: []string{buildComponents + " sops"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestCommits_CheapMistakesAndGoodChanges", "unknown_flag", "another_Pod")},
+		},
+		Shard{
+			Name: "node-commits-costly", tests: []string{"TestCommits_CostlyMistakes"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestCommits_CostlyMistakes", "a_wrong_backend_in_haproxy")},
+		},
+		Shard{
 			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},

@@ -1,0 +1,103 @@
+//go:build e2e
+
+package singlenode
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// These tests measure where perch stops common mistakes, and what each commit costs the clients of a single node.
+// test/perf/README.md describes the method.
+
+// minCheapMistakes is how many mistakes of both tests together must cost no API downtime.
+const minCheapMistakes = 24
+
+func TestCommits_CheapMistakesAndGoodChanges(t *testing.T) {
+	r, b := newCommitBench(t, "commits")
+	checkMistakes(t, b.playMistakes(r, cheapMistakes), 0)
+	for _, result := range b.playGoodCommits(r, goodCommits) {
+		if result.validation == validateRefuses || result.verdict != nodeConfirms {
+			t.Errorf("%s: the verdicts are %q and %q, want a valid and confirmed commit", result.name, result.validation, result.verdict)
+		}
+	}
+}
+
+func TestCommits_CostlyMistakes(t *testing.T) {
+	r, b := newCommitBench(t, "costly")
+	checkMistakes(t, b.playMistakes(r, costlyMistakes), len(cheapMistakes)+len(costlyMistakes)-minCheapMistakes)
+}
+
+// checkMistakes checks that no mistake is confirmed without a warning, and that at most maxCostly of them cost API downtime.
+func checkMistakes(t *testing.T, results []commitResult, maxCostly int) {
+	t.Helper()
+	var costly []string
+	for _, result := range results {
+		if result.downtime > 0 {
+			costly = append(costly, result.name)
+		}
+		if result.verdict == nodeConfirms && result.needsWarning() {
+			t.Errorf("%s: confirmed with the warnings %q, want one about the mistake", result.name, result.warnings)
+		}
+	}
+	if len(costly) > maxCostly {
+		t.Errorf("%d mistakes cost API downtime, want at most %d: %q", len(costly), maxCostly, costly)
+	}
+}
+
+// verdict is the reaction of perch validate or of the node to a commit.
+type verdict string
+
+const (
+	validatePasses  verdict = "passes"
+	validateWarns   verdict = "warns"
+	validateRefuses verdict = "refuses"
+
+	nodeRefuses      verdict = "node's check"
+	rehearsalRefuses verdict = "rehearsal"
+	nodeRollsBack    verdict = "rollback"
+	nodeConfirms     verdict = "confirmed"
+)
+
+type commitResult struct {
+	benchCommit
+	validation, verdict verdict
+	// warnings holds those of perch validate and of the node.
+	warnings []string
+	// decision is the time from the sync request to the refusal, the start of the rollback, or the confirmation.
+	decision time.Duration
+	downtime time.Duration
+	// serverAge is how long the API server had run before the commit.
+	serverAge time.Duration
+	// load is the machine's highest one-minute load average during the sync.
+	load float64
+}
+
+// needsWarning reports whether a confirmation of the mistake would be a silent failure.
+func (c commitResult) needsWarning() bool {
+	isRelevant := func(message string) bool { return c.warning != "" && strings.Contains(message, c.warning) }
+	return !c.mayPassSilently && !slices.ContainsFunc(c.warnings, isRelevant)
+}
+
+func (c commitResult) String() string {
+	return fmt.Sprintf("| %-42s | %-8s | %-12s | %6.1f s | %10.1f s | %12.0f s | %4.1f |",
+		c.name, c.validation, c.verdict, c.decision.Seconds(), c.downtime.Seconds(), c.serverAge.Seconds(), c.load)
+}
+
+func printResults(title string, results []commitResult) {
+	fmt.Printf("\n| %-42s | validate | Node         | Decision | API downtime | API server age | Load |\n|---|---|---|---|---|---|---|\n", title)
+	var costly, announced int
+	for _, result := range results {
+		fmt.Println(result)
+		if result.downtime > 0 {
+			costly++
+			if result.validation != validatePasses {
+				announced++
+			}
+		}
+	}
+	fmt.Printf("\n%d of %d cost API downtime. perch validate had objected to %d of those.\n\n", costly, len(results), announced)
+}
