@@ -49,7 +49,7 @@ var cheapMistakes = []benchCommit{
 	reuseCommit("a short election timeout"),
 	reuseCommit("no anonymous access with HTTP probes"),
 	reuseCommit("a low memory limit"),
-	reuseCommit("a CA for self-signed kubelets"),
+	{name: "a CA for self-signed kubelets", edit: findEdit("a CA for self-signed kubelets"), warning: "x509"},
 	reuseCommit("another plugin in place of NodeRestriction"),
 	{name: "a Pod range without this node", edit: setsFlags(managerPod, "--cluster-cidr=10.247.0.0/16")},
 	// The range lacks workerPodRange, so the controller manager exits as soon as it leads.
