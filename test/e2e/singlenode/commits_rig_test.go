@@ -72,7 +72,7 @@ func (b *commitBench) playMistakes(r *rig, commits []benchCommit) (results []com
 	defer func() { printResults("Mistake", results) }()
 	for _, commit := range commits {
 		r.sub(commit.name, func(r *rig) {
-			b.prepare(r)
+			b.prepare(r, commit)
 			r.reconfigure("health: {"+shortSoak+"}", "health: {}")
 			defer r.reconfigure("health: {}", "health: {"+shortSoak+"}")
 			results = append(results, b.measure(r, commit))
@@ -87,7 +87,7 @@ func (b *commitBench) playGoodCommits(r *rig, commits []benchCommit) (results []
 	defer func() { printResults("Good change", results) }()
 	for _, commit := range commits {
 		r.sub(commit.name, func(r *rig) {
-			b.prepare(r)
+			b.prepare(r, commit)
 			result := b.measure(r, commit)
 			results = append(results, result)
 			b.needsRevert = result.verdict != nodeConfirms
@@ -101,9 +101,13 @@ func (b *commitBench) playGoodCommits(r *rig, commits []benchCommit) (results []
 
 // prepare keeps the previous row from affecting the next one. A controller manager or scheduler exits with its API server,
 // and the kubelet doubles its backoff each time, so a Pod that has done so repeatedly is replaced.
-func (b *commitBench) prepare(r *rig) {
+func (b *commitBench) prepare(r *rig, next benchCommit) {
 	b.reset(r)
 	needsCommit := b.needsRevert
+	if next.setUp != nil {
+		next.setUp(r)
+		needsCommit = true
+	}
 	hasBackoff := func(c corev1.ContainerStatus) bool { return c.RestartCount >= 2 }
 	for _, name := range []string{managerPod, schedulerPod} {
 		if slices.ContainsFunc(r.pods()[name].Status.ContainerStatuses, hasBackoff) {

@@ -15,6 +15,8 @@ import (
 type benchCommit struct {
 	name string
 	edit func(*rig)
+	// setUp, if set, is a good change that the node confirms before this row.
+	setUp func(*rig)
 	// warning is part of any warning about this mistake. An unrelated warning must not excuse its confirmation.
 	warning string
 	// mayPassSilently is true for a mistake that nothing reveals before the end of the soak.
@@ -74,9 +76,8 @@ var costlyMistakes = []benchCommit{
 		setsFlags("etcd", fmt.Sprintf("--listen-peer-urls=https://%s:%d", r.n.IP, r.freePort()))(r)
 	}},
 	{name: "an etcd that exits at once", edit: addsFlags("etcd", node.CrashingEtcdFlag)},
-	{name: "an API server that is never ready", edit: func(r *rig) {
-		r.appendFlags(apiServerPod, fmt.Sprintf("--etcd-servers-overrides=/events#https://%s:%d", r.n.IP, r.freePort()))
-	}},
+	// The plugin runs, but nothing listens on the socket that the encryption configuration names.
+	{name: "an API server that is never ready", setUp: balanceByReadiness, edit: addKMSPlugin},
 }
 
 // goodCommits accumulate, but none needs another. etcd changes before the API server has ever restarted, because perch
@@ -129,6 +130,12 @@ func findEdit(name string) func(*rig) {
 		panic("no rehearsal test has the change " + name)
 	}
 	return edits[name]
+}
+
+// balanceByReadiness makes haproxy drop an unready API server, as the example does. The other rows do without that, because
+// slow checks would cause an outage on a busy machine.
+func balanceByReadiness(r *rig) {
+	r.edit("haproxy/haproxy.cfg", "  server ", "  option httpchk GET /readyz\n  timeout check 10s\n  default-server check check-ssl verify none rise 1\n  server ")
 }
 
 // auditsWith adds the example's audit policy, and replaces its destination with a flag.

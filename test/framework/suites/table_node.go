@@ -87,7 +87,7 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestCommits_CheapMistakesAndGoodChanges", "unknown_flag", "another_Pod")},
 		},
 		Shard{
-			Name: "node-commits-costly", tests: []string{"TestCommits_CostlyMistakes"},
+			Name: "node-commits-costly", tests: []string{"TestCommits_CostlyMistakes"}, setup: []string{buildComponents + " sops"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestCommits_CostlyMistakes", "a_wrong_backend_in_haproxy")},
 		},
