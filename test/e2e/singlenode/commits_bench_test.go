@@ -13,12 +13,15 @@ import (
 // These tests measure where perch stops common mistakes, and what each commit costs the clients of a single node.
 // test/perf/README.md describes the method.
 
-// minCheapMistakes is how many mistakes of both tests together must cost no API downtime.
+// minCheapMistakes is how many mistakes of both tests together must cost no API downtime if their author heeds perch validate.
+// A node applies a commit despite a warning, and on a single node, any restart of the API server costs downtime.
 const minCheapMistakes = 24
 
 func TestCommits_CheapMistakesAndGoodChanges(t *testing.T) {
 	r, b := newCommitBench(t, "commits")
-	checkMistakes(t, b.playMistakes(r, cheapMistakes), 0)
+	for _, result := range checkMistakes(t, b.playMistakes(r, cheapMistakes)) {
+		t.Errorf("%s: the API was down for %s, want no downtime", result.name, result.downtime)
+	}
 	for _, result := range b.playGoodCommits(r, goodCommits) {
 		if result.validation == validateRefuses || result.verdict != nodeConfirms {
 			t.Errorf("%s: the verdicts are %q and %q, want a valid and confirmed commit", result.name, result.validation, result.verdict)
@@ -28,24 +31,25 @@ func TestCommits_CheapMistakesAndGoodChanges(t *testing.T) {
 
 func TestCommits_CostlyMistakes(t *testing.T) {
 	r, b := newCommitBench(t, "costly")
-	checkMistakes(t, b.playMistakes(r, costlyMistakes), len(cheapMistakes)+len(costlyMistakes)-minCheapMistakes)
+	costly := checkMistakes(t, b.playMistakes(r, costlyMistakes))
+	unannounced := slices.DeleteFunc(costly, func(result commitResult) bool { return result.validation != validatePasses })
+	if limit := len(cheapMistakes) + len(costlyMistakes) - minCheapMistakes; len(unannounced) > limit {
+		t.Errorf("%d mistakes passed perch validate and cost API downtime, want at most %d: %q", len(unannounced), limit, unannounced)
+	}
 }
 
-// checkMistakes checks that no mistake is confirmed without a warning, and that at most maxCostly of them cost API downtime.
-func checkMistakes(t *testing.T, results []commitResult, maxCostly int) {
+// checkMistakes checks that no mistake is confirmed without a warning, and returns those that cost API downtime.
+func checkMistakes(t *testing.T, results []commitResult) (costly []commitResult) {
 	t.Helper()
-	var costly []string
 	for _, result := range results {
 		if result.downtime > 0 {
-			costly = append(costly, result.name)
+			costly = append(costly, result)
 		}
 		if result.verdict == nodeConfirms && result.needsWarning() {
 			t.Errorf("%s: confirmed with the warnings %q, want one about the mistake", result.name, result.warnings)
 		}
 	}
-	if len(costly) > maxCostly {
-		t.Errorf("%d mistakes cost API downtime, want at most %d: %q", len(costly), maxCostly, costly)
-	}
+	return costly
 }
 
 // verdict is the reaction of perch validate or of the node to a commit.
