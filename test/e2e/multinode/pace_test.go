@@ -19,7 +19,7 @@ import (
 // container, followed by the agents' logs.
 func TestPace_OfGoodCommits(t *testing.T) {
 	t.Run("kubeadm", func(t *testing.T) { measurePace(t, kubeadmSettings) })
-	t.Run("graceful", func(t *testing.T) { measurePace(t, gracefulSettings) })
+	t.Run("graceful", func(t *testing.T) { measurePace(t, localEtcdSettings) })
 }
 
 func measurePace(t *testing.T, s settings) {
