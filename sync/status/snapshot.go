@@ -37,7 +37,7 @@ type Snapshot struct {
 // Encode removes old output from the snapshot, and returns the content of its file, in which URLs have no credentials.
 func (s *Snapshot) Encode() []byte {
 	s.Status.omitOldOutput(s.Time)
-	data, _ := json.Marshal(s) // Every field can be encoded.
+	data, _ := json.Marshal(s) //nolint:errchkjson // Only a time after the year 9999 fails.
 	return sanitize.JSON(data, func(text string) string { return sanitize.URLsInText(text, sanitize.Mask) })
 }
 

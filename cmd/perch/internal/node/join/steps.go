@@ -51,10 +51,10 @@ func (s Steps) String() string {
 			"  " + quote(s.Survivor) + "# " + upload + " --config cluster-configuration.yaml"
 		legend = "The second of these prints KEY, and the third prints the start of the join command."
 	}
-	token := "kubeadm token create --print-join-command --certificate-key KEY"
+	discoverySteps := "kubeadm token create --print-join-command --certificate-key KEY"
 	joinFlags := "…"
 	if s.NeedsDiscoveryFile {
-		token = fmt.Sprintf(discoveryFileSteps, quote(s.Survivor), node)
+		discoverySteps = fmt.Sprintf(discoveryFileSteps, quote(s.Survivor), node)
 		joinFlags = "--discovery-file /root/discovery.conf --control-plane --certificate-key KEY"
 		legend = "The join uses a discovery file, because the API servers may deny anonymous requests. Add the flags that prepare-join prints.\nThe upload prints KEY."
 	}
@@ -66,7 +66,7 @@ func (s Steps) String() string {
   %[2]s# perch setup --start
 
 %[6]s
-KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend, token, joinFlags)
+KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend, discoverySteps, joinFlags)
 }
 
 // quote makes one shell word of a text. etcd does not restrict the names of its members.
