@@ -14,7 +14,7 @@ declare -A needs=(
   [ci]='man=man-db gcc lintian rpmlint cpio shellcheck ansible-lint'
   [robustness]='nft=nftables age-keygen=age etcdctl=etcd-client zstd openssl'
   [podman]='podman runc'
-  [vm]='debootstrap qemu-system-x86_64=qemu-system-x86 qemu-img=qemu-utils mke2fs=e2fsprogs ssh-keygen=openssh-client'
+  [vm]='debootstrap qemu-system-x86_64=qemu-system-x86 qemu-img=qemu-utils mke2fs=e2fsprogs ssh-keygen=openssh-client dpkg apt-ftparchive=apt-utils'
   [lint]='git shellcheck ansible-lint'
   [release]='git dpkg-deb=dpkg mksquashfs=squashfs-tools'
   [repositories]='gpg=gnupg dpkg-deb=dpkg apt-ftparchive=apt-utils rpmsign=rpm createrepo_c=createrepo-c'

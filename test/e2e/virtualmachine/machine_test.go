@@ -61,10 +61,10 @@ spec:
   - {name: license, hostPath: {path: /etc/kubernetes/license, type: File}}
 `
 
-// machine is a virtual machine that runs etcd and a small Pod, with a repository that has the same manifests.
+// machine is a virtual machine that runs static Pods, with a repository that has the same manifests.
 type machine struct{ *vm.Machine }
 
-// startMachine returns a machine on which the package is installed, but not set up.
+// startMachine returns a machine that runs etcd and a small Pod. The package is installed, but not set up.
 func startMachine(t *testing.T, options vm.Options) machine {
 	t.Helper()
 	deb := buildPackage(t)

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// ExportStandalone writes what another machine needs to run a standalone kubelet with etcd and the test application: the program
+// ExportStandalone writes what another machine needs to run a kubelet with etcd, an API server and the test application: the program
 // kubelet, and images.tar in the format of "docker save".
 func ExportStandalone(ctx context.Context, dir string) error {
 	p, err := buildPrograms(ctx)
@@ -25,6 +25,7 @@ func ExportStandalone(ctx context.Context, dir string) error {
 		{Name: PauseImage, Program: p.helper("pause"), As: "pause"},
 		{Name: App1, Program: p.helper("app"), As: "app", Env: []string{"VERSION=1"}},
 		{Name: Etcd37, Program: p.etcd("3.7"), As: "etcd", Tool: p.etcdTool("3.7", "etcdutl")},
+		{Name: "registry.k8s.io/kube-apiserver:" + KubernetesVersion, Program: p.kube("kube-apiserver"), As: "kube-apiserver"},
 	})
 	return errors.Join(err, archive.Close())
 }

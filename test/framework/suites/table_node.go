@@ -281,5 +281,11 @@ func serverShards() []Shard {
 			full:  variant{nodes: maxNodes},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestMachine_SurvivesPowerCuts", "ext4/a_manifest_appears")},
 		},
+		Shard{
+			Name: "vm-maintenance", tag: "vm", packages: []string{"e2e/virtualmachine"}, setup: []string{"test/needs.sh vm"},
+			tests: []string{"TestMachine_RunsMaintenance"},
+			full:  variant{nodes: maxNodes},
+			smoke: variant{nodes: maxNodes, tests: subtests("TestMachine_RunsMaintenance", "Ansible_upgrades_the_kubelet")},
+		},
 	)
 }

@@ -4,7 +4,8 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=$1 out=$2
-packages=(containerd runc git inotify-tools xfsprogs openssh-server selinux-policy-default policycoreutils initramfs-tools linux-image-cloud-amd64)
+packages=(containerd runc git inotify-tools xfsprogs openssh-server selinux-policy-default policycoreutils initramfs-tools linux-image-cloud-amd64
+  python3 python3-apt)
 
 # in_root runs a command in a root directory. The mounts end with their namespace.
 in_root() {

@@ -1,8 +1,8 @@
 // Package vm runs a Debian 13 machine under QEMU's software emulation, for what namespaces cannot show: a boot, a power cut, cgroup v2
 // with the systemd driver, Debian's containerd, and SELinux.
 //
-// An API server is too heavy for the emulator, so the kubelet is standalone. The machine can reach nothing, and only its SSH port is
-// forwarded, on loopback.
+// The kubelet starts standalone. The emulator can run etcd and an API server, but is too slow for a whole control plane. The machine
+// can reach nothing, and only its SSH port is forwarded, on loopback.
 package vm
 
 import (
@@ -20,12 +20,16 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 const (
 	// timeout only ends what hangs. The emulator is slow, and its speed depends on the load of the host.
-	timeout      = 8 * time.Minute
+	timeout      = 15 * time.Minute
 	pollInterval = 2 * time.Second
+	// loginTimeout ends a login that a shutdown has left unanswered.
+	loginTimeout = 2 * time.Minute
 )
 
 // speedFlags omits work at boot. Without random addresses, the emulator can reuse the code that it has translated for a library.
@@ -36,9 +40,11 @@ const speedFlags = "norandmaps mitigations=off cryptomgr.notests audit=0 fsck.mo
 type Options struct {
 	// HasSELinux loads Debian's policy in permissive mode.
 	HasSELinux bool
+	// DataDir, unless it is empty, is copied to the second disk, which is mounted at /mnt. That is much faster than WriteFile.
+	DataDir string
 }
 
-// Machine is a virtual machine with a root disk, and an empty second disk at /dev/vdb.
+// Machine is a virtual machine with a root disk, and a second disk at /dev/vdb.
 type Machine struct {
 	// T receives the failures. A subtest sets it to its own.
 	T *testing.T
@@ -49,6 +55,8 @@ type Machine struct {
 	rootDrive string
 	qemu      *exec.Cmd
 	client    *ssh.Client
+	// address is the forwarded SSH port, and bootID identifies the boot that the last connection has reached.
+	address, bootID string
 }
 
 // Start boots a new machine. It is powered off at the end of the test.
@@ -61,7 +69,13 @@ func Start(t *testing.T, options Options) *Machine {
 		t.Fatalf("create the root disk: %v\n%s", err, output)
 	}
 	m := newMachine(t, base, "format=qcow2,file="+disk, options)
+	if options.DataDir == "" {
+		m.Boot()
+		return m
+	}
+	testutil.Run(t, "mke2fs", "-q", "-t", "ext4", "-d", options.DataDir, m.path("second.raw")).Want(0)
 	m.Boot()
+	m.Run("echo '/dev/vdb /mnt ext4 ro' >> /etc/fstab; mount /mnt")
 	return m
 }
 
@@ -78,27 +92,33 @@ func (m *Machine) path(name string) string { return filepath.Join(m.dir, name) }
 // Boot powers the machine on, and waits for its SSH server.
 func (m *Machine) Boot() {
 	m.T.Helper()
-	started := time.Now()
 	listener, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	check(m.T, err)
-	address := listener.Addr().String()
+	m.address = listener.Addr().String()
 	check(m.T, listener.Close())
 	kernelFlags := "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 " + speedFlags
 	if m.options.HasSELinux {
 		kernelFlags += " security=selinux enforcing=0"
 	}
 	m.qemu = exec.Command("qemu-system-x86_64", //nolint:gosec,noctx // The machine outlives the subtest that boots it.
-		"-nodefaults", "-display", "none", "-no-reboot", "-accel", "tcg,thread=multi", "-cpu", "Nehalem", "-smp", "2", "-m", "3072",
+		"-nodefaults", "-display", "none", "-accel", "tcg,thread=multi", "-cpu", "Nehalem", "-smp", "2", "-m", "3072",
 		"-kernel", filepath.Join(m.base, "kernel"), "-initrd", filepath.Join(m.base, "initrd"), "-append", kernelFlags,
 		"-drive", "if=virtio,"+m.rootDrive, "-drive", "if=virtio,format=raw,file="+m.path("second.raw"),
-		"-netdev", "user,id=net,restrict=on,hostfwd=tcp:"+address+"-:22", "-device", "virtio-net-pci,netdev=net,romfile=",
+		"-netdev", "user,id=net,restrict=on,hostfwd=tcp:"+m.address+"-:22", "-device", "virtio-net-pci,netdev=net,romfile=",
 		"-device", "virtio-rng-pci", "-serial", "stdio")
 	console, err := os.Create(m.path("console"))
 	check(m.T, err)
 	m.qemu.Stdout, m.qemu.Stderr = console, console
 	m.qemu.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	check(m.T, errors.Join(m.qemu.Start(), console.Close()))
-	for err = m.connect(address); err != nil; err = m.connect(address) {
+	m.AwaitBoot()
+}
+
+// AwaitBoot connects to the machine once it has booted anew. Call it after something else has rebooted the machine.
+func (m *Machine) AwaitBoot() {
+	m.T.Helper()
+	started := time.Now()
+	for err := m.connect(); err != nil; err = m.connect() {
 		if time.Since(started) > timeout {
 			output, _ := os.ReadFile(m.path("console")) // It only explains the failure.
 			m.T.Fatalf("the machine has not booted: %v\n%s", err, lastLines(string(output)))
@@ -108,8 +128,9 @@ func (m *Machine) Boot() {
 	m.T.Logf("booted in %s", time.Since(started).Round(time.Second))
 }
 
-func (m *Machine) connect(address string) error {
+func (m *Machine) connect() error {
 	m.T.Helper()
+	m.disconnect()
 	private, err := os.ReadFile(filepath.Join(m.base, "id"))
 	check(m.T, err)
 	signer, err := ssh.ParsePrivateKey(private)
@@ -118,7 +139,7 @@ func (m *Machine) connect(address string) error {
 	check(m.T, err)
 	hostKey, _, _, _, err := ssh.ParseAuthorizedKey(public)
 	check(m.T, err)
-	conn, err := new(net.Dialer).DialContext(m.T.Context(), "tcp", address)
+	conn, err := new(net.Dialer).DialContext(m.T.Context(), "tcp", m.address)
 	if err != nil {
 		return err
 	}
@@ -128,15 +149,45 @@ func (m *Machine) connect(address string) error {
 	if _, err := greeting.Peek(1); err != nil {
 		return errors.Join(err, conn.Close())
 	}
-	check(m.T, conn.SetDeadline(time.Time{}))
-	session, channels, requests, err := ssh.NewClientConn(bufferedConn{conn, greeting}, address, &ssh.ClientConfig{
+	check(m.T, conn.SetDeadline(time.Now().Add(loginTimeout)))
+	session, channels, requests, err := ssh.NewClientConn(bufferedConn{conn, greeting}, m.address, &ssh.ClientConfig{
 		User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(signer)},
 		HostKeyCallback: ssh.FixedHostKey(hostKey), HostKeyAlgorithms: []string{hostKey.Type()},
 	})
-	if err == nil {
-		m.client = ssh.NewClient(session, channels, requests)
+	if err != nil {
+		return err
 	}
-	return err
+	m.client = ssh.NewClient(session, channels, requests)
+	bootID, err := m.Try("cat /proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return err
+	}
+	if bootID == m.bootID {
+		return errors.New("the previous boot is still running")
+	}
+	m.bootID = bootID
+	return conn.SetDeadline(time.Time{})
+}
+
+func (m *Machine) disconnect() {
+	if m.client != nil {
+		_ = m.client.Close() // The connection may be broken.
+		m.client = nil
+	}
+}
+
+// WriteSSHConfig returns the path of a configuration with which OpenSSH reaches the machine under any name, until its power is cut.
+func (m *Machine) WriteSSHConfig() string {
+	m.T.Helper()
+	host, port, err := net.SplitHostPort(m.address)
+	check(m.T, err)
+	hostKey, err := os.ReadFile(filepath.Join(m.base, "host.pub"))
+	check(m.T, err)
+	check(m.T, os.WriteFile(m.path("known_hosts"), fmt.Appendf(nil, "* %s", hostKey), 0o600)) //nolint:gosec // The path is the test's.
+	config := fmt.Appendf(nil, "HostName %s\nPort %s\nUser root\nIdentitiesOnly yes\nIdentityFile %q\nUserKnownHostsFile %q\n",
+		host, port, filepath.Join(m.base, "id"), m.path("known_hosts"))
+	check(m.T, os.WriteFile(m.path("ssh_config"), config, 0o600))
+	return m.path("ssh_config")
 }
 
 // bufferedConn reads through a buffer that may already hold data.
@@ -151,29 +202,17 @@ func (c bufferedConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 func (m *Machine) CutPower() {
 	if m.qemu != nil {
 		_ = m.qemu.Process.Kill() // It may have exited.
-		m.awaitPowerOff()
+		_ = m.qemu.Wait()         // A kill is an error.
+		m.qemu = nil
+		m.disconnect()
 	}
-}
-
-func (m *Machine) awaitPowerOff() {
-	_ = m.qemu.Wait() // A kill is an error.
-	if m.client != nil {
-		_ = m.client.Close() // The connection is broken.
-	}
-	m.qemu, m.client = nil, nil
 }
 
 // Reboot shuts the machine down in order, and boots it.
 func (m *Machine) Reboot() {
 	m.T.Helper()
 	_, _ = m.Try("systemctl reboot") // The shutdown may end the connection first.
-	process := m.qemu.Process
-	watchdog := time.AfterFunc(timeout, func() { _ = process.Kill() })
-	m.awaitPowerOff()
-	if !watchdog.Stop() {
-		m.T.Fatal("the machine has not shut down")
-	}
-	m.Boot()
+	m.AwaitBoot()
 }
 
 // Run runs a Bash script as root, and returns its output. It ends the test if a command fails.
