@@ -71,7 +71,7 @@ func TestNode_KeepsTheLogOfAnExitedContainerPrivate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: []*criv1.Container{containerOf("c0", "e", ended)}, logPath: logPath}
-			n := newTestNode(t, k, r, Config{})
+			n := ignoreReportTimeouts(newTestNode(t, k, r, Config{}))
 			n.limits.maxCrashes = 1
 			// The Pod mounts nothing, but its log may quote the environment.
 			err := n.Wait(t.Context(), DesiredState{Running: wanted(t, ""), Timeout: time.Minute})
@@ -116,7 +116,7 @@ func TestNode_ShowsTheCrashOfAPodThatIsReadyAgain(t *testing.T) {
 			sandbox.CreatedAt = time.Now().Add(-c.sandboxAge).UnixNano()
 			r := &runtime{sandboxes: []*criv1.PodSandbox{sandbox}, containers: []*criv1.Container{containerOf("c1", "e", ended)},
 				logPath: logPath, exitCode: c.code, finishedAt: time.Now().Add(-c.exitAge).UnixNano()}
-			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, r, Config{})
+			n := ignoreReportTimeouts(newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{pod}}, r, Config{}))
 
 			report, err := n.Report(t.Context(), wanted(t, ""))
 			if err != nil || !report.Pods[0].Ready || (report.Pods[0].Output == "hunter2") != c.isShown {
