@@ -45,3 +45,14 @@ func TestFindPeerCutoffs(t *testing.T) {
 		})
 	}
 }
+
+func TestFindPeerCutoffs_IgnoresAListenerThatStays(t *testing.T) {
+	const flag = "--listen-peer-urls=https://192.0.2.11:2380"
+	change := Change{
+		Before: render.Manifests{podWithFlags(t, "etcd", "etcd", "3.6.11", flag)},
+		After:  render.Manifests{podWithFlags(t, "etcd", "etcd", "3.6.11", flag+",https://192.0.2.11:2480")},
+	}
+	if cutoffs := FindPeerCutoffs(change); len(cutoffs) > 0 {
+		t.Errorf("got %v, about which CI would warn", cutoffs)
+	}
+}

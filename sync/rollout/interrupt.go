@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -43,7 +44,7 @@ func (pf *preflight) rehearseInterruption(ctx context.Context, p *plan) error {
 	}
 	start := ledger.RehearsedStart{Digest: server.Digest, HostFiles: hashHostFiles(*server), Time: time.Now()}
 	results, err := pf.rehearseInstalled(ctx, p, render.Manifests{*server}, "")
-	if err == nil && results[0].Verdict == temppod.Passed {
+	if slices.ContainsFunc(results, func(result rehearsal.Result) bool { return result.Verdict == temppod.Passed }) {
 		p.rehearsedStart = start
 	}
 	return err

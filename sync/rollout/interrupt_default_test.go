@@ -184,6 +184,7 @@ func TestRollout_InterruptsNoAPIServerThatMayNotReturn(t *testing.T) {
 func TestRollout_InterruptsTheAPIServerOnlyForSomeChanges(t *testing.T) {
 	for name, test := range map[string]func(*interruptionHost){
 		"not for other Pods":         func(h *interruptionHost) { h.wantKills(h.edit("port=1", "port=2", "wals=1", "wals=2"), 0, 0) },
+		"not for a new Pod":          func(h *interruptionHost) { h.wantKills(withPods(h.edit(), "dns=dns:1"), 0, 0) },
 		"not again for another etcd": func(h *interruptionHost) { h.wantKills(h.tuneEtcd("wals=1", "wals=2"), 1, 1) },
 		"not for an update in place": func(h *interruptionHost) { h.wantKills(h.edit("3.6.11", "3.6.12"), 0, 0) },
 		"for an image that cannot be updated in place": func(h *interruptionHost) {
