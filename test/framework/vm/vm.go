@@ -114,7 +114,7 @@ func (m *Machine) Boot() {
 	m.AwaitBoot()
 }
 
-// AwaitBoot connects to the machine once it has booted anew. Call it after something else has rebooted the machine.
+// AwaitBoot connects to the machine once it has booted again. Call it after something else has rebooted the machine.
 func (m *Machine) AwaitBoot() {
 	m.T.Helper()
 	started := time.Now()
