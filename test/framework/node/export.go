@@ -30,6 +30,12 @@ func ExportStandalone(ctx context.Context, dir string) error {
 	return errors.Join(err, archive.Close())
 }
 
+// BuildComponents builds the programs of a node that the cache lacks, and returns the directory of the cache.
+func BuildComponents(ctx context.Context) (string, error) {
+	p, err := buildPrograms(ctx)
+	return string(p), err
+}
+
 // EnterCommand returns the start of a command line that runs a program in the node's namespaces.
 func (n *Node) EnterCommand() string {
 	return "nsenter --mount=" + n.keeper.namespace("mnt") + " --net=" + n.keeper.namespace("net") + " --"

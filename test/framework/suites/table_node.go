@@ -287,5 +287,12 @@ func serverShards() []Shard {
 			full:  variant{nodes: maxNodes},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestMachine_RunsMaintenance", "Ansible_upgrades_the_kubelet")},
 		},
+		Shard{
+			Name: "vm-apiserver", tag: "vm", packages: []string{"e2e/virtualmachine"}, setup: []string{"test/needs.sh vm"},
+			tests: []string{"TestMachine_RunsAPIServer"},
+			// The emulated API server does not start in time while other work takes its CPUs.
+			full:  variant{nodes: maxNodes, exclusive: true},
+			smoke: variant{nodes: maxNodes, exclusive: true, tests: subtests("TestMachine_RunsAPIServer", "the_Pods_are_adopted")},
+		},
 	)
 }

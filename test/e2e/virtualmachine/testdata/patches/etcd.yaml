@@ -1,0 +1,7 @@
+spec:
+  containers:
+  - name: etcd
+    image: ${ETCD_IMAGE}
+    startupProbe: {periodSeconds: 5, timeoutSeconds: 60, failureThreshold: 120}
+    readinessProbe: {periodSeconds: 5, timeoutSeconds: 60, failureThreshold: 12}
+    livenessProbe: {periodSeconds: 30, timeoutSeconds: 60, failureThreshold: 20}
