@@ -75,7 +75,6 @@ func followed(r *rig) {
 	r.until(time.Minute, "node_exporter has its metrics", func() bool {
 		return strings.Contains(r.read("/var/lib/prometheus/node-exporter/perch.prom"), "perch_")
 	})
-	r.reallyConfined()
 	r.commit = first
 }
 

@@ -13,6 +13,7 @@ func TestADebianPackage(t *testing.T) {
 	r.scene("it is installed, and does nothing until there is something to follow", installed)
 	r.scene("the unit leaves the agent little", confined)
 	r.scene("it follows a repository: a push is applied", followed)
+	r.scene("the agent runs in its sandbox", (*rig).reallyConfined)
 	r.scene("a change of etcd is applied, and a bad push is rolled back", changed)
 	r.scene("it may do under the unit what it has to", capable)
 	r.scene("the machine reboots in the middle of a change", rebooted)

@@ -29,6 +29,7 @@ func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 		r.until(time.Minute, "the commit is confirmed", func() bool { return r.confirmed(r.commit) })
 	})
 	r.scene("the upgrade restarts no Pod", upgraded)
+	r.scene("the agent runs in the sandbox of the new unit", (*rig).reallyConfined)
 }
 
 // buildReleasedDeb returns the deb of lastRelease, with the version that its commit reports.
