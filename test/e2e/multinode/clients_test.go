@@ -76,7 +76,7 @@ func checkOnlyDroppedProposals(t *testing.T, result clients.Result) {
 	}
 }
 
-// TestClients_DuringRollback pushes an API server that passes its rehearsal, but never becomes ready.
+// TestClients_DuringRollback pushes an API server that passes its rehearsal, but fails on the real node.
 func TestClients_DuringRollback(t *testing.T) {
 	ctx := limit(t, 15*time.Minute)
 	w := newImportedWorld(ctx, t, gracefulSettings)
