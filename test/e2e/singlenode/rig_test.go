@@ -38,6 +38,8 @@ type rig struct {
 	agent  *agenttest.Process
 	quiet  chan struct{} // closed when the agent's log has ended
 
+	// agentOwner is the test whose end kills the agent. It differs from T if one agent serves several subtests.
+	agentOwner *testing.T
 	// fit adapts a manifest of kubeadm to the node.
 	fit func(*node.Node, []byte) ([]byte, error)
 }
@@ -47,7 +49,7 @@ var binary = agenttest.Perch()
 // newRig starts a node. The health settings are those of the agent, like "deadline: 3m, soak: 3s".
 func newRig(t *testing.T, options node.Options, health ...string) *rig {
 	t.Helper()
-	r := &rig{T: t, n: node.Start(t, options), git: startGit(t), state: filepath.Join(t.TempDir(), "state"), fit: fleet.Fit}
+	r := &rig{T: t, agentOwner: t, n: node.Start(t, options), git: startGit(t), state: filepath.Join(t.TempDir(), "state"), fit: fleet.Fit}
 	r.tl = node.NewTimeline(t.Context(), func(format string, args ...any) { // several nodes tell their stories at a time
 		fmt.Printf("%-9s "+format+"\n", append([]any{options.Name}, args...)...)
 	})
@@ -107,7 +109,7 @@ func (r *rig) sub(name string, f func(*rig)) {
 	r.Helper()
 	ok := r.Run(name, func(t *testing.T) {
 		inner := *r
-		inner.T, inner.git.T = t, t
+		inner.T, inner.git.T, inner.agentOwner = t, t, t
 		defer inner.kill() // one that a failure leaves behind
 		inner.tl.Restart()
 		inner.tl.Add("test   === %s", name)
@@ -130,7 +132,7 @@ func (r *rig) start() {
 	defer stderr.Close() //nolint:errcheck // The agent has its own descriptor.
 	command := agenttest.Command(r.config)
 	command.Stderr = stderr
-	r.agent = agenttest.Start(r.T, command)
+	r.agent = agenttest.Start(r.agentOwner, command)
 	r.quiet = make(chan struct{})
 	go r.followLog(log, r.quiet)
 }
