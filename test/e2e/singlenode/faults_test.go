@@ -84,7 +84,7 @@ func readyButBreaksTheAPIServer(r *rig) {
 	if err := os.WriteFile(patch, elsewhere, 0o644); err != nil {
 		r.Fatal(err)
 	}
-	r.start()
+	r.startAgent()
 	r.pushed("an etcd that the API server cannot reach")
 	r.addPrintedOverride()
 	commit := r.pushed("force it")
