@@ -109,12 +109,17 @@ func leftAlone(s *steered, hold, release func()) string {
 	}
 	s.cure(s.now.note)
 	release()
+	// The Pod was failing when it was edited, so the edit counts as a repair and outlasts the hold.
+	s.until(3*time.Minute, "the rollback has ended", func() bool { return s.disk().InFlight == nil })
+	s.mustRun("by-hand")
+	s.must(0, "", "sync", "--repair-drift")
+	s.until(time.Minute, "the edit is discarded", func() bool { return s.manifests()["web.yaml"] != byHand })
 	s.lands(s.now.note, s.now.commit)
 	if s.disk().blocked(bad.digest) {
 		s.Errorf("blocked: %s", s.summary())
 	}
 	same()
-	return "left alone; released, it goes on"
+	return "the edit stays until --repair-drift"
 }
 
 // rolledBackDegraded rolls back to what is in place already, and is unhealthy: that is said. Once it is, the node is held there.
