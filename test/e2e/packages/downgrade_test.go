@@ -22,7 +22,11 @@ health: {deadline: 90s, soak: 3s}
 certificates: {restart: true}
 `
 
-// downgradeFleet has an override that lastRelease never asks for.
+// limitedRelease and limitedReleaseVersion name the newest release that lacks a setting (state.statusDir), a warning (that
+// a Pod could not start again) and a file (the status file) of this tree. The manual's precautions are for such a release.
+const limitedRelease, limitedReleaseVersion = "80940664", "v0.8.0"
+
+// downgradeFleet has an override that limitedRelease never asks for.
 const downgradeFleet = `apiVersion: perch/v1alpha1
 kind: Fleet
 overlays: [{path: node, nodeNames: [perch-1]}]
@@ -56,35 +60,48 @@ spec:
   - {name: pki, hostPath: {path: /etc/kubernetes/pki/etcd, type: Directory}}
 `
 
-// downgradeTest moves one node between the package of this tree and that of lastRelease.
+// downgradeTest moves one node between the package of this tree and those of earlier releases.
 type downgradeTest struct {
 	// holdScript and installScript are the commands of the manual.
 	holdScript    string
 	installScript string
-	releasedRPM   string
 	etcdCA        *certtest.Pair
+	// releasedVersion is the release that the node goes back to.
+	releasedVersion string
 }
 
 func TestPackage_DowngradesToTheLastRelease(t *testing.T) {
-	dist := buildLastRelease(t, lastReleaseVersion)
 	r := newRig(t)
-	if err := copyFile(findReleasedPackage(t, dist, "*.deb"), r.g.At("/srv/released.deb")); err != nil {
-		t.Fatal(err)
-	}
 	blocks := manual.Blocks(t, "docs/install.md", "Downgrade perch", "sh")
 	d := &downgradeTest{
 		holdScript:    blocks[0],
 		installScript: strings.Replace(blocks[1], "./OLDER.deb", "-y --no-install-recommends /srv/released.deb", 1),
-		releasedRPM:   findReleasedPackage(t, dist, "*.rpm"),
 		etcdCA:        certtest.NewCA("etcd"),
 	}
+	d.selectRelease(r, lastRelease, lastReleaseVersion)
 	d.setUp(r)
 	r.scene("an idle node restarts no Pod", d.checkIdleNode)
 	r.scene("a held node stays held", d.checkHeldNode)
 	r.scene("a blocked commit stays blocked", d.checkBlockedCommit)
+	r.scene("the rpm keeps the configuration and removes the status file", d.checkRPM)
+	r.scene("an older release leaves no status file", func(r *rig) {
+		d.selectRelease(r, limitedRelease, limitedReleaseVersion)
+		d.checkIdleNode(r)
+	})
 	r.scene("a hold keeps a withheld restart from starting", d.checkWithheldRestart)
 	r.scene("a forgotten setting stops only the agent", d.checkForgottenSetting)
-	r.scene("the rpm keeps the configuration and removes the status file", d.checkRPM)
+}
+
+// selectRelease builds the release that the following downgrades install.
+func (d *downgradeTest) selectRelease(r *rig, commit, version string) {
+	r.Helper()
+	dist := buildRelease(r.T, commit, version)
+	for _, extension := range []string{".deb", ".rpm"} {
+		if err := copyFile(findReleasedPackage(r.T, dist, "*"+extension), r.g.At("/srv/released"+extension)); err != nil {
+			r.Fatal(err)
+		}
+	}
+	d.releasedVersion = version
 }
 
 func findReleasedPackage(t *testing.T, dist, pattern string) string {
@@ -197,7 +214,7 @@ func (d *downgradeTest) checkForgottenSetting(r *rig) {
 	const path = "/etc/perch/perch.yaml"
 	original := r.read(path)
 	r.write(path, original+"state: {statusDir: /var/log/perch}\n", 0o644)
-	d.switchVersion(r, lastReleaseVersion, func() {
+	d.switchVersion(r, d.releasedVersion, func() {
 		mark := r.mark()
 		if _, err := r.runScript(d.installScript); err == nil {
 			r.Error("the commands of the manual succeed, although the agent cannot start")
@@ -220,8 +237,8 @@ func (d *downgradeTest) checkRPM(r *rig) {
 	root.write("var/lib/perch/state.json", "{}")
 	root.write("var/log/perch/status", "{}")
 	kept := root.all("etc/perch/perch.yaml", "var/lib/perch/state.json")
-	root.rpm("-U", "--oldpackage", d.releasedRPM)
-	root.perch(lastReleaseVersion)
+	root.rpm("-U", "--oldpackage", filepath.Join(r.g.Dir, "srv/released.rpm"))
+	root.perch(d.releasedVersion)
 	root.gone("var/log/perch/status")
 	root.rpm("-U", r.built.newerRPM)
 	root.perch(newerVersion)
@@ -230,8 +247,8 @@ func (d *downgradeTest) checkRPM(r *rig) {
 
 func (d *downgradeTest) downgrade(r *rig) {
 	r.Helper()
-	d.switchVersion(r, lastReleaseVersion, func() { d.run(r, d.installScript) })
-	if r.exists("/var/log/perch/status") {
+	d.switchVersion(r, d.releasedVersion, func() { d.run(r, d.installScript) })
+	if d.releasedVersion == limitedReleaseVersion && r.exists("/var/log/perch/status") {
 		r.Error("the status file is left, and the older release would never expire the output in it")
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // lastRelease and lastReleaseVersion are the commit and the version of the newest release.
-const lastRelease, lastReleaseVersion = "80940664", "v0.8.0"
+const lastRelease, lastReleaseVersion = "6225578a", "v0.9.0"
 
 func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	released := buildReleasedDeb(t)
@@ -35,19 +35,19 @@ func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 // buildReleasedDeb returns the deb of lastRelease, with the version that its commit reports.
 func buildReleasedDeb(t *testing.T) string {
 	t.Helper()
-	debs, err := filepath.Glob(filepath.Join(buildLastRelease(t, ""), "*.deb"))
+	debs, err := filepath.Glob(filepath.Join(buildRelease(t, lastRelease, ""), "*.deb"))
 	if err != nil || len(debs) != 1 {
 		t.Fatalf("found the packages %q, want one (%v)", debs, err)
 	}
 	return debs[0]
 }
 
-// buildLastRelease builds the packages of lastRelease with the scripts of that commit, and returns their directory.
-func buildLastRelease(t *testing.T, version string) string {
+// buildRelease builds the packages of a released commit with the scripts of that commit, and returns their directory.
+func buildRelease(t *testing.T, commit, version string) string {
 	t.Helper()
 	source, dist := t.TempDir(), t.TempDir()
 	testutil.Run(t, "git", "clone", "--quiet", "--shared", "--no-checkout", testutil.FindRoot(), source).Want(0)
-	testutil.Run(t, "git", "-C", source, "checkout", "--quiet", lastRelease).Want(0)
+	testutil.Run(t, "git", "-C", source, "checkout", "--quiet", commit).Want(0)
 	testutil.In(t, "", "VERSION="+version, "COMMIT=", "ARCHES="+runtime.GOARCH).Run(filepath.Join(source, "packaging", "build.sh"), dist).Want(0)
 	return dist
 }

@@ -83,7 +83,7 @@ func newPublisher(t *testing.T) *publisher {
 	p.run(t, "VERSION="+p.nextVersion+" ARCHES="+runtime.GOARCH+` "$SOURCE/packaging/build.sh" built
 		export SOURCE_DATE_EPOCH=0
 		"$SOURCE/packaging/assemble.sh" `+p.nextVersion+` built next
-		"$SOURCE/packaging/assemble.sh" `+lastReleaseVersion+" "+buildLastRelease(t, lastReleaseVersion)+" last")
+		"$SOURCE/packaging/assemble.sh" `+lastReleaseVersion+" "+buildRelease(t, lastRelease, lastReleaseVersion)+" last")
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// The files change more than once per second, which this header cannot express.
 		r.Header.Del("If-Modified-Since")

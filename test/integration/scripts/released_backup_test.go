@@ -19,7 +19,10 @@ import (
 // Each of releasedBackupDirs holds an encrypted backup that a released commit took of a real etcd, the description inside
 // it, and its key. They stand for the backups that users have stored, so they must never be written again. All keys in them
 // were made for the fixtures and protect nothing.
-var releasedBackupDirs = []string{"testdata/backup-dc98d2ca", "testdata/backup-eb4a26a3", "testdata/backup-3fa302b7", "testdata/backup-bc21bfa1", "testdata/backup-80940664"}
+var releasedBackupDirs = []string{
+	"testdata/backup-dc98d2ca", "testdata/backup-eb4a26a3", "testdata/backup-3fa302b7", "testdata/backup-bc21bfa1",
+	"testdata/backup-80940664", "testdata/backup-6225578a",
+}
 
 // backupNodeConfig keeps perch away from a real kubelet on the machine. The test replaces WORK and KUBELET.
 const backupNodeConfig = agenttest.Header + `source: {url: WORK/fleet}
