@@ -97,6 +97,7 @@ func (c *checker) run(ctx context.Context, next *controlPlane, results Results) 
 		results.addMemoryFailure(*c.killed)
 		return
 	}
+	results.noteStart(c.nextServer.Manifest.String(), next.awaitServer(ctx))
 	for _, probe := range []check{controllersCheck, schedulingCheck} {
 		if client, exists := c.rehearser.findClient(c.change, probe.client); exists {
 			results.noteStart(client.Manifest.String(), c.outcomes[probe.name])

@@ -118,3 +118,44 @@ func TestRehearser_ReportsAFailedStartThatIsNoRegression(t *testing.T) {
 		}
 	}
 }
+
+func TestRehearser_ReportsAStartDespiteAnInconclusiveCheck(t *testing.T) {
+	for _, tt := range []struct {
+		name, fault string
+		// wantStarted is keyed by Pod.
+		wantStarted map[string]bool
+	}{
+		{
+			name: "tokens are rejected", fault: CheckNewTokens,
+			wantStarted: map[string]bool{"kube-system/kube-apiserver": true, "kube-system/kube-scheduler": true},
+		},
+		{
+			name: "the scheduler does no work", fault: CheckScheduling,
+			wantStarted: map[string]bool{"kube-system/kube-apiserver": true, "kube-system/kube-scheduler": false},
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r, c := newScriptedCluster(t, tt.fault, tt.fault)
+			change := c.newChange(parse(t, apiServerYAML), c.parseClient())
+			synctest.Test(t, func(t *testing.T) {
+				results, err := r.Run(t.Context(), change)
+				isInconclusive := func(result Result) bool { return result.Verdict == temppod.Inconclusive }
+				if err != nil || len(results) != 2 || !slices.ContainsFunc(results, isInconclusive) {
+					t.Fatalf("Run() = %+v, %v, want two results, of which one is inconclusive", results, err)
+				}
+				for _, result := range results {
+					if want := tt.wantStarted[result.Pod]; result.HasStarted() != want {
+						t.Errorf("result = %+v, want a start: %t", result, want)
+					}
+				}
+			})
+		})
+	}
+	t.Run("accepted arguments are no start", func(t *testing.T) {
+		r, c := newScriptedCluster(t)
+		r.Cluster = nil
+		if result := runChecks(t, r, c.newChange(c.parseClient())); result.HasStarted() {
+			t.Errorf("result = %+v, want no start", result)
+		}
+	})
+}

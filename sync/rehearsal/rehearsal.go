@@ -28,7 +28,12 @@ type Result struct {
 	Checks []CheckResult `json:"checks,omitempty"`
 	// HasFailedToStart is true if the program has exited or has an unusable file, even if that is no regression.
 	HasFailedToStart bool `json:"-"`
+	// starts tells for each of the Pod's programs whether it has started.
+	starts []bool
 }
+
+// HasStarted reports whether the Pod's programs have started, even if another check has no verdict.
+func (r Result) HasStarted() bool { return len(r.starts) > 0 && !slices.Contains(r.starts, false) }
 
 // Results holds one result for each Pod that has a verdict.
 type Results []Result
@@ -62,8 +67,9 @@ func (r Results) addCheck(pod string, c check, outcome error) {
 
 // noteStart records the outcome of a Pod's start, before a comparison with the current manifests can excuse it.
 func (r Results) noteStart(pod string, outcome error) {
-	if i := slices.IndexFunc(r, func(result Result) bool { return result.Pod == pod }); i >= 0 && isFailedStart(outcome) {
-		r[i].HasFailedToStart = true
+	if i := slices.IndexFunc(r, func(result Result) bool { return result.Pod == pod }); i >= 0 {
+		r[i].HasFailedToStart = r[i].HasFailedToStart || isFailedStart(outcome)
+		r[i].starts = append(r[i].starts, outcome == nil)
 	}
 }
 
