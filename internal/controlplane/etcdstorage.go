@@ -18,6 +18,8 @@ type EtcdStorage struct {
 	Location string
 	// DatabaseDir and WALDir are host paths. Both are empty unless both can be determined.
 	DatabaseDir, WALDir string
+	// ReadOnlyDir is the container's path of the database or the WAL if a read-only mount holds it, and otherwise empty.
+	ReadOnlyDir string
 	// IsEphemeral is true if the data or the WAL is on no host path, so that it is lost with the Pod.
 	IsEphemeral bool
 	// IsOpaque is true if a script or an unreadable configuration file determines the settings.
@@ -66,11 +68,24 @@ func FindEtcdStorage(pod *corev1.Pod, member Component, readFile func(hostPath s
 	}
 	// The defaults are those of startEtcdOrProxyV2 in server/etcdmain/etcd.go and of server/storage/datadir.
 	dataDir := cmp.Or(settings.DataDir, storage.Name+".etcd")
-	storage.setDirs(
-		locateDir(pod, member, path.Join(dataDir, "member", "snap")),
-		locateDir(pod, member, cmp.Or(settings.WALDir, path.Join(dataDir, "member", "wal"))),
-	)
+	databaseDir := path.Join(dataDir, "member", "snap")
+	walDir := cmp.Or(settings.WALDir, path.Join(dataDir, "member", "wal"))
+	storage.setDirs(locateDir(pod, member, databaseDir), locateDir(pod, member, walDir))
+	storage.ReadOnlyDir = findReadOnlyDir(member.Container, databaseDir, walDir)
 	return storage
+}
+
+// findReadOnlyDir returns the first directory whose innermost mount is read-only, or "". A variable may lead into another mount.
+func findReadOnlyDir(c corev1.Container, dirs ...string) string {
+	for _, dir := range dirs {
+		if !path.IsAbs(dir) {
+			dir = path.Join(c.WorkingDir, dir)
+		}
+		if IsResolved(dir) && IsMountedReadOnly(c, dir) {
+			return dir
+		}
+	}
+	return ""
 }
 
 const ephemeralLocation = "the Pod's temporary storage"

@@ -129,13 +129,32 @@ func checkEtcdLocation(c Change) []Objection {
 	return objections
 }
 
+// findReadOnlyEtcdData objects to each member that could not write to its data or its WAL.
+func findReadOnlyEtcdData(set render.Manifests) (objections []Objection) {
+	for _, m := range set {
+		if !controlplane.HasComponent(m.Pod, etcd) {
+			continue
+		}
+		if dir := FindEtcdStorage(m, readNoHostFile).ReadOnlyDir; dir != "" {
+			// Users copy the Of text into their fleet files. Do not change it.
+			objections = append(objections, Objection{
+				Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: fmt.Sprintf("%s with a read-only %s", m, dir),
+				Reason: "etcd would exit, because it writes to this directory; remove readOnly from the volumeMount that holds it",
+			})
+		}
+	}
+	return objections
+}
+
+func readNoHostFile(string) ([]byte, error) { return nil, fs.ErrNotExist }
+
 // findStorageOf returns the storage of a member of a set. Only files from the repository are read, so that the result is
 // the same on every node and in CI.
 func findStorageOf(member instance, set render.Manifests) controlplane.EtcdStorage {
 	i := slices.IndexFunc(set, func(m render.Manifest) bool {
 		return m.String() == member.name && controlplane.HasComponent(m.Pod, etcd)
 	})
-	return FindEtcdStorage(set[i], func(string) ([]byte, error) { return nil, fs.ErrNotExist })
+	return FindEtcdStorage(set[i], readNoHostFile)
 }
 
 // FindEtcdStorage returns the storage of a manifest's etcd. It calls readHostFile for a configuration file that is not in

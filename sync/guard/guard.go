@@ -4,7 +4,8 @@
 // Because the match is exact, a leftover override does not cover the next change. The subject of an objection never
 // includes a node name, so one override applies to all nodes.
 //
-// Check considers a single node, and CheckCluster the version skew between nodes.
+// Check considers the manifests of a single node, CheckHost and CheckConnections also its machine, and CheckCluster the version
+// skew between nodes.
 package guard
 
 import (

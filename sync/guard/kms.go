@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -88,6 +89,33 @@ func checkKMSPlugins(c Change) (objections []Objection) {
 				Reason: "its command, arguments, environment or files change; with another key, it would look healthy until the API server restarts, " +
 					"and a revert would then lose the newer Secrets; to change the key, add a second plugin as docs/secrets.md describes"})
 		}
+	}
+	return objections
+}
+
+// CheckKMSSockets objects to each new KMS socket of a replaced API server that is missing on the host, unless a sidecar or an
+// incoming Pod may create it. A Pod that has been written is no longer incoming, so a change repeats this check before it stops
+// the API server.
+func CheckKMSSockets(c Change, host Host) (objections []Objection) {
+	m, _, isChanged := findAPIServer(c.listIncomingPods())
+	if _, _, isInstalled := findAPIServer(c.Before); !isChanged || !isInstalled || hasOtherPrograms(m) {
+		return nil
+	}
+	known := findKMSSockets(slices.Concat(c.Before, c.Confirmed), c.ReadFile)
+	for _, socket := range findKMSSockets(render.Manifests{m}, c.ReadFile) {
+		if slices.Contains(known, socket) {
+			continue
+		}
+		found := host.InspectPath(socket) // An abstract socket has no path, so it is unknown.
+		if found.Kind == PathUnknown || found.Kind == PathSocket || c.mayCreatePath(host, m, found.Resolved) {
+			continue
+		}
+		// Users copy the Of text into their fleet files. Do not change it.
+		objections = appendUnique(objections, Objection{
+			Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: fmt.Sprintf("%s without the KMS socket %s", m, socket),
+			Reason: fmt.Sprintf("this path is %s on this node, so the API server would not become ready; "+
+				"start the plugin, or make its socket and the endpoint in the encryption configuration agree", found.Kind),
+		})
 	}
 	return objections
 }

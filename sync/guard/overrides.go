@@ -29,10 +29,10 @@ func isCondition(guard nodeselect.Guard, of string) bool {
 	case nodeselect.LastControlPlanePod:
 		return of == endpointSubject
 	case nodeselect.VersionSkew:
-		return strings.HasPrefix(of, kmsSubject)
+		return strings.HasPrefix(of, kmsSubject) || strings.HasPrefix(of, listenSubject)
 	case nodeselect.EtcdQuorum:
 		// These texts are released identifiers. Do not change them.
-		return of == "2 members" || of == "alarm NOSPACE" || isAddressSubject(of) || strings.HasPrefix(of, "a new cluster of ")
+		return of == "2 members" || of == "alarm NOSPACE" || isAddressSubject(of) || of == etcdServersSubject || strings.HasPrefix(of, "a new cluster of ")
 	default:
 		return false
 	}

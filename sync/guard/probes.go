@@ -1,11 +1,10 @@
 package guard
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
-
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -14,10 +13,29 @@ import (
 
 // checkProbeTargets objects to a component whose probes would no longer reach it. Its Pod would be rolled back, but only
 // after the health deadline, and other nodes may be unable to reach it until then.
-func checkProbeTargets(c Change) (objections []Objection) {
+func checkProbeTargets(c Change) []Objection {
 	if c.IsDriftRepair {
 		return nil
 	}
+	return c.findUnservedProbes(c.mayBeServedByOthers)
+}
+
+// checkProbeListeners objects to a moved probe that only an unchanged Pod could serve, unless something listens there now. A wrong
+// liveness probe may outlast the soak, after which the kubelet keeps killing the component.
+func checkProbeListeners(ctx context.Context, c Change, host Host) []Objection {
+	return c.findUnservedProbes(func(m render.Manifest, target controlplane.Endpoint, wasTaken bool) bool {
+		isRefused := !c.mayBeServedByOthers(m, target, wasTaken) // checkProbeTargets objects.
+		mayBeProvided := c.mayProvideAddress(m) || c.mayBeServedByOthers(m, target, true)
+		isJudged := c.isIncoming(m) && m.Pod.Spec.HostNetwork && !isRefused && !mayBeProvided
+		return !isJudged || host.Connect(ctx, target) != ConnectionFailed
+	})
+}
+
+// probeExcuse reports whether something other than the probed component may serve a target; see mayBeServedByOthers.
+type probeExcuse func(probed render.Manifest, target controlplane.Endpoint, wasTaken bool) bool
+
+// findUnservedProbes objects to each changed component with a probe that it would not serve, and that has no excuse.
+func (c Change) findUnservedProbes(isExcused probeExcuse) (objections []Objection) {
 	for _, m := range c.After {
 		old := c.establishedPods().Of(m.File)
 		if old == nil || old.Digest == m.Digest {
@@ -28,7 +46,7 @@ func checkProbeTargets(c Change) (objections []Objection) {
 			if !existed {
 				continue
 			}
-			if probe, isLost := c.findLostProbe(m, previous, next); isLost {
+			if probe, isLost := findLostProbe(m, previous, next, isExcused); isLost {
 				objections = append(objections, newProbeObjection(m, next, probe))
 			}
 		}
@@ -37,7 +55,7 @@ func checkProbeTargets(c Change) (objections []Objection) {
 }
 
 // findLostProbe returns a probe of the next component that nothing on the node would serve.
-func (c Change) findLostProbe(m render.Manifest, previous, next controlplane.Component) (controlplane.NetworkProbe, bool) {
+func findLostProbe(m render.Manifest, previous, next controlplane.Component, isExcused probeExcuse) (controlplane.NetworkProbe, bool) {
 	for _, probe := range controlplane.ListNetworkProbes(next.Container) {
 		wasOwn := mayListen(previous, probe.Target)
 		isUnchanged := slices.ContainsFunc(controlplane.ListNetworkProbes(previous.Container), func(old controlplane.NetworkProbe) bool {
@@ -45,7 +63,7 @@ func (c Change) findLostProbe(m render.Manifest, previous, next controlplane.Com
 		})
 		// Whatever has served such a probe so far is unknown, and may not be a static Pod.
 		wasForeign := isUnchanged && !wasOwn
-		if !mayListen(next, probe.Target) && !wasForeign && !c.mayBeServedByOthers(m, probe.Target, wasOwn) {
+		if !mayListen(next, probe.Target) && !wasForeign && !isExcused(m, probe.Target, wasOwn) {
 			return probe, true
 		}
 	}
@@ -63,8 +81,7 @@ func (c Change) mayBeServedByOthers(probed render.Manifest, target controlplane.
 		isUnchanged := old != nil && old.Digest == m.Digest
 		components := controlplane.Detect(m.Pod)
 		for _, container := range controlplane.LongRunningContainers(m.Pod.Spec) {
-			hasHostPort := slices.ContainsFunc(container.Ports, func(port corev1.ContainerPort) bool { return port.HostPort != 0 })
-			sharesNetwork := m.File == probed.File || m.Pod.Spec.HostNetwork || hasHostPort
+			sharesNetwork := m.File == probed.File || m.Pod.Spec.HostNetwork || hasHostPort(container)
 			if !sharesNetwork || (wasTaken && isUnchanged) {
 				continue
 			}

@@ -20,8 +20,11 @@ func checkUnrehearsedFlags(c Change) []Objection {
 	if c.IsRemedy || c.IsDriftRepair {
 		return nil
 	}
-	preexisting := findUnusableFiles(slices.Concat(c.Before, c.Confirmed))
-	introduced := slices.DeleteFunc(findUnusableFiles(c.After), func(o Objection) bool { return slices.Contains(preexisting, o) })
+	find := func(set render.Manifests) []Objection {
+		return slices.Concat(findUnusableFiles(set), findReadOnlyEtcdData(set))
+	}
+	preexisting := find(slices.Concat(c.Before, c.Confirmed))
+	introduced := slices.DeleteFunc(find(c.After), func(o Objection) bool { return slices.Contains(preexisting, o) })
 	return append(introduced, checkLoopbackEtcd(c)...)
 }
 
@@ -41,10 +44,14 @@ func checkLoopbackEtcd(c Change) []Objection {
 	}
 	return []Objection{{
 		Guard: nodeselect.EtcdQuorum, BorrowsGuard: true,
-		Of: "--etcd-servers=" + strings.Join(unserved, ",") + " without a local member",
+		Of: formatLocalProxySubject(unserved),
 		Reason: "etcd would listen on none of these URLs, so the API server would fail; make this flag and etcd's --listen-client-urls agree, " +
 			"and use the override only if a local proxy listens there",
 	}}
+}
+
+func formatLocalProxySubject(urls []string) string {
+	return "--etcd-servers=" + strings.Join(urls, ",") + " without a local member"
 }
 
 // splitEtcdServers divides the --etcd-servers of a node by whether a local member may serve them. Both results are empty if the

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,6 +120,44 @@ func TestCheck_UnusableFiles(t *testing.T) {
 				want = "kube-system/pod with " + test.flag
 			}
 			wantRefusalOfCommitOnly(t, Change{Before: render.Manifests{podWithFlags(t, "pod", program, "v1.37.2", "")}, After: render.Manifests{next}}, want)
+		})
+	}
+}
+
+func TestCheck_ReadOnlyEtcdData(t *testing.T) {
+	for name, test := range map[string]struct {
+		flags string
+		// readOnly and writable are mount paths.
+		readOnly, writable []string
+		want               string
+	}{
+		"all mounts":               {flags: "--data-dir=/data", readOnly: []string{"/data", "/pki"}, want: "/data/member/snap"},
+		"an inner mount":           {flags: "--data-dir=/data", readOnly: []string{"/data/member/wal"}, writable: []string{"/data"}, want: "/data/member/wal"},
+		"a separate WAL":           {flags: "--data-dir=/data --wal-dir=/wal", readOnly: []string{"/wal"}, writable: []string{"/data"}, want: "/wal"},
+		"a relative directory":     {flags: "--data-dir=data", readOnly: []string{"/work"}, want: "/work/data/member/snap"},
+		"only the certificates":    {flags: "--data-dir=/data", readOnly: []string{"/pki"}, writable: []string{"/data"}},
+		"only an outer mount":      {flags: "--data-dir=/var/etcd", readOnly: []string{"/var"}, writable: []string{"/var/etcd"}},
+		"a variable":               {flags: "--data-dir=/var/$(DIR)", readOnly: []string{"/var"}, writable: []string{"/var/etcd"}},
+		"an unknown configuration": {flags: "--data-dir=/data --config-file=/data/etcd.yaml", readOnly: []string{"/data"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			newSet := func(isReadOnly bool) render.Manifests {
+				m := podWithFlags(t, "etcd", etcd, "3.6.11", test.flags)
+				m.Pod = m.Pod.DeepCopy()
+				container := &m.Pod.Spec.Containers[0]
+				container.WorkingDir = "/work"
+				container.VolumeMounts = nil
+				for _, dir := range slices.Concat(test.readOnly, test.writable) {
+					mount := corev1.VolumeMount{Name: "pki", MountPath: dir, ReadOnly: isReadOnly && slices.Contains(test.readOnly, dir)}
+					container.VolumeMounts = append(container.VolumeMounts, mount)
+				}
+				return render.Manifests{m}
+			}
+			want := ""
+			if test.want != "" {
+				want = "kube-system/etcd with a read-only " + test.want
+			}
+			wantRefusalOfCommitOnly(t, Change{Before: newSet(false), After: newSet(true)}, want)
 		})
 	}
 }

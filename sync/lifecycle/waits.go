@@ -19,6 +19,7 @@ const (
 	CheckRegression  = "regression"  // The change cannot be undone, and a Pod has been failing since an earlier one.
 	CheckMaintenance = "maintenance" // The kubelet is not ready yet after a maintenance.
 	CheckHostFiles   = "hostFiles"   // A working Pod could not start again with the files on the host.
+	CheckConnection  = "connection"  // Nothing listens at an address that the revision introduces.
 	CheckRestartable = "restart"     // The node differs from its confirmed revision, so no Pod is restarted.
 )
 
@@ -87,6 +88,11 @@ var WaitReasons = map[string]WaitReason{
 	CheckHostFiles: {
 		Summary:  "a working Pod could not start again with the files on the node; run `perch status` on the node for details",
 		NextStep: "repair the file on this node; perch tries again every hour, when a file in the Pod's flags changes, and after `perch retry`",
+		NeedsFix: true,
+	},
+	CheckConnection: {
+		Summary:  "nothing listens at an address that the commit introduces; run `perch status` on the node for details",
+		NextStep: "start the server at the address shown above, and the change continues automatically; if the address is wrong, push a fix",
 		NeedsFix: true,
 	},
 	CheckRegression:  {Summary: "the change cannot be undone, so it waits while a Pod has been failing since an earlier one; run `perch status` on the node for details"},

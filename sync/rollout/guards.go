@@ -64,21 +64,10 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	if err != nil {
 		pf.log.WithError(err).Debug("failed to get the kubelet version; skipping the version skew check")
 	}
-	isCommit := p.next.Source == state.SourceGit && !p.kind.IsRestore()
-	change := guard.Change{
-		Before:          pf.etcd.WithVolumes(manifestset.Union(p.inPlace, manifestset.StandIns(p.from.Manifests))),
-		Stopped:         pf.etcd.WithVolumes(manifestset.WithoutFilesOf(p.from.Manifests, p.inPlace)),
-		Confirmed:       pf.store.WithVolumes(p.from.Manifests),
-		After:           pf.etcd.WithVolumes(p.resultingManifests()),
-		ReadFile:        newFileReader(pf.store, pf.volumeDir),
-		KubeletVersion:  kubeletVersion,
-		HighestVersion:  pf.skew.highestKubernetes(p),
-		Node:            pf.settings.KubeletConfig,
-		IsDriftRepair:   p.kind == state.KindDriftRepair || p.isPutBack(),
-		IsRemedy:        !isCommit || p.replaces != nil || p.isHeldAtTarget(pf.store),
-		RevertsUpgrade:  p.ForceRepair,
-		RunningVersions: pf.runningVersions(ctx, p.inPlace),
-	}
+	change := pf.describeChange(p)
+	change.KubeletVersion = kubeletVersion
+	change.RunningVersions = pf.runningVersions(ctx, p.inPlace)
+	change.HighestVersion = pf.skew.highestKubernetes(p)
 	change.HighestMinCompatibility = pf.skew.highestMinCompatibility(p)
 	if p.replaces != nil {
 		untouched := manifestset.WithoutFilesOf(p.inPlace, manifestset.Union(pf.ledger.LoadManifestSets(*p.replaces)...))
@@ -88,12 +77,15 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
 	objections := pf.clusterChecks.AllowKMSRepair(ctx, p.clusterPlan(), guard.Check(change))
-	if isCommit {
+	if p.isCommit() {
 		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
 	}
 	if !change.IsRemedy {
 		objections = append(objections, pf.clusterChecks.FindEtcdCutoffs(ctx, p.clusterPlan(), change)...)
 		objections = append(objections, pf.clusterChecks.FindPeerCutoffs(ctx, p.clusterPlan(), change, pf.member)...)
+	}
+	if p.asksHost(pf.store) {
+		objections = append(objections, guard.CheckHost(ctx, change, pf.host)...)
 	}
 	objections = slices.Concat(objections, pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))
 	if err := p.checkObjections(objections...); err != nil {
@@ -101,6 +93,23 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	}
 	return nil
 }
+
+// describeChange returns a plan as the guards see it, without the versions.
+func (pf *preflight) describeChange(p *plan) guard.Change {
+	return guard.Change{
+		Before:         pf.etcd.WithVolumes(manifestset.Union(p.inPlace, manifestset.StandIns(p.from.Manifests))),
+		Stopped:        pf.etcd.WithVolumes(manifestset.WithoutFilesOf(p.from.Manifests, p.inPlace)),
+		Confirmed:      pf.store.WithVolumes(p.from.Manifests),
+		After:          pf.etcd.WithVolumes(p.resultingManifests()),
+		ReadFile:       newFileReader(pf.store, pf.volumeDir),
+		Node:           pf.settings.KubeletConfig,
+		IsDriftRepair:  p.kind == state.KindDriftRepair || p.isPutBack(),
+		IsRemedy:       !p.isCommit() || p.replaces != nil || p.isHeldAtTarget(pf.store),
+		RevertsUpgrade: p.ForceRepair,
+	}
+}
+
+func (p *plan) isCommit() bool { return p.next.Source == state.SourceGit && !p.kind.IsRestore() }
 
 // findPortConflicts returns an objection for each new host port conflict with a Pod outside the revision. Rendering has
 // already checked the revision's Pods against each other.

@@ -41,6 +41,7 @@ type installer struct {
 	ledger   *ledger.Ledger
 	log      logrus.FieldLogger
 	node     Node
+	host     guard.Host
 	leases   Leases
 	member   etcddata.Member
 	readFile guard.FileReader

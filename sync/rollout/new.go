@@ -33,6 +33,8 @@ type Dependencies struct {
 	Volumes *volumes.Dir
 	// Node may be UncheckedNode.
 	Node Node
+	// Host may be UnknownHost.
+	Host guard.Host
 	// NormalPods may be standins.Unsupported, which refuses revisions with stand-ins.
 	NormalPods standins.Inspector
 	// Leases may be NoLeases.
@@ -61,6 +63,7 @@ func WithoutChecks(dir *manifestdir.Dir, volumeDir *volumes.Dir, store *state.St
 		Log:        log,
 		Volumes:    volumeDir,
 		Node:       UncheckedNode{},
+		Host:       UnknownHost{},
 		NormalPods: standins.Unsupported{},
 		Leases:     NoLeases{},
 		Prober:     clusterchecks.NoProber{},
@@ -127,14 +130,14 @@ func New(d Dependencies, s Settings) *Rollout {
 	}
 	r.preflight = &preflight{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks, member: d.Etcd,
-		storage: d.Storage, volumeDir: d.Volumes, updater: r.updater,
+		storage: d.Storage, volumeDir: d.Volumes, updater: r.updater, host: d.Host,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
 		rehearsals: r.rehearsals, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
 	}
 	r.installer = &installer{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks,
 		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater, edits: r.edits,
-		member: d.Etcd, readFile: r.planner.readFile,
+		member: d.Etcd, readFile: r.planner.readFile, host: d.Host,
 		encryption: &encryptionKeeper{dir: d.Dir, volumeDir: d.Volumes, ledger: r.ledger, waiter: r.waiter, log: d.Log},
 	}
 	return r

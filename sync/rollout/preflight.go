@@ -65,6 +65,7 @@ type preflight struct {
 	ledger    *ledger.Ledger
 	log       logrus.FieldLogger
 	node      Node
+	host      guard.Host
 	leases    Leases
 	member    etcddata.Member
 	storage   keysurvey.Reader
@@ -120,6 +121,7 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{run: pf.standInChecker.checkStandIns},
 			{run: pf.checkEtcdBootstrapAllowed},
 			{run: pf.checkHostFiles},
+			{run: pf.checkConnections},
 		},
 	)
 }

@@ -62,6 +62,9 @@ func (c *healthChecker) stopsWorkingPod(ctx context.Context, change manifestdir.
 func (ins *installer) prepareForwardWrite(ctx context.Context, checker *healthChecker, changes []manifestdir.Change) error {
 	t := checker.in.Change
 	change := changes[0]
+	if err := ins.awaitKMSSockets(ctx, checker, change); err != nil {
+		return err
+	}
 	successors := findSuccessors(changes)
 	for collections := 0; ; {
 		missing, err := ins.node.FindMissingImages(ctx, successors)

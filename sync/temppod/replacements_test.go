@@ -31,12 +31,12 @@ const (
 	filesTest  = "TestCheck_UnusableFiles"
 	probesTest = "TestCheck_ProbesMustReachTheirComponent"
 	trustTest  = "TestRehearser_ComparesTrust"
-	bindGap    = "Whether addresses can be bound"
+	bindGap    = "Whether ports are free"
 )
 
 // accounts has a pattern for each replacement. Use a wildcard only where the code replaces the whole family.
 var accounts = map[string]account{
-	"server --etcd-servers":                {"TestCheck_LoopbackEtcd", "etcd servers that are not on loopback"},
+	"server --etcd-servers":                {"TestCheck_LoopbackEtcd", "Which program answers at `--etcd-servers`"},
 	"server --etcd-*file":                  {trustTest, "whether the following files are mounted"},
 	"server --etcd-prefix":                 {test: "TestObjections_APIServerFlags"},
 	"server --etcd-*":                      {gap: "other `--etcd-*` settings"},

@@ -28,6 +28,8 @@ var targets = []target{
 		"excuse", "lacksQuorum", "mayCauseOutage", "probeExternalEtcd", "pinServingPlugin", "unpinPlugins", "staysUnready",
 		// Pods that could not start again
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
+		// Checks that ask the node
+		"asksHost", "checkConnections", "awaitKMSSockets",
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},
@@ -39,6 +41,9 @@ var targets = []target{
 	{dir: "sync/state"},
 	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
 		"CheckCluster", "isOverriddenBy", "checkUnrehearsedFlags", "checkLoopbackEtcd", "FindPeerCutoffs", "Drops",
+		// Checks that ask the node
+		"checkHostPaths", "hadVolume", "explainUnusablePath", "explainMissingPath", "mayCreatePath", "checkListenAddresses", "mayProvideAddress",
+		"checkProbeListeners", "checkEtcdServers", "mayReachEtcd", "connectsLikeAgent", "CheckKMSSockets",
 	}},
 	{dir: "sync/stopgate", testedBy: []string{"sync/stopgate", "sync/rollout"}, conditions: []string{
 		"WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",

@@ -166,6 +166,7 @@ func (n *Node) wire(r *rollout.Dependencies, a *agent.Dependencies) error {
 	rehearser := n.newRehearser(r.Dir, kubelet)
 	r.Node, r.NormalPods, r.Mirrors, r.Rehearser, a.Node = kubelet, kubelet, n.newMirrors(), rehearser, kubelet
 	r.Prober = kubelet
+	r.Host = n.newGuardHost()
 	if n.options.ReadOnly {
 		return nil
 	}

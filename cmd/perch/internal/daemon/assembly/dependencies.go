@@ -24,7 +24,7 @@ type Dependencies struct {
 	Source agent.Source
 	// Kubelet replaces the kubelet and the container runtime.
 	Kubelet Kubelet
-	// Host replaces the memory, ports and files of the machine during a rehearsal.
+	// Host replaces the memory, ports and files of the machine during a rehearsal. The guards then do not ask the machine.
 	Host temppod.Host
 	// Mirrors replaces the mirror Pods in the API server.
 	Mirrors rollout.Mirrors

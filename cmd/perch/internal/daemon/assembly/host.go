@@ -2,10 +2,13 @@ package assembly
 
 import (
 	"os"
+	"slices"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/sync/agent"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -21,6 +24,23 @@ func (n *Node) newHost() agent.Host {
 	}
 	// systemd sets this variable for the unit's RuntimeDirectory= (systemd.exec(5)).
 	return localHost{config: n.config, isService: os.Getenv("RUNTIME_DIRECTORY") != ""}
+}
+
+// newGuardHost returns the machine that the guards ask. Outside the service, it hides the same paths, so that a plan has the
+// verdicts of the agent.
+func (n *Node) newGuardHost() guard.Host {
+	if n.options.Dependencies.Host != nil {
+		return rollout.UnknownHost{}
+	}
+	return rollout.LocalHost{
+		// The service also has its own view of these directories. The host asks about each parent of a path.
+		IsHidden: func(path string) bool {
+			return temppod.IsHiddenFromService(path) || slices.Contains([]string{"/proc", "/sys", "/run/credentials"}, path)
+		},
+		KubeletRoot: rollout.FindKubeletRoot(n.config.RunningKubelet.PID),
+		NodeIP:      n.config.Kubelet.NodeIP,
+		Heartbeat:   n.heartbeat,
+	}
 }
 
 func (h localHost) FindAccessProblems() (advice []lifecycle.Advice) {
