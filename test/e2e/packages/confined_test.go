@@ -14,12 +14,13 @@ import (
 
 // confined asks systemd about the unit as it is installed.
 func confined(r *rig) {
-	out, err := r.try("systemd-analyze", "security", "--no-pager", "--threshold=20", "perch.service")
-	if err != nil {
+	// The output is parsed because --threshold requires systemd 250.
+	out := r.do("systemd-analyze", "security", "--no-pager", "perch.service")
+	exposure := regexp.MustCompile(`Overall exposure level for perch.service: ([01]\.[0-9]|2\.0) `).FindString(out)
+	if exposure == "" {
 		r.Fatalf("the exposure is more than 2.0: %s", out)
 	}
-	lines := strings.Split(out, "\n")
-	r.tl.Add("test    %s", strings.TrimSpace(lines[len(lines)-1]))
+	r.tl.Add("test    %s", exposure)
 	if said := r.do("systemd-analyze", "verify", "--man=no", "/usr/lib/systemd/system/perch.service"); said != "" {
 		r.Errorf("systemd-analyze verify: %s", said)
 	}

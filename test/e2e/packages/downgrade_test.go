@@ -229,7 +229,7 @@ func (d *downgradeTest) checkForgottenSetting(r *rig) {
 // checkRPM runs without systemd, so the status file is like that of a killed agent.
 func (d *downgradeTest) checkRPM(r *rig) {
 	root := rpmRig{r.T, filepath.Join(r.TempDir(), "root")}
-	if err := node.UnpackDebian(r.Context(), root.root); err != nil {
+	if err := node.UnpackDebian(r.Context(), root.root, node.Debian12); err != nil {
 		r.Fatal(err)
 	}
 	root.rpm("-i", r.built.newerRPM)

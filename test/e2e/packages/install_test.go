@@ -16,6 +16,7 @@ func installed(r *rig) {
 	r.install(r.built.olderDeb)
 	r.tl.Add("test    apt has installed %s", filepath.Base(r.built.olderDeb))
 
+	// A unit that retries the skipped start would be activating.
 	r.wantProperties("perch", map[string]string{
 		"ActiveState": "inactive", "UnitFileState": "enabled", "Result": "exec-condition", "NRestarts": "0",
 	})

@@ -4,12 +4,30 @@
 // their removal, with the agent under exactly the unit that they bring. It prints the timeline.
 package packages
 
-import "testing"
+import (
+	"testing"
 
-// A node's life with the Debian package. Each scene goes on where the one before has ended.
+	"github.com/perch-gitops/perch/test/framework/node"
+)
+
 func TestADebianPackage(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	playInstallationToPurge(newRig(t))
+}
+
+// Before version 251, systemd treats a start that ExecCondition= has skipped differently.
+func TestPackage_WorksOnDebian11(t *testing.T) {
+	t.Parallel()
+	loopingDeb := findReleasedPackage(t, buildRelease(t, loopingRelease, ""), "*.deb")
+	r := newRigWithRelease(t, node.Debian11)
+	r.scene("an upgrade ends the retries of an older unit, and starts no agent", func(r *rig) {
+		checkUpgradeOfLoopingUnit(r, loopingDeb)
+	})
+	playInstallationToPurge(r)
+}
+
+// A node's life with the Debian package. Each scene goes on where the one before has ended.
+func playInstallationToPurge(r *rig) {
 	r.scene("it is installed, and does nothing until there is something to follow", installed)
 	r.scene("the unit leaves the agent little", confined)
 	r.scene("it follows a repository: a push is applied", followed)
@@ -23,6 +41,7 @@ func TestADebianPackage(t *testing.T) {
 	r.scene("its credentials are systemd's, and can be replaced", handedOver)
 	r.scene("a loop that hangs is restarted, and ends what it had begun", hung)
 	r.scene("it writes its status file, and starts without it", checkStatusFile)
+	r.scene("it returns after any exit or signal, unless it has nothing to follow", checkRestarts)
 	r.scene("it is removed, and the Pods stay", removed)
 	r.scene("it is installed again, and purged", purged)
 }

@@ -31,13 +31,18 @@ type rig struct {
 
 func newRig(t *testing.T, extraPackages ...string) *rig {
 	t.Helper()
+	return newRigWithRelease(t, node.Debian12, extraPackages...)
+}
+
+func newRigWithRelease(t *testing.T, release node.DebianRelease, extraPackages ...string) *rig {
+	t.Helper()
 	r := &rig{T: t, tl: node.NewTimeline(t.Context(), func(format string, args ...any) { fmt.Printf(format+"\n", args...) })}
 	t.Cleanup(r.tl.Close)
 	var building sync.WaitGroup
 	var err error
 	building.Go(func() { r.built, err = build() })
 	t.Cleanup(building.Wait)
-	r.g = node.StartGuest(t, extraPackages...)
+	r.g = node.StartGuest(t, release, extraPackages...)
 	r.tl.Add("test    a Debian is booted, and a kubelet runs in it")
 	if building.Wait(); err != nil {
 		t.Fatal(err)

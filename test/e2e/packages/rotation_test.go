@@ -44,7 +44,7 @@ func TestUnit_FollowsKubeletCertificateRotation(t *testing.T) {
 	t.Parallel()
 	r := &rig{T: t, tl: node.NewTimeline(t.Context(), func(format string, args ...any) { fmt.Printf(format+"\n", args...) })}
 	t.Cleanup(r.tl.Close)
-	r.g = node.StartGuest(t)
+	r.g = node.StartGuest(t, node.Debian12)
 	r.git = startGit(t, r.g)
 	r.installUnit()
 

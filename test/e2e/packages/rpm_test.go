@@ -18,7 +18,7 @@ import (
 func TestAnRPM(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join(t.TempDir(), "root")
-	if err := node.UnpackDebian(t.Context(), root); err != nil {
+	if err := node.UnpackDebian(t.Context(), root, node.Debian12); err != nil {
 		t.Fatal(err)
 	}
 	r := rpmRig{t, root}

@@ -14,20 +14,27 @@ import (
 	"time"
 )
 
-// What a guest is made of, besides Debian's minimal set. It is the key of the cache, too.
+// DebianRelease is the code name of a release of Debian.
+type DebianRelease string
+
 const (
-	debianRelease  = "bookworm"
-	debianPackages = "systemd,systemd-sysv,dbus,ca-certificates,runc"
+	// Debian11 has systemd 247, which stands in for the 249 of Ubuntu 22.04.
+	Debian11 DebianRelease = "bullseye"
+	// Debian12 has systemd 252.
+	Debian12 DebianRelease = "bookworm"
 )
 
+// What a guest is made of, besides Debian's minimal set. It is the key of the cache, too.
+const debianPackages = "systemd,systemd-sysv,dbus,ca-certificates,runc"
+
 // UnpackDebian puts a small Debian into a new folder. The first call on a machine makes it with debootstrap, which takes a minute
-// and a mirror; later ones take a second. Each list of extra packages has its own archive in the cache.
-func UnpackDebian(ctx context.Context, dir string, extraPackages ...string) error {
+// and a mirror; later ones take a second. Each release and list of extra packages has its own archive in the cache.
+func UnpackDebian(ctx context.Context, dir string, release DebianRelease, extraPackages ...string) error {
 	programs, err := buildPrograms(ctx)
 	if err != nil {
 		return err
 	}
-	archive, err := debian(ctx, string(programs), extraPackages)
+	archive, err := debian(ctx, string(programs), string(release), extraPackages)
 	if err != nil {
 		return fmt.Errorf("make a Debian: %w", err)
 	}
@@ -41,7 +48,7 @@ func UnpackDebian(ctx context.Context, dir string, extraPackages ...string) erro
 }
 
 // debian returns the archive in the cache, and makes it if it is not there. Two tests that want it wait for each other.
-func debian(ctx context.Context, cache string, extraPackages []string) (string, error) {
+func debian(ctx context.Context, cache, release string, extraPackages []string) (string, error) {
 	lock, err := os.OpenFile(filepath.Join(cache, ".debian.lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return "", err
@@ -50,15 +57,15 @@ func debian(ctx context.Context, cache string, extraPackages []string) (string, 
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", err
 	}
-	key := sha256.Sum256([]byte(strings.Join(append([]string{debianRelease, debianPackages}, extraPackages...), " ")))
-	archive := filepath.Join(cache, "debian-"+debianRelease+"-"+hex.EncodeToString(key[:4])+".tar")
+	key := sha256.Sum256([]byte(strings.Join(append([]string{release, debianPackages}, extraPackages...), " ")))
+	archive := filepath.Join(cache, "debian-"+release+"-"+hex.EncodeToString(key[:4])+".tar")
 	if _, err := os.Stat(archive); err == nil || !errors.Is(err, os.ErrNotExist) {
 		return archive, err
 	}
-	return archive, bootstrap(ctx, cache, archive, extraPackages)
+	return archive, bootstrap(ctx, cache, archive, release, extraPackages)
 }
 
-func bootstrap(ctx context.Context, cache, archive string, extraPackages []string) (err error) {
+func bootstrap(ctx context.Context, cache, archive, release string, extraPackages []string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	fmt.Fprintln(os.Stderr, "making a Debian for the cache: a minute or two")
@@ -69,7 +76,7 @@ func bootstrap(ctx context.Context, cache, archive string, extraPackages []strin
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	root := filepath.Join(dir, "root")
 	// Its mounts are below the folder, in a mount namespace that ends with it.
-	if err := say(ctx, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include="+debianPackages, debianRelease, root); err != nil {
+	if err := say(ctx, "unshare", "--mount", "debootstrap", "--variant=minbase", "--include="+debianPackages, release, root); err != nil {
 		return err
 	}
 	if len(extraPackages) > 0 {

@@ -37,9 +37,9 @@ type Guest struct {
 const bootTime = 90 * time.Second
 
 // StartGuest boots a guest for the time of a test. It has the extra Debian packages installed.
-func StartGuest(t testing.TB, extraPackages ...string) *Guest {
+func StartGuest(t testing.TB, release DebianRelease, extraPackages ...string) *Guest {
 	t.Helper()
-	g, err := newGuest(t.Context(), extraPackages...)
+	g, err := newGuest(t.Context(), release, extraPackages...)
 	if err != nil {
 		t.Fatalf("start a guest: %v", err)
 	}
@@ -55,7 +55,7 @@ func StartGuest(t testing.TB, extraPackages ...string) *Guest {
 	return g
 }
 
-func newGuest(ctx context.Context, extraPackages ...string) (*Guest, error) {
+func newGuest(ctx context.Context, release DebianRelease, extraPackages ...string) (*Guest, error) {
 	if err := errors.Join(checkMachine(), checkTools("debootstrap", "systemd-nspawn", "ip", "tar", "unshare")); err != nil {
 		return nil, err
 	}
@@ -74,18 +74,18 @@ func newGuest(ctx context.Context, extraPackages ...string) (*Guest, error) {
 	if g.keeper, err = startKeeper(programs, folder, 0); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(folder))
 	}
-	if err := g.start(ctx, programs, extraPackages); err != nil {
+	if err := g.start(ctx, programs, release, extraPackages); err != nil {
 		err = fmt.Errorf("%w\nthe guest's console ends:\n%s", err, tail(g.console, 15))
 		return nil, errors.Join(err, g.stop())
 	}
 	return g, nil
 }
 
-func (g *Guest) start(ctx context.Context, programs programs, extraPackages []string) (err error) {
+func (g *Guest) start(ctx context.Context, programs programs, release DebianRelease, extraPackages []string) (err error) {
 	if g.network, err = newNetwork(); err != nil {
 		return err
 	}
-	if err := UnpackDebian(ctx, g.Dir, extraPackages...); err != nil {
+	if err := UnpackDebian(ctx, g.Dir, release, extraPackages...); err != nil {
 		return err
 	}
 	if g.Node, err = layOutGuest(programs, g.Dir); err != nil {

@@ -14,7 +14,7 @@ import (
 
 // TestAGuestLeavesNoTrace asks the machine, not the guest. A guest whose test is killed goes the same way: its keeper does it.
 func TestAGuestLeavesNoTrace(t *testing.T) {
-	g, err := newGuest(t.Context())
+	g, err := newGuest(t.Context(), Debian12)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -240,6 +240,12 @@ func serverShards() []Shard {
 			quick: &variant{nodes: 3, tests: []string{"TestADebianPackage"}},
 		},
 		Shard{
+			Name: "package-debian-11", tag: "package", packages: []string{"e2e/packages"},
+			tests: []string{"TestPackage_WorksOnDebian11"},
+			full:  variant{nodes: 2},
+			smoke: variant{nodes: 2, tests: subtests("TestPackage_WorksOnDebian11", "it_is_installed,_and_does_nothing_until_there_is_something_to_follow")},
+		},
+		Shard{
 			Name: "package-upgrade", tag: "package", packages: []string{"e2e/packages"},
 			tests: []string{"TestPackage_UpgradesTheLastRelease", "TestPackage_DowngradesToTheLastRelease"},
 			full:  variant{nodes: 2},
