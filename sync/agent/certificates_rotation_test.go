@@ -34,7 +34,8 @@ func TestAgent_StartsNoRestartForAChangedCA(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			pki := t.TempDir()
-			writeCertificate(t, filepath.Join(pki, "file"))
+			// The certificate is younger than the Pod.
+			writeCertificateFor(t, filepath.Join(pki, "file"), time.Now().Add(-time.Minute), time.Now().AddDate(1, 0, 0))
 			s.RestartAfterRenewal = true
 			s.forAgent.Node = &observedNode{startTimes: map[string]time.Time{"etcd.yaml": time.Now().Add(-time.Hour)}}
 			s.forAgent.Data = test.data

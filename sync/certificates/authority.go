@@ -8,6 +8,10 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // maxRotationLeadTime is how long before its expiration a CA is announced. A rotation involves every node and every client.
@@ -17,6 +21,22 @@ const maxRotationLeadTime = 365 * 24 * time.Hour
 // marks a self-signed serving certificate as a CA.
 var authorityFlagPattern = regexp.MustCompile(`ca-?(file|cert)|\bca\b|authority|root|trust|cluster-signing`)
 
+// outsideFlagPattern matches the settings that name the CAs of services outside the cluster: an identity provider, a webhook,
+// or, with SSL_CERT_FILE, whatever a program verifies with the system's CAs.
+var outsideFlagPattern = regexp.MustCompile(`oidc|webhook-config-file|^ssl-cert-file$`)
+
+// systemBundles lists the files in which distributions keep the public CAs (certFiles in crypto/x509, root_linux.go).
+var systemBundles = []string{
+	"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
+	"/etc/pki/tls/cacert.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/cert.pem",
+}
+
+// isOutsideTrust reports whether a setting names CAs that take no part in a rotation of the cluster's. In doubt, they do. The
+// other flags of the control plane verify the cluster even with the system's bundle, to which its CA may have been added.
+func isOutsideTrust(pod *corev1.Pod, setting, file string) bool {
+	return outsideFlagPattern.MatchString(setting) || (slices.Contains(systemBundles, file) && len(controlplane.Detect(pod)) == 0)
+}
+
 // content holds what has been read for a Certificate.
 type content struct {
 	// certificates is a leaf with its chain, or a bundle. It is not empty.
@@ -25,6 +45,8 @@ type content struct {
 	serverCAs []*x509.Certificate
 	// isLeaf is true if a program presents the certificate. A self-signed one may be trusted as a CA too.
 	isLeaf bool
+	// isOfCluster is false if the file is used only for services outside the cluster.
+	isOfCluster bool
 }
 
 // NeedsRotationSoon reports whether the end of a CA is to be announced, although it is no reason for a warning yet.

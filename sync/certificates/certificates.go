@@ -87,6 +87,7 @@ func (c *collector) collectFromFlags(m render.Manifest) {
 				// The value of --tls-sni-cert-key has the key file after a comma.
 				file, _, _ := strings.Cut(values[name], ",")
 				ref.isAuthority = authorityFlagPattern.MatchString(name)
+				ref.isForOutside = isOutsideTrust(m.Pod, name, file)
 				c.collectFile(ref, file)
 			}
 		}
@@ -96,9 +97,12 @@ func (c *collector) collectFromFlags(m render.Manifest) {
 // collectFromMounts collects the certificates in files that a Pod mounts individually, such as the kubeconfig of
 // kube-vip.
 func (c *collector) collectFromMounts(m render.Manifest) {
+	ref := reference{usedBy: m.String(), resolveHostPath: cleanHostPath}
+	// The kubeconfigs of an API server are those of the webhooks in its configuration files.
+	ref.isForOutside = controlplane.HasComponent(m.Pod, controlplane.APIServer)
 	for _, volume := range m.Pod.Spec.Volumes {
 		if volume.HostPath != nil {
-			c.collectFile(reference{usedBy: m.String(), resolveHostPath: cleanHostPath}, volume.HostPath.Path)
+			c.collectFile(ref, volume.HostPath.Path)
 		}
 	}
 }

@@ -35,6 +35,8 @@ type reference struct {
 	expectsCertificate bool
 	// isAuthority is true if a flag names the file as a CA.
 	isAuthority bool
+	// isForOutside is true if the file is referenced for services outside the cluster.
+	isForOutside bool
 	// serverCAs holds the CAs of the kubeconfig through which the file is referenced.
 	serverCAs []*x509.Certificate
 }
@@ -68,7 +70,7 @@ func (c *collector) collectFile(ref reference, file string) {
 	}
 	certificate := Certificate{File: path, UsedBy: ref.usedBy}
 	if err == nil {
-		err = certificate.decodePEM(data, ref.serverCAs)
+		err = certificate.decodePEM(data, ref)
 	}
 	// A file that is merely mounted may be unrelated, such as a log or an unused CA bundle.
 	isLeaf := err == nil && !certificate.content.certificates[0].IsCA
@@ -82,10 +84,13 @@ func (c *collector) collectFile(ref reference, file string) {
 	c.found = append(c.found, certificate)
 }
 
-// addRole records whether a reference uses the certificate as a CA or as a leaf.
+// addRole records whether a reference uses the certificate as a CA or as a leaf, and whether for the cluster.
 func (c *Certificate) addRole(ref reference) {
 	if c.content == nil {
 		return
+	}
+	if ref.expectsCertificate && !ref.isForOutside { // A mount says nothing about a file that a flag has named.
+		c.content.isOfCluster = true
 	}
 	all := c.content.certificates
 	switch isBundle := all[0].IsCA && len(all) > 1; {
@@ -118,12 +123,12 @@ func readRegularFile(path string) ([]byte, error) {
 }
 
 // decodePEM sets the content, and the dates of the first certificate, which is the leaf of a chain.
-func (c *Certificate) decodePEM(data []byte, serverCAs []*x509.Certificate) error {
+func (c *Certificate) decodePEM(data []byte, ref reference) error {
 	all, err := parsePEM(data)
 	if err != nil {
 		return err
 	}
-	c.content = &content{certificates: all, serverCAs: serverCAs}
+	c.content = &content{certificates: all, serverCAs: ref.serverCAs, isOfCluster: !ref.isForOutside}
 	c.NotBefore = all[0].NotBefore
 	c.NotAfter = all[0].NotAfter
 	c.RenewBy = renewalDeadline(all[0])

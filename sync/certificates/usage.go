@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
@@ -52,7 +53,8 @@ func (p podUsage) isOf(start Start) bool {
 }
 
 type fileUsage struct {
-	// Loaded is the version with which the Pod started. It is empty if that version was replaced before it was seen.
+	// Loaded is the version with which the Pod started. If that version was replaced before it was seen, it holds only
+	// the CAs of the first version that was.
 	Loaded fileVersion `json:"loaded,omitzero"`
 	// Observed is the version that was on disk at the last observation.
 	Observed fileVersion `json:"observed"`
@@ -71,6 +73,8 @@ type fileVersion struct {
 	ServerCAs string `json:"serverCAs,omitempty"`
 	// Chain holds a leaf and its chain in DER form, which show the CA that a Pod still needs after the file is replaced.
 	Chain []byte `json:"chain,omitempty"`
+	// CAs is the hash of the certificates in a CA's file. Release 0.9.0 does not store it either.
+	CAs string `json:"authorities,omitempty"`
 }
 
 // isOutdated also covers a kubeconfig that has its CAs and its certificate in different files.
@@ -78,17 +82,28 @@ func (f fileUsage) isOutdated() bool {
 	return f.Loaded.SHA256 != f.Observed.SHA256 || (f.Loaded.ServerCAs != "" && f.Loaded.ServerCAs != f.Observed.ServerCAs)
 }
 
-// hasChangedCA reports whether an outdated, readable file would give its Pod other CAs.
+// hasChangedCA reports whether an outdated, readable file would give its Pod other CAs of the cluster.
 func (f fileUsage) hasChangedCA(c Certificate, start Start) bool {
-	if c.IsCA {
+	if !c.content.isOfCluster {
+		return false
+	}
+	if f.Loaded.ServerCAs != "" && f.Loaded.ServerCAs != f.Observed.ServerCAs {
 		return true
 	}
-	if f.Loaded.ServerCAs != "" {
-		return f.Loaded.ServerCAs != f.Observed.ServerCAs
+	isLoadedKnown := f.Loaded.SHA256 != ""
+	authorities := c.content.serverCAs
+	if c.IsCA {
+		authorities = c.content.certificates
+	}
+	switch {
+	case c.IsCA && f.Loaded.CAs != f.Observed.CAs:
+		return true
+	case isLoadedKnown && (c.IsCA || f.Loaded.ServerCAs != ""):
+		return false
 	}
 	// The loaded CAs were not recorded. A rotation shows as a bundle, or as a CA that is younger than the Pod.
 	isYounger := func(ca *x509.Certificate) bool { return ca.NotBefore.After(start.Time) }
-	return len(c.content.serverCAs) > 1 || slices.ContainsFunc(c.content.serverCAs, isYounger)
+	return len(authorities) > 1 || slices.ContainsFunc(authorities, isYounger)
 }
 
 // hasOverdueLeaf reports whether the Pod has loaded a leaf that is due for renewal, and a restart would load one that lasts longer.
@@ -103,8 +118,8 @@ type OutdatedPod struct {
 	Files []string
 	// Obstacle explains why a restart would not help or is premature. It is empty if the Pod can be restarted.
 	Obstacle string
-	// AwaitsRotation is true if only an operator may restart the Pod, because a CA has changed and a rotation has an order that perch
-	// does not know. It ends when a replaced leaf that the Pod has loaded is due for renewal.
+	// AwaitsRotation is true if only an operator may restart the Pod, because a CA of the cluster has changed and a rotation has an
+	// order that perch does not know. It ends when a replaced leaf that the Pod has loaded is due for renewal.
 	AwaitsRotation bool
 }
 
@@ -166,6 +181,10 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 		case modifiedAt.After(start.Time):
 			file.Loaded = before.Observed
 		}
+		if file.Loaded.SHA256 == "" { // A later change of the CAs is evidence, whatever the Pod has loaded.
+			file.Loaded.CAs = cmp.Or(file.Loaded.CAs, current.CAs)
+			file.Loaded.ServerCAs = cmp.Or(file.Loaded.ServerCAs, current.ServerCAs)
+		}
 		if file.isOutdated() {
 			pod.Files = append(pod.Files, certificate.File)
 		} else {
@@ -204,6 +223,9 @@ func readVersion(certificate Certificate) (version fileVersion, modifiedAt time.
 	}
 	version = fileVersion{SHA256: hex.EncodeToString(sum[:]), NotAfter: certificate.NotAfter.UTC(), RenewBy: certificate.RenewBy.UTC()}
 	version.RotateFrom = certificate.RotateFrom.UTC()
+	if certificate.IsCA {
+		version.CAs = hashAuthorities(certificate.content.certificates)
+	}
 	if content := certificate.content; content != nil && content.isLeaf {
 		version.ServerCAs = hashAuthorities(content.serverCAs)
 		for _, link := range content.certificates {
