@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -42,4 +43,14 @@ func rateEndpoints(member Component, endpoints []string) (rating int) {
 		}
 	}
 	return rating
+}
+
+// IsOnlyMember reports whether all endpoints in an API server's --etcd-servers, or in one of its overrides, lead to one member.
+// Its /livez covers each of these lists (k8s.io/apiserver/pkg/server/options/etcd.go, addEtcdHealthEndpoint).
+func IsOnlyMember(member, server Component) bool {
+	leadsElsewhere := func(endpoint string) bool { return rateEndpoints(member, []string{endpoint}) < 2 }
+	lists := append(slices.Collect(maps.Values(server.EtcdOverrides())), server.EtcdServers())
+	return slices.ContainsFunc(lists, func(endpoints []string) bool {
+		return len(endpoints) > 0 && !slices.ContainsFunc(endpoints, leadsElsewhere)
+	})
 }

@@ -65,6 +65,7 @@ func (a *Agent) reconcileStep(ctx context.Context, req *request) Result {
 func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result) {
 	a.startAttempt(req)
 	a.Rollout.RemoveRehearsalLeftovers()
+	a.removeStartedRestartRequest()
 	a.drift.restoreVolumes(ctx)
 	a.Rollout.Repairer().Repair()
 	ctx, req.supersede = a.Requests.withCancel(ctx)

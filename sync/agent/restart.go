@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/nodeselect"
@@ -40,9 +39,10 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 	a.restart.lacksPlacement = false
 	a.record.last.Restart = nil
 	a.certificates.check(ctx, synced.hasChangedNode() || len(a.certificates.outdated) > 0)
-	a.Rollout.PruneStartFailures(a.isAwaited) //nolint:errcheck // Each sync tries again, and reports a failing disk.
 	requested := a.pendingRestartRequest()
 	renewedPods, obstacle := a.certificates.findRenewedPods()
+	pendingPods := append([]string{a.data.PodToDefragment}, renewedPods...)
+	a.Rollout.PruneStartFailures(a.record.last.Desired, pendingPods) //nolint:errcheck // Each sync tries again, and reports a failing disk.
 	var result Result
 	switch {
 	case requested != nil:
@@ -87,21 +87,34 @@ func (a *Agent) pendingRestartRequest() *state.RestartRequest {
 	return request
 }
 
+func (a *Agent) removeRestartRequest(request state.RestartRequest) {
+	a.restart.handled = request
+	if err := state.RemoveRestartRequest(a.Store.Dir(), request); err != nil {
+		a.Log.WithError(err).Error("failed to remove the restart request; it is repeated when the agent next starts")
+	}
+}
+
+// removeStartedRestartRequest removes a request that a crash has left behind. Once its restart has ended, it would look pending.
+func (a *Agent) removeStartedRestartRequest() {
+	if request := a.pendingRestartRequest(); a.Store.State().HasStarted(request) {
+		a.removeRestartRequest(*request)
+	}
+}
+
 // restartOnRequest carries out an operator's request. The request is removed only once the restart is recorded, so a
 // crash cannot lose it.
 func (a *Agent) restartOnRequest(ctx context.Context, req *request, requested state.RestartRequest) Result {
-	removeRequest := func() {
-		a.restart.handled = requested
-		if err := state.RemoveRestartRequest(a.Store.Dir(), requested); err != nil {
-			a.Log.WithError(err).Error("failed to remove the restart request; it is repeated when the agent next starts")
-		}
-	}
+	removeRequest := func() { a.removeRestartRequest(requested) }
 	restart := rollout.Restart{
-		Pods:    requested.Pods,
-		Trigger: state.Trigger{Kind: state.TriggerRestart, Operator: requested.Operator, OperatorReason: requested.Reason},
-		OnStart: removeRequest,
+		Pods:        requested.Pods,
+		Trigger:     state.Trigger{Kind: state.TriggerRestart, Operator: requested.Operator, OperatorReason: requested.Reason},
+		RequestedAt: requested.Since,
+		OnStart:     removeRequest,
 	}
 	result := a.runRestart(ctx, req, restart, requested.Alone)
+	if errors.Is(result.Err, state.ErrRestartNotPending) { // The report at the end of the sync frees the slot.
+		a.Log.Info("the restart request was canceled or replaced before the restart started")
+	}
 	if errors.Is(result.Err, rollout.ErrNothingToRestart) {
 		a.Log.WithError(result.Err).WithField("pods", requested.Pods).Warn("ignoring a restart request")
 		removeRequest()
@@ -128,7 +141,7 @@ func (a *Agent) runRestart(ctx context.Context, req *request, restart rollout.Re
 	outcome, err := a.Rollout.Restart(ctx, restart, options)
 	result := Result{Outcome: outcome, Err: err}
 	switch wait := result.waitReason(); {
-	case result.hasChangedNode(), errors.Is(err, rollout.ErrNothingToRestart):
+	case result.hasChangedNode(), errors.Is(err, rollout.ErrNothingToRestart), errors.Is(err, state.ErrRestartNotPending):
 		return result
 	case wait != nil:
 		return a.delayRestart(restart.Pods, *wait)
@@ -164,14 +177,6 @@ func (a *Agent) loadPlacement() bool {
 		}
 	}
 	return a.record.place != nil
-}
-
-// isAwaited reports whether a renewed certificate, a defragmentation or a commit waits for a Pod that could not start.
-func (a *Agent) isAwaited(failure state.StartFailure) bool {
-	renewedPods, _ := a.certificates.findRenewedPods()
-	desired := a.record.last.Desired
-	delaysCommit := desired != nil && desired.Digest == failure.WaitingDigest
-	return delaysCommit || slices.Contains(renewedPods, failure.Pod) || failure.Pod == a.data.PodToDefragment
 }
 
 // restartWarnings reports the obstacles to a restart that only an operator can remove.

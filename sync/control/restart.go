@@ -1,6 +1,7 @@
 package control
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -41,14 +42,21 @@ func (n Node) Restart(pod, reason string, alone bool) (CommandResult, error) {
 	return CommandResult{Message: "requested a restart of " + subject + "; run `perch status` to follow it", Holds: holds}, nil
 }
 
-// CancelRestart withdraws a restart request that has not started.
+// CancelRestart withdraws a restart request that has not started. If it succeeds, that request restarts no Pod.
 func (n Node) CancelRestart() (CommandResult, error) {
-	request := state.ReadRestartRequest(n.Dir)
-	if request == nil {
+	err := state.CancelRestart(n.Dir)
+	stored, _ := state.Read(n.Dir) // The state only selects the message.
+	isRestarting := stored.InProgress != nil && stored.InProgress.Kind == state.KindRestart && stored.InProgress.IsActive()
+	message := "canceled the pending restart"
+	switch isNotPending := errors.Is(err, state.ErrRestartNotPending); {
+	case isNotPending && isRestarting:
+		return CommandResult{}, &ConflictError{"it is too late: the restart has started, and cannot be canceled; run `perch status` to follow it"}
+	case isNotPending:
 		return CommandResult{}, &ConflictError{"no restart request is pending; a restart that has started cannot be canceled"}
+	case err != nil:
+		return CommandResult{}, err
+	case isRestarting:
+		message += "; an earlier restart has started, and continues"
 	}
-	if err := state.RemoveRestartRequest(n.Dir, *request); err != nil {
-		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
-	}
-	return CommandResult{Message: "canceled the pending restart", Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
+	return CommandResult{Message: message, Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
 }

@@ -89,6 +89,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 	if p.restart != nil {
 		t.RestartFiles = p.restart.files
 		t.Trigger = p.restart.trigger
+		t.RequestedAt = p.restart.requestedAt
 		if p.replaces != nil { // A Pod that the failed restart has broken must not count as unhealthy from before.
 			t.Baseline = p.replaces.Baseline
 		}
@@ -98,7 +99,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 	stored.HighestMinCompatibility = r.skew.highestMinCompatibility(p)
 	stored.IsAwaitingCluster = r.isAwaitingCluster(p)
 	stored.InProgress = new(t.Clone())
-	if err := r.store.Save(stored); err != nil {
+	if err := r.store.SaveNewChange(stored); err != nil {
 		return nil, err
 	}
 	r.ledger.RememberChange(t)

@@ -11,10 +11,8 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
-	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // This file kills an API server while its etcd is replaced. It cannot serve requests without etcd. While it is listening, however,
@@ -29,7 +27,8 @@ const (
 	maxRehearsalAge = 5 * time.Minute
 )
 
-// rehearseInterruption lets a change kill the API server if that starts in a rehearsal. It never objects.
+// rehearseInterruption lets a change kill the API server if that starts in a rehearsal. If it fails instead, a commit that
+// does not replace it waits.
 func (pf *preflight) rehearseInterruption(ctx context.Context, p *plan) error {
 	server := p.inPlace.Of(manifestset.FindAPIServerFile(p.inPlace))
 	isAutomatic := pf.settings.InterruptAPIServer == nil && p.policy().NeedsRehearsal && !pf.rehearsals.skipsRehearsal(p.next)
@@ -42,12 +41,20 @@ func (pf *preflight) rehearseInterruption(ctx context.Context, p *plan) error {
 	if !canRestart || loadsNewFiles || !manifestset.Contains(p.from.Manifests, *server) {
 		return nil
 	}
-	start := ledger.RehearsedStart{Digest: server.Digest, HostFiles: hashHostFiles(*server), Time: time.Now()}
-	results, err := pf.rehearseInstalled(ctx, p, render.Manifests{*server}, "")
-	if slices.ContainsFunc(results, func(result rehearsal.Result) bool { return result.Verdict == temppod.Passed }) {
-		p.rehearsedStart = start
+	if _, hasFailed := pf.store.State().StartFailures.Find(*server); hasFailed { // The earlier checks have dealt with that.
+		return nil
 	}
-	return err
+	var waitingDigest string
+	if p.restart == nil && p.isBystander(*server) {
+		waitingDigest = p.next.Digest
+	}
+	if p.serverStart == nil {
+		if _, err := pf.rehearseInstalled(ctx, p, render.Manifests{*server}, waitingDigest); err != nil {
+			return err
+		}
+	}
+	p.rehearsedStart = *p.serverStart
+	return pf.checkHostFiles(ctx, p)
 }
 
 // replacesOnlyEtcd reports whether a plan replaces the only member of an API server, rather than update it in place.

@@ -153,7 +153,6 @@ func TestRollout_InterruptsNoAPIServerThatMayNotReturn(t *testing.T) {
 		})
 	}
 	for name, obstacle := range map[string]func(*interruptionHost){
-		"its rehearsal fails":           func(h *interruptionHost) { h.setHostFile("broken", 2*time.Hour) },
 		"its rehearsal is inconclusive": func(h *interruptionHost) { h.runtime.Impair(fakes.Full, time.Hour) },
 		"its rehearsal is old":          func(h *interruptionHost) { h.beforeWrite(func(*interruptionHost) { time.Sleep(6 * time.Minute) }) },
 		"it is held": func(h *interruptionHost) {

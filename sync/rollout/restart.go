@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect/window"
@@ -25,6 +26,9 @@ type Restart struct {
 	// Pods lists the Pods by namespace/name. If it is empty, all Pods that perch owns are restarted.
 	Pods    []string
 	Trigger state.Trigger
+	// RequestedAt, if not zero, identifies a state.RestartRequest. Unless that is still pending after the checks, which may take
+	// minutes, the restart fails with state.ErrRestartNotPending.
+	RequestedAt time.Time
 	// Windows lists the maintenance windows in which the restart may start. If it is empty, it may start at any time.
 	Windows window.Windows
 	// OnStart, if not nil, is called once the restart is recorded and would therefore survive a crash.
@@ -79,7 +83,7 @@ func (pl *planner) planRestart(restart Restart, o Options) (*plan, error) {
 	p := pl.planChange(owned, o)
 	hasDrift := len(p.changes) > 0 || len(p.manualUpgrades) > 0
 	p.kind = state.KindRestart
-	p.restart = &restartPlan{files: manifestset.Files(selected), trigger: restart.Trigger, hasDrift: hasDrift}
+	p.restart = &restartPlan{files: manifestset.Files(selected), trigger: restart.Trigger, requestedAt: restart.RequestedAt, hasDrift: hasDrift}
 	if p.replaces != nil { // A restart that is repeated also repeats the Pods that the first attempt did not reach.
 		for _, file := range ledger.FindPendingRestarts(scan, *p.replaces) {
 			if !slices.Contains(p.restart.files, file) {
@@ -93,9 +97,10 @@ func (pl *planner) planRestart(restart Restart, o Options) (*plan, error) {
 
 // restartPlan holds the part of a plan that only a restart has.
 type restartPlan struct {
-	files    []string
-	trigger  state.Trigger
-	hasDrift bool
+	files       []string
+	trigger     state.Trigger
+	requestedAt time.Time
+	hasDrift    bool
 }
 
 // restartChecks returns the preflight checks of a restart. The guards do not apply, because no manifest changes.
@@ -154,8 +159,8 @@ func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
 	return pf.checkKubelet(ctx, p) // A kubelet that has stopped makes every rehearsal inconclusive.
 }
 
-// omitFromRestart removes the Pods that have failed from a restart, and delays it if none remains. A controller manager or scheduler
-// that leads exits while its API server is down, so its failure keeps the servers running too.
+// omitFromRestart removes the Pods that have failed from a restart, along with those whose stop would end them. It delays the
+// restart if none remains.
 func (p *plan) omitFromRestart(failures state.StartFailures) error {
 	for _, m := range p.inPlace {
 		failure, hasFailed := failures.Find(m)
@@ -163,7 +168,7 @@ func (p *plan) omitFromRestart(failures state.StartFailures) error {
 			continue
 		}
 		p.changes = slices.DeleteFunc(p.changes, func(change manifestdir.Change) bool {
-			return change.File == m.File || (runsAPIClient(m) && isAPIServerStop(change))
+			return change.File == m.File || endsIndirectly(change, m)
 		})
 		p.restart.files = manifestset.Files(p.writtenManifests())
 		if len(p.restart.files) == 0 {

@@ -14,7 +14,9 @@ import (
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -34,6 +36,7 @@ const (
 // rehearseInstalled starts installed Pods in a rehearsal, and replaces their stored failures. The verdict Passed means that the
 // installed manifest has just started. waitingDigest is the revision that a failure delays, or empty.
 func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render.Manifests, waitingDigest string) (results rehearsal.Results, err error) {
+	started := time.Now()
 	var versions []string
 	for _, m := range pods { // A repair during the rehearsal must count as a change.
 		versions = append(versions, hashHostFiles(m))
@@ -53,6 +56,12 @@ func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render
 			result.Result = temppod.Result{Pod: previous.Pod, Verdict: temppod.Failed, Message: previous.Reason, Output: previous.Output}
 		}
 		pf.log.WithField("pod", result.Pod).WithField("verdict", result.Verdict).Info("rehearsed the current Pod: " + result.Message)
+		if m.File == manifestset.FindAPIServerFile(p.inPlace) {
+			p.serverStart = &ledger.RehearsedStart{}
+			if result.Verdict == temppod.Passed {
+				p.serverStart = &ledger.RehearsedStart{Digest: m.Digest, HostFiles: versions[i], Time: started}
+			}
+		}
 		failures = slices.DeleteFunc(failures, func(f state.StartFailure) bool { return f.Pod == result.Pod })
 		if result.Verdict != temppod.Failed {
 			continue
@@ -60,20 +69,54 @@ func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render
 		failures = append(failures, state.StartFailure{Pod: result.Pod, Digest: m.Digest, HostFiles: versions[i], Time: time.Now().UTC(),
 			Reason: result.Message, Output: result.Output, WaitingDigest: cmp.Or(waitingDigest, previous.WaitingDigest)})
 	}
-	return results, pf.store.SaveStartFailures(failures)
+	return results, pf.saveStartFailures(failures)
 }
 
-// listProtectedPods returns the installed control plane Pods that a plan stops, except for those that have been failing.
+// saveStartFailures stores the failures. A new one outdates the rehearsal of a waiting revision, which would otherwise skip
+// the checks in this file.
+func (pf *preflight) saveStartFailures(failures state.StartFailures) error {
+	stored := pf.store.State()
+	isNew := func(failure state.StartFailure) bool {
+		return !slices.ContainsFunc(stored.StartFailures, func(known state.StartFailure) bool { return known.Digest == failure.Digest })
+	}
+	if !slices.ContainsFunc(failures, isNew) {
+		return pf.store.SaveStartFailures(failures)
+	}
+	stored.StartFailures = failures
+	stored.Rehearsal = nil
+	return pf.store.Save(stored)
+}
+
+// endsIndirectly reports whether a Pod may exit because a change stops another one. A controller manager or scheduler that leads
+// exits while its API server is down, and the liveness probe of an API server fails while its etcd is.
+func endsIndirectly(change manifestdir.Change, m render.Manifest) bool {
+	if runsAPIClient(m) && isAPIServerStop(change) {
+		return true
+	}
+	if !newStop(change).StopsEtcd() {
+		return false
+	}
+	member, _ := controlplane.Find(change.Old.Pod, controlplane.Etcd)
+	server, _ := controlplane.Find(m.Pod, controlplane.APIServer)
+	return stopsOnlyEtcd(change, m) || controlplane.IsOnlyMember(member, server)
+}
+
+// isBystander reports whether a plan may end a Pod that it neither replaces nor removes.
+func (p *plan) isBystander(m render.Manifest) bool {
+	isOwn := func(change manifestdir.Change) bool { return change.File == m.File }
+	endsPod := func(change manifestdir.Change) bool { return endsIndirectly(change, m) }
+	return !slices.ContainsFunc(p.changes, isOwn) && slices.ContainsFunc(p.changes, endsPod)
+}
+
+// listProtectedPods returns the installed control plane Pods that a plan may end, except for those that have been failing.
 func (pf *preflight) listProtectedPods(p *plan) render.Manifests {
 	files := manifestset.Files(p.writtenManifests())
 	if interrupts := pf.settings.InterruptAPIServer; interrupts != nil && *interrupts && slices.ContainsFunc(p.changes, isEtcdChange) {
 		files = append(files, manifestset.FindAPIServerFile(p.inPlace))
 	}
-	if slices.ContainsFunc(p.changes, isAPIServerStop) { // The leaders among its clients exit.
-		for _, m := range p.inPlace {
-			if runsAPIClient(m) {
-				files = append(files, m.File)
-			}
+	for _, m := range p.inPlace {
+		if p.isBystander(m) {
+			files = append(files, m.File)
 		}
 	}
 	return slices.DeleteFunc(manifestset.SelectFiles(p.inPlace, files), func(m render.Manifest) bool {
@@ -115,15 +158,19 @@ func (pf *preflight) checkHostFiles(_ context.Context, p *plan) error {
 	return nil
 }
 
-// checkCurrentPodsStart delays a revision, without blame, if a working program starts with neither its new nor its current manifest.
+// checkCurrentPodsStart delays a revision, without blame, if a working program starts with neither its new nor its current manifest,
+// or if the revision may end a bystander that is known not to start.
 func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
 	if failure := results.Failure(); failure != nil && !failure.HasFailedToStart {
 		return nil
 	}
 	suspects := pf.omitUnhealthyPods(ctx, slices.DeleteFunc(pf.listProtectedPods(p), func(m render.Manifest) bool {
 		_, hasFailed := pf.store.State().StartFailures.Find(m)
+		if p.isBystander(m) {
+			return !hasFailed || results.Failure() != nil // A bad commit is refused rather than delayed.
+		}
 		return !slices.ContainsFunc(results, func(result rehearsal.Result) bool {
-			isStillInDoubt := hasFailed && result.Verdict != temppod.Passed
+			isStillInDoubt := hasFailed && result.Verdict != temppod.Passed && !result.HasStarted()
 			return result.Pod == m.String() && (result.HasFailedToStart || isStillInDoubt)
 		})
 	}))
@@ -145,8 +192,9 @@ func newHostFilesError(next state.Revision, failure state.StartFailure) error {
 	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckHostFiles, Reason: reason, RetryAt: time.Now().Add(hostFilesInterval)}}
 }
 
-// PruneStartFailures forgets the failures of replaced manifests, and the old ones for which nothing waits.
-func (r *Rollout) PruneStartFailures(isAwaited func(state.StartFailure) bool) error {
+// PruneStartFailures forgets the failures of replaced manifests, and the old ones that delay neither the desired revision, which
+// may be nil, nor the restart of the Pods in pendingRestarts.
+func (r *Rollout) PruneStartFailures(desired *state.Origin, pendingRestarts []string) error {
 	failures := r.store.State().StartFailures
 	if len(failures) == 0 {
 		return nil
@@ -155,9 +203,17 @@ func (r *Rollout) PruneStartFailures(isAwaited func(state.StartFailure) bool) er
 	if err != nil {
 		return err
 	}
-	recent := r.preflight.listRecentFailures(scan.Pods())
-	return r.store.SaveStartFailures(slices.DeleteFunc(failures.Select(scan.Pods()), func(failure state.StartFailure) bool {
-		return !isAwaited(failure) && !slices.Contains(recent, failure)
+	pods := scan.Pods()
+	awaited := slices.DeleteFunc(slices.Clone(pods), func(m render.Manifest) bool {
+		return !slices.ContainsFunc(pods, func(old render.Manifest) bool {
+			endsPod := old.File == m.File || endsIndirectly(manifestdir.Change{Old: &old}, m)
+			return endsPod && slices.Contains(pendingRestarts, old.String())
+		})
+	})
+	needed := slices.Concat(r.preflight.listRecentFailures(pods), failures.Select(awaited))
+	return r.store.SaveStartFailures(slices.DeleteFunc(failures.Select(pods), func(failure state.StartFailure) bool {
+		delaysCommit := desired != nil && desired.Digest == failure.WaitingDigest
+		return !delaysCommit && !slices.Contains(needed, failure)
 	}))
 }
 

@@ -190,9 +190,8 @@ func UpdateHolds(dir string, update func(*Holds)) error {
 // use the hold file instead.
 var lockTimeout = 30 * time.Second
 
-// writeLocked writes the result of update to a file, under the lock that all commands share. If the result is nil, it
-// removes the file, so that polls have nothing to read.
-func writeLocked(dir, file, operation string, update func() any) error {
+// runLocked runs an operation on a file under the lock that all commands share.
+func runLocked(dir, file string, run func() error) error {
 	lock := flock.New(filepath.Join(dir, holdsLock))
 	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 	defer cancel()
@@ -202,19 +201,27 @@ func writeLocked(dir, file, operation string, update func() any) error {
 		return fmt.Errorf("lock %s: %w", file, err)
 	}
 	defer lock.Unlock() //nolint:errcheck // The lock is released when the process exits.
-	if err := durable.RemoveTempFiles(dir, file); err != nil {
-		return fmt.Errorf("clean up state directory: %w", err)
-	}
-	var err error
-	if content := update(); content == nil {
-		err = durable.Remove(filepath.Join(dir, file))
-	} else {
-		err = durable.WriteJSON(filepath.Join(dir, file), content)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", operation, err)
-	}
-	return nil
+	return run()
+}
+
+// writeLocked writes the result of update to a file, under the lock that all commands share. If the result is nil, it
+// removes the file, so that polls have nothing to read.
+func writeLocked(dir, file, operation string, update func() any) error {
+	return runLocked(dir, file, func() error {
+		if err := durable.RemoveTempFiles(dir, file); err != nil {
+			return fmt.Errorf("clean up state directory: %w", err)
+		}
+		var err error
+		if content := update(); content == nil {
+			err = durable.Remove(filepath.Join(dir, file))
+		} else {
+			err = durable.WriteJSON(filepath.Join(dir, file), content)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", operation, err)
+		}
+		return nil
+	})
 }
 
 // FilterHeld returns the given Pods that are held, sorted by name.

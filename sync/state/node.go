@@ -19,7 +19,7 @@ import (
 // nodeFiles lists the files that describe the node's revisions and Pods. state.json comes last, so that an interrupted Reset can
 // be repeated. The mounted files, the backups and the last accepted commit are not among them.
 var nodeFiles = []string{
-	revisionsDir, ownershipFile, factsBackupFile, lastSyncFile, progressFile, restartFile, retriesFile, upgradeRepairsFile,
+	revisionsDir, ownershipFile, factsBackupFile, lastSyncFile, progressFile, restartFile, canceledRestartFile, retriesFile, upgradeRepairsFile,
 	kubeadmLagFile, hostFilesFile, editsFile, editsDir, etcdObservationFile, defragmentationFile, placementFile, stateFile,
 }
 

@@ -1,12 +1,23 @@
 package state
 
 import (
+	"errors"
+	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/durable"
 )
 
-const restartFile = "restart.json"
+const (
+	restartFile         = "restart.json"
+	canceledRestartFile = "restart-canceled.json"
+)
+
+// ErrRestartNotPending means that a restart request has been canceled or replaced, or that its restart has started.
+var ErrRestartNotPending = errors.New("the restart request is no longer pending")
 
 // RestartRequest is an operator's request to restart Pods without changing them.
 type RestartRequest struct {
@@ -55,12 +66,56 @@ func (r RestartRequest) CanMerge(pending RestartRequest) bool {
 }
 
 // ReadRestartRequest returns the pending restart request. It returns nil if there is none or it cannot be decoded.
-func ReadRestartRequest(dir string) *RestartRequest {
+func ReadRestartRequest(dir string) *RestartRequest { return readRestartRequest(dir, restartFile) }
+
+// ReadCanceledRestart returns the last request that was canceled, or nil.
+func ReadCanceledRestart(dir string) *RestartRequest {
+	return readRestartRequest(dir, canceledRestartFile)
+}
+
+func readRestartRequest(dir, file string) *RestartRequest {
 	var request *RestartRequest
-	if readJSON(filepath.Join(dir, restartFile), &request) != nil {
+	if readJSON(filepath.Join(dir, file), &request) != nil {
 		return nil
 	}
 	return request
+}
+
+// SaveNewChange saves a state whose change has just begun. If the change is for a restart request that is no longer pending, it
+// returns ErrRestartNotPending instead. It shares a lock with CancelRestart, so only one of them succeeds for a request.
+func (s *Store) SaveNewChange(state State) error {
+	if state.InProgress.RequestedAt.IsZero() {
+		return s.Save(state)
+	}
+	return runLocked(s.dir, restartFile, func() error {
+		if !state.HasStarted(ReadRestartRequest(s.dir)) {
+			return ErrRestartNotPending
+		}
+		return s.Save(state)
+	})
+}
+
+// HasStarted reports whether the change in progress carries out a request, which may be nil. A crash can leave that request on disk.
+func (s State) HasStarted(request *RestartRequest) bool {
+	return request != nil && s.InProgress != nil && !request.Since.IsZero() && s.InProgress.RequestedAt.Equal(request.Since)
+}
+
+// CancelRestart durably cancels the pending request, or returns ErrRestartNotPending. It keeps the request under another name,
+// by which a command that is waiting can tell a cancellation from a start.
+func CancelRestart(dir string) error {
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) { // There is no place for the lock.
+		return ErrRestartNotPending
+	}
+	return runLocked(dir, restartFile, func() error {
+		stored, _ := Read(dir) // No agent resumes a change from a corrupt state.
+		if request := ReadRestartRequest(dir); request == nil || stored.HasStarted(request) {
+			return ErrRestartNotPending
+		}
+		if err := os.Rename(filepath.Join(dir, restartFile), filepath.Join(dir, canceledRestartFile)); err != nil {
+			return fmt.Errorf("cancel the restart request: %w", err)
+		}
+		return durable.SyncDir(dir)
+	})
 }
 
 // RemoveRestartRequest removes a request, unless an operator has extended or repeated it in the meantime.

@@ -32,6 +32,8 @@ type Transaction struct {
 	WaitingDigest string `json:"waitingDigest,omitempty"`
 	// RestartFiles lists the files whose Pods the change restarts although their content is the same.
 	RestartFiles []string `json:"restartFiles,omitempty"`
+	// RequestedAt is the Since of the RestartRequest that the change carries out, or zero.
+	RequestedAt time.Time `json:"requestedAt,omitzero"`
 	// StuckReason explains why the node is unhealthy if there is no revision to roll back to.
 	StuckReason string `json:"stuck,omitempty"`
 	// Baseline holds the Pods that were unhealthy before the change.

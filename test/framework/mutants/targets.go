@@ -28,6 +28,7 @@ var targets = []target{
 		"excuse", "lacksQuorum", "mayCauseOutage", "probeExternalEtcd", "pinServingPlugin", "unpinPlugins", "staysUnready",
 		// Pods that could not start again
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
+		"saveStartFailures", "endsIndirectly", "isBystander",
 		// Checks that ask the node
 		"asksHost", "checkConnections", "awaitKMSSockets",
 		// Kills and soaks
@@ -38,7 +39,8 @@ var targets = []target{
 		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn", "FindPeerCutoffs", "isUsedByPeers",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
-	{dir: "sync/state"},
+	{dir: "sync/state", conditions: []string{"SaveNewChange", "HasStarted", "CancelRestart"}},
+	{dir: "sync/certificates", conditions: []string{"hasChangedCA", "isOutsideTrust"}},
 	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
 		"CheckCluster", "isOverriddenBy", "checkUnrehearsedFlags", "checkLoopbackEtcd", "FindPeerCutoffs", "Drops",
 		// Checks that ask the node

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +42,8 @@ maintenance windows, and waits for holds and for drift to be resolved.
 
 Each working control plane Pod first has to start in a rehearsal. One that fails
 keeps running, the others restart, and the request ends. If that is a controller
-manager or scheduler, the API server and etcd keep running too.
+manager or scheduler, the API server and etcd keep running too. If it is an API
+server, so does its only etcd member.
 
 If a Pod does not become healthy, the node is degraded and keeps its slot, and
 other nodes do not restart. No commit is blocked. Fix the cause; if the Pod does
@@ -50,7 +52,8 @@ not recover by itself, run the command again.
 Exit codes:
   0  requested or, with --wait, restarted
   4  the node is held, perch does not manage the Pod, or a pending restart of
-     other Pods differs in --alone; with --wait: a Pod failed its rehearsal
+     other Pods differs in --alone; with --wait: a Pod failed its rehearsal, or
+     the request was canceled; with --cancel: no request is pending any more
   5  with --wait: a Pod did not become healthy`,
 		Example: `  # After kubeadm certs renew all
   perch restart --wait
@@ -59,7 +62,7 @@ Exit codes:
 		Args: rejectEmptyArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if shouldCancel {
-				return runAndPrintOperation(o, cmd, operation{route: "cancel-restart", runLocally: control.Node.CancelRestart})
+				return runAndPrintOperation(o, cmd, operation{route: "cancel-restart", runLocally: cancelRestartLocally})
 			}
 			return runRestart(o, cmd, request, shouldWait)
 		},
@@ -69,11 +72,18 @@ Exit codes:
 	flags.StringVar(&request.Reason, "reason", "", "`reason` for the restart, shown in the node's history")
 	flags.BoolVar(&request.Alone, "alone", false, "skip the rehearsal, and do not wait for a rollout slot or other API servers; etcd's quorum is still checked")
 	flags.BoolVar(&shouldWait, "wait", false, "wait until the Pods have restarted")
-	flags.BoolVar(&shouldCancel, "cancel", false, "withdraw a request that is still waiting")
+	flags.BoolVar(&shouldCancel, "cancel", false, "withdraw a request that is still waiting or rehearsing")
 	for _, other := range []string{"pod", "reason", "alone", "wait"} {
 		cmd.MarkFlagsMutuallyExclusive("cancel", other)
 	}
 	return cmd
+}
+
+// cancelRestartLocally cancels a request without an agent, which may have stopped while it held a slot.
+func cancelRestartLocally(n control.Node) (control.CommandResult, error) {
+	result, err := n.CancelRestart()
+	result.Message += "; if `perch fleet status` shows a slot for this node, start the agent or run `perch once` to free it"
+	return result, err
 }
 
 func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldWait bool) error {
@@ -85,6 +95,7 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 	if err != nil {
 		return cli.WrapFailure(err)
 	}
+	lastCanceled := state.ReadCanceledRestart(c.State.Dir)
 	result, err := runOperation(cmd, c, operation{
 		route:   "restart",
 		request: request,
@@ -98,7 +109,7 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 	var waitErr error
 	switch {
 	case shouldWait && result.Agent:
-		if waitErr = waitForRestart(cmd.Context(), c, before, request.Pod, cmd.ErrOrStderr()); waitErr != nil {
+		if waitErr = waitForRestart(cmd.Context(), c, before, lastCanceled, request.Pod, cmd.ErrOrStderr()); waitErr != nil {
 			return waitErr
 		}
 		result.Message = "restarted: the node is healthy"
@@ -112,12 +123,20 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 }
 
 // waitForRestart returns once the pending request has been carried out, and prints each new step or wait reason.
-// The before argument is the state at the time of the request, and pod is the value of --pod.
-func waitForRestart(ctx context.Context, c config.AgentConfiguration, before state.State, pod string, progress io.Writer) error {
+// The arguments before and lastCanceled are from the time of the request, and pod is the value of --pod.
+func waitForRestart(
+	ctx context.Context, c config.AgentConfiguration, before state.State, lastCanceled *state.RestartRequest, pod string, progress io.Writer,
+) error {
 	printed := ""
+	hasStarted := false
 	for wait.Sleep(ctx, restartPollInterval) {
 		// The agent removes the request after it has recorded the restart, so the request must be read first.
 		isPending := state.ReadRestartRequest(c.State.Dir) != nil
+		// The success of another restart must not count for a canceled request. After the start, only a later one can be canceled.
+		if !hasStarted && !reflect.DeepEqual(state.ReadCanceledRestart(c.State.Dir), lastCanceled) {
+			return cli.WithExitCode(cli.ExitRefused, errors.New("the restart was canceled with `perch restart --cancel`"))
+		}
+		hasStarted = hasStarted || !isPending
 		node, err := status.Read(c.State.Dir, c.HoldFile)
 		if err != nil {
 			return cli.WrapFailure(err)

@@ -2,7 +2,11 @@ package nodecmd
 
 import (
 	"errors"
+	"io"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -73,5 +77,61 @@ func TestCheckRestartResult_ReportsAPodThatWasLeftOut(t *testing.T) {
 		if err := checkRestartResult(c, status.Node{}, state.State{}, pod); (err == nil) != wantSuccess {
 			t.Errorf("with --pod %q, got error %v, want success: %t", pod, err, wantSuccess)
 		}
+	}
+}
+
+func TestWaitForRestart_TakesNoOtherRestartForACanceledOne(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		cancelsOwn   bool
+		wantCanceled bool
+	}{
+		{name: "the request is canceled", cancelsOwn: true, wantCanceled: true},
+		{name: "an earlier and a later request are canceled"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var c config.AgentConfiguration
+				dir := t.TempDir()
+				c.State.Dir = dir
+				must := func(errs ...error) {
+					if err := errors.Join(errs...); err != nil {
+						t.Fatal(err)
+					}
+				}
+				request := func() error {
+					time.Sleep(time.Second)
+					return state.RequestRestart(dir, state.RestartRequest{Since: time.Now().UTC()})
+				}
+				before := recordChanges(t, dir)
+				must(request(), state.CancelRestart(dir), request())
+				lastCanceled := state.ReadCanceledRestart(dir)
+				done := make(chan error)
+				go func() { done <- waitForRestart(t.Context(), c, before, lastCanceled, "", io.Discard) }()
+				if !tt.cancelsOwn {
+					setChange(t, dir, &state.Transaction{Kind: state.KindRestart})
+					must(state.RemoveRestartRequest(dir, *state.ReadRestartRequest(dir)), request())
+					setChange(t, dir, nil)
+				}
+				recordChanges(t, dir, state.Record{Kind: state.KindRestart, Outcome: lifecycle.Restarted})
+				must(state.CancelRestart(dir))
+				if err := <-done; (err != nil) != tt.wantCanceled || (err != nil && !strings.Contains(err.Error(), "--cancel")) {
+					t.Errorf("waitForRestart() = %v, want a cancellation: %t", err, tt.wantCanceled)
+				}
+			})
+		})
+	}
+}
+
+func setChange(t *testing.T, dir string, change *state.Transaction) {
+	t.Helper()
+	store, err := state.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored := store.State()
+	stored.InProgress = change
+	if err := errors.Join(store.Save(stored), store.Close()); err != nil {
+		t.Fatal(err)
 	}
 }
