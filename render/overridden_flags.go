@@ -17,6 +17,10 @@ func (w *walker) warnAboutOverriddenFlags(pod *corev1.Pod, podName string, locat
 		return
 	}
 	for _, override := range podcheck.FindOverriddenFlags(pod) {
+		// The graceful component overrides the state with which each etcd member was created, and that is its purpose.
+		if override.Name == "initial-cluster-state" && override.Last.Value == "existing" {
+			continue
+		}
 		earlier := locateWord(override.Earlier.Field, override.Earlier.Word)
 		last := locateWord(override.Last.Field, override.Last.Word)
 		if earlier.file == last.file || !w.isInComponent(last.file) {

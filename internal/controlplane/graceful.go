@@ -135,7 +135,8 @@ func checkEtcdServers(server Component, topology Topology) *SettingProblem {
 	}
 	problem := &SettingProblem{
 		Message: fmt.Sprintf("--etcd-servers lists %d of %d etcd members, so the API server cannot use the others while a member restarts", listed, topology.EtcdMembers),
-		Fix:     "list the client URLs of all members of this cluster",
+		Fix: "give every member " + ExistingClusterArgument + ", which restarts etcd and keeps a member that has lost its data " +
+			"from serving an empty cluster, and list the client URLs of all members",
 	}
 	if len(topology.EtcdURLs) > 0 {
 		problem.Fix += ": --etcd-servers=" + strings.Join(topology.EtcdURLs, ",")

@@ -24,7 +24,7 @@ func MayBootstrapCluster(pod *corev1.Pod) bool {
 	if member.IncompleteReason != "" || member.Get("config-file") != "" {
 		return !slices.ContainsFunc(pod.Spec.Volumes, containsWAL)
 	}
-	if member.Get("initial-cluster-state") == "existing" {
+	if member.RequiresExistingCluster() {
 		return false
 	}
 	walDir := cmp.Or(member.Get("wal-dir"), path.Join(member.Get("data-dir"), "member", "wal"))

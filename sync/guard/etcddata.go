@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // MoveEtcdDataAdvice points to the procedure for giving etcd's data another location.
@@ -50,6 +51,21 @@ func checkForcedCluster(c Change) []Objection {
 		})
 	}
 	return objections
+}
+
+// ForcedClusterWarnings returns a warning for each Pod that may force a new etcd cluster. checkForcedCluster accepts one that
+// already runs, such as a member whose flag was forgotten after a recovery.
+func ForcedClusterWarnings(set render.Manifests) (warnings []lifecycle.Advice) {
+	for _, m := range set {
+		if MayForceNewCluster(m) {
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: fmt.Sprintf("Pod %s has --force-new-cluster, so at each start, as after a reboot, "+
+					"etcd permanently removes all other members from its cluster", m),
+				Fix: "push a commit that removes the setting, which restarts etcd, and restart that member in no other way until then",
+			})
+		}
+	}
+	return warnings
 }
 
 // forceSettingPattern matches the setting outside of comments, as a flag, a variable or a key, and captures its value.

@@ -64,7 +64,7 @@ func (t *Tracker) describeMissingCoordination(installed []*corev1.Pod) (problem,
 // of the first member never do.
 func hasOtherMembersInFlags(installed []*corev1.Pod) bool {
 	member, runs := controlplane.Find(findPod(installed, controlplane.Etcd), controlplane.Etcd)
-	return runs && (len(member.List("initial-cluster")) > 1 || member.Get("initial-cluster-state") == "existing")
+	return runs && (len(member.List("initial-cluster")) > 1 || member.RequiresExistingCluster())
 }
 
 func describeGone(names ...string) string {

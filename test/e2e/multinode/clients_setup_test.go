@@ -5,6 +5,7 @@ package multinode
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -63,11 +64,16 @@ func newImportedWorldWith(ctx context.Context, t *testing.T, s settings, options
 	w.git.URL, _ = w.git.Serve(w.Switch.IP)
 	w.importManifests(ctx)
 	if s != kubeadmSettings {
+		w.bootstrapEtcd(ctx)
 		w.enableComponents(s)
 	}
 	w.commit = w.git.CommitAll("Adopt the control plane")
 	for _, m := range w.Nodes {
-		for file, content := range w.render(m) {
+		manifests := w.render(m)
+		if s != kubeadmSettings {
+			w.replaceMember(ctx, m, []byte(manifests["etcd.yaml"]))
+		}
+		for file, content := range manifests {
 			if err := m.WriteManifest(file, []byte(content)); err != nil {
 				t.Fatal(err)
 			}
@@ -83,6 +89,33 @@ func newImportedWorldWith(ctx context.Context, t *testing.T, s settings, options
 		t.Fatal(err)
 	}
 	return w
+}
+
+// bootstrapEtcd creates the etcd cluster from the work tree. With the graceful component, no member could do that.
+func (w *world) bootstrapEtcd(ctx context.Context) {
+	w.t.Helper()
+	for _, m := range w.Nodes {
+		if err := m.WriteManifest("etcd.yaml", []byte(w.render(m)["etcd.yaml"])); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	for _, m := range w.Nodes {
+		w.await(3*time.Minute, "the member of "+m.Name+" is healthy", func() bool { return m.EtcdHealthy(ctx) == nil })
+	}
+}
+
+// replaceMember gives a running etcd member another manifest, and waits until the new Pod is healthy.
+func (w *world) replaceMember(ctx context.Context, m *cluster.Member, manifest []byte) {
+	w.t.Helper()
+	before, err := m.ControlPlane(ctx)
+	if err := errors.Join(err, m.WriteManifest("etcd.yaml", manifest)); err != nil {
+		w.t.Fatal(err)
+	}
+	w.await(4*time.Minute, "the member of "+m.Name+" is replaced", func() bool {
+		pods, err := m.ControlPlane(ctx)
+		pod := pods["etcd"]
+		return err == nil && pod.UID != before["etcd"].UID && node.Ready(&pod) && m.EtcdHealthy(ctx) == nil
+	})
 }
 
 // importManifests runs perch init on kubeadm's manifests of all nodes.

@@ -14,7 +14,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/manual"
 )
 
-// TestNodes_ReplacesTheFirstNode destroys the node whose flags in Git would bootstrap etcd, and follows the printed commands.
+// TestNodes_ReplacesTheFirstNode destroys the node that has created the cluster, and follows the printed commands.
 func TestNodes_ReplacesTheFirstNode(t *testing.T) {
 	ctx := limit(t, 20*time.Minute)
 	a := newAdoption(ctx, t)
@@ -55,8 +55,8 @@ for i in $(seq 20); do kubectl create secret generic secret-$i --from-literal=pa
 		if after := c.describeContainers(ctx); fmt.Sprint(ofSurvivors.FindAllString(after, -1)) != fmt.Sprint(ofSurvivors.FindAllString(before, -1)) {
 			t.Errorf("a survivor's Pod has restarted; before:\n%safter:\n%s", before, after)
 		}
-		if restarts := strings.Count(c.readAgentLog(dead)[strings.LastIndex(c.readAgentLog(dead), "agent started"):], "replaced the manifest"); restarts != 1 {
-			t.Errorf("the new node has restarted %d Pods, want only etcd", restarts)
+		if restarts := strings.Count(c.readAgentLog(dead)[strings.LastIndex(c.readAgentLog(dead), "agent started"):], "replaced the manifest"); restarts != 0 {
+			t.Errorf("the new node has restarted %d Pods, although Git has the flags with which etcd has joined", restarts)
 		}
 	})
 }

@@ -27,11 +27,16 @@ func checkGraceful(ctx context.Context, n *Node) Result {
 	if _, _, found := controlplane.FindAmong(pods, controlplane.APIServer); !found {
 		return skip("this node runs no API server")
 	}
+	var problems []Result
+	for _, pod := range pods {
+		if problem := controlplane.CheckEmptyStart(pod, controlplane.ListSharedEndpoints(pods)); problem != nil {
+			problems = append(problems, warn(problem.Message, "in the repository, "+problem.Fix))
+		}
+	}
 	topology := n.observeTopology(ctx)
 	if !topology.IsMultiNode {
-		return skip("no other control plane node is known")
+		return combine(problems, skip("no other control plane node is known"))
 	}
-	var problems []Result
 	for _, problem := range controlplane.CheckGracefulSettings(pods, topology) {
 		problems = append(problems, warn(problem.Message, "in the repository, "+problem.Fix))
 	}

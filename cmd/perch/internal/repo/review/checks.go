@@ -41,6 +41,7 @@ var checks = []check{
 	{run: warnAboutIneffectiveEntries, isAdvice: true},
 	{run: warnAboutIneffectiveGuards},
 	{run: warnAboutEtcdIdentities},
+	{run: warnAboutEmptyStarts},
 	{run: warnAboutGracefulSettings, isAdvice: true},
 	{run: warnAboutRepeatedFlags},
 	{run: warnAboutPitfalls, isAdvice: true},
@@ -116,14 +117,15 @@ func warnAboutUnusedOverlays(c *comparison) {
 }
 
 // warnAboutIneffectiveGuards warns about overly broad overrides and images without a version, about flags that a guard
-// will refuse, and about hazards of emulation that the guards cannot be sure of.
+// will refuse or has not seen arrive, and about hazards of emulation that the guards cannot be sure of.
 func warnAboutIneffectiveGuards(c *comparison) {
 	byDigest := map[string][]string{} // Warnings are cached because many nodes have the same manifests.
 	for _, result := range c.after.listValidResults() {
 		set := result.Manifests
 		digest := set.Digest()
 		if _, isCached := byDigest[digest]; !isCached {
-			advice := slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set), guard.EtcdFlagWarnings(set))
+			advice := slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set),
+				guard.EtcdFlagWarnings(set), guard.ForcedClusterWarnings(set))
 			byDigest[digest] = slices.Concat(lifecycle.FormatAdvice(advice), guard.EmulationWarnings(set))
 		}
 		for _, message := range byDigest[digest] {

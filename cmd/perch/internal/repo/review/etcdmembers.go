@@ -59,6 +59,25 @@ func warnAboutEtcdIdentities(c *comparison) {
 	}
 }
 
+// warnAboutEmptyStarts warns about the members that could serve an empty cluster to the API servers of healthy nodes.
+func warnAboutEmptyStarts(c *comparison) {
+	results := c.after.listValidResults()
+	var endpoints []string
+	for _, result := range results {
+		endpoints = append(endpoints, controlplane.ListSharedEndpoints(withoutStandIns(result.Manifests).ListPods())...)
+	}
+	slices.Sort(endpoints)
+	endpoints = slices.Compact(endpoints)
+	for _, result := range results {
+		for _, m := range result.Manifests {
+			if problem := controlplane.CheckEmptyStart(m.Pod, endpoints); problem != nil {
+				file, _ := c.after.batch.LocateArgument(m, "", "")
+				c.warnings.addFor(result.Target, Finding{File: file, Pod: problem.Pod, Message: problem.Message + "; " + problem.Fix})
+			}
+		}
+	}
+}
+
 // listEtcdMembers returns the members whose settings are known and that can have peers on other nodes. It omits unused
 // overlays, which may be alternatives for the same node.
 func listEtcdMembers(f *Fleet) (members []etcdMember) {

@@ -49,6 +49,10 @@ func findOverriddenCopy(flag string, before, after []string) (value string, foun
 		return "", false
 	}
 	last := after[len(after)-1]
+	// The graceful component overrides whichever state a member has had.
+	if flag == controlplane.ClusterStateFlag && last == "existing" && !slices.Contains(before, last) {
+		return "", false
+	}
 	for _, value := range after[:len(after)-1] {
 		wasOverridden := len(before) > 1 && slices.Contains(before[:len(before)-1], value)
 		if value != last && !wasOverridden && !haveSeparateGates(flag, value, last) {

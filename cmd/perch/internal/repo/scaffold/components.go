@@ -73,7 +73,7 @@ func (r *Repository) updateComponents(ctx context.Context, existing fs.FS) error
 	for _, dir := range disabled {
 		generated := []string{componentGenerators[dir](before.listPods())}
 		if dir == GracefulDir {
-			generated = append(generated, generateReleasedGracefulComponent(before.listPods()))
+			generated = append(generated, generateReleasedGracefulComponents(before.listPods())...)
 		}
 		current := componentGenerators[dir](after.listPods())
 		data, err := fs.ReadFile(r.tree, path.Join(dir, kustomizationFile))

@@ -84,11 +84,42 @@ func (t patchTarget) formatAppend(comment, flag string) string {
 }
 
 func generateGracefulComponent(nodes [][]*corev1.Pod) string {
-	return formatGracefulComponent(nodes, gracefulHeader, formatStartupProbePatches(nodes))
+	list := formatEtcdServers(nodes)
+	patches := formatStartupProbePatches(nodes)
+	listsSeveralMembers := func(pods []*corev1.Pod) bool { return controlplane.ListSharedEndpoints(pods) != nil }
+	if list != "" || slices.ContainsFunc(nodes, listsSeveralMembers) {
+		patch, isSafe := formatMemberPatch(nodes)
+		patches += patch
+		if !isSafe {
+			list = ""
+		}
+	}
+	return formatGracefulComponent(nodes, gracefulHeader, patches, list)
+}
+
+// formatMemberPatch returns a patch that keeps the members beside the API servers from starting an empty cluster, or "" if
+// no patch can. It is appended even to a member that has the flag, because kubeadm upgrade drops that copy. isSafe is false
+// if a member can still start an empty cluster.
+func formatMemberPatch(nodes [][]*corev1.Pod) (patch string, isSafe bool) {
+	var memberPods [][]*corev1.Pod
+	isSafe = true
+	for _, pods := range nodes {
+		_, server, _ := controlplane.FindAmong(pods, controlplane.APIServer)
+		if pod, member, found := controlplane.FindLocalEtcd(pods, server); found {
+			memberPods = append(memberPods, []*corev1.Pod{pod})
+			isSafe = isSafe && !member.StartsEmptyCluster()
+		}
+	}
+	members, found := findSharedComponent(memberPods, controlplane.Etcd)
+	if !found || slices.ContainsFunc(members.instances, controlplane.Component.HasClusterStateVariable) {
+		return "", isSafe
+	}
+	const comment = "Exit without data, instead of serving an empty cluster to the API servers of all nodes. The last copy of the flag wins."
+	return members.formatPatch(members.formatAppend(comment, controlplane.ExistingClusterArgument)), true
 }
 
 // formatGracefulComponent leaves out the flags that a node already has, because an appended flag would override them.
-func formatGracefulComponent(nodes [][]*corev1.Pod, header, probePatches string) string {
+func formatGracefulComponent(nodes [][]*corev1.Pod, header, patches, replacements string) string {
 	servers, found := findSharedComponent(nodes, controlplane.APIServer)
 	if !found {
 		return ""
@@ -102,11 +133,10 @@ func formatGracefulComponent(nodes [][]*corev1.Pod, header, probePatches string)
 		}
 	}
 	operations += formatGracePeriod(servers, added)
-	patches := probePatches
 	if operations != "" {
 		patches = servers.formatPatch(operations) + patches
 	}
-	body := formatEtcdServers(servers, controlplane.InferTopology(nodes))
+	body := replacements
 	if patches != "" {
 		body = "patches:\n" + patches + body
 	}
@@ -139,8 +169,10 @@ const etcdServersPrefix = "--etcd-servers="
 
 // formatEtcdServers returns a replacement that lists all etcd members, or "". A second --etcd-servers would extend the list,
 // and a JSON patch would depend on the position of the flag.
-func formatEtcdServers(servers sharedComponent, topology controlplane.Topology) string {
-	if len(topology.EtcdURLs) < 2 {
+func formatEtcdServers(nodes [][]*corev1.Pod) string {
+	servers, found := findSharedComponent(nodes, controlplane.APIServer)
+	topology := controlplane.InferTopology(nodes)
+	if !found || len(topology.EtcdURLs) < 2 {
 		return ""
 	}
 	isComplete := true

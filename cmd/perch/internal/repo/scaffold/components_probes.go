@@ -25,7 +25,7 @@ type probeTiming struct {
 }
 
 // formatStartupProbePatches returns patches that run the startup probes every second, or "". kubeadm's probes wait for ten
-// seconds, during which a rollout cannot go on. etcd is left alone, because a new probe would replace its Pod.
+// seconds, during which a rollout cannot go on. etcd is left alone, because a new probe would replace even the only member.
 func formatStartupProbePatches(nodes [][]*corev1.Pod) string {
 	patches := ""
 	for _, name := range []string{controlplane.APIServer, controlplane.ControllerManager, controlplane.Scheduler} {

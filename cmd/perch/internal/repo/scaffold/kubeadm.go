@@ -170,7 +170,7 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 				fields["etcd"] = map[string]any{"external": external}
 			}
 			found := kubeadmComponent{ExtraArgs: findExtraArgs(c.Container, defaults, certificatesDir, isExcluded)}
-			found.ExtraArgs = append(found.ExtraArgs, findEtcdServersArg(set, c)...)
+			found.ExtraArgs = slices.Concat(found.ExtraArgs, findEtcdServersArg(set, c), findClusterStateArg(set, c))
 			// kubeadm copies the proxy variables from its own environment.
 			found.ExtraEnvs = slices.DeleteFunc(slices.Clone(c.Container.Env), func(e corev1.EnvVar) bool {
 				return strings.HasSuffix(strings.ToLower(e.Name), "_proxy")
@@ -222,6 +222,16 @@ func findEtcdServersArg(set render.Manifests, c controlplane.Component) []kubead
 		return nil
 	}
 	return []kubeadmArg{{"etcd-servers", strings.Join(endpoints, ",")}}
+}
+
+// findClusterStateArg returns the flag that must accompany the result of findEtcdServersArg, if c is an etcd member. kubeadm
+// upgrade reduces --initial-cluster to the local member, which could then serve an empty cluster to all API servers.
+func findClusterStateArg(set render.Manifests, c controlplane.Component) []kubeadmArg {
+	_, server, _ := controlplane.FindAmong(RunningPods(set), controlplane.APIServer)
+	if c.Name != controlplane.Etcd || c.HasClusterStateVariable() || findEtcdServersArg(set, server) == nil {
+		return nil
+	}
+	return []kubeadmArg{{controlplane.ClusterStateFlag, "existing"}}
 }
 
 // configMapMountPaths returns the paths at which a container mounts ConfigMaps.

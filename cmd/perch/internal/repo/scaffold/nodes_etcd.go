@@ -49,7 +49,7 @@ func (e *nodeEditor) editMemberLists(ctx context.Context) error {
 		entries = append(entries, other.InitialClusterEntries()...)
 	}
 	list := strings.Join(append(entries, member.InitialClusterEntries()...), ",")
-	state := "--initial-cluster-state=existing"
+	state := controlplane.ExistingClusterArgument
 	if inherited := e.Added.Vars[memberStateKey]; inherited == "new" || inherited == "existing" { // The flag itself is in the manifest.
 		state = "existing"
 	}
@@ -60,7 +60,7 @@ func (e *nodeEditor) editMemberLists(ctx context.Context) error {
 		return err
 	}
 	set, err = e.renderAdded(ctx)
-	if member, _ = findMember(set); err == nil && (member.Get("initial-cluster") != list || member.Get("initial-cluster-state") != "existing") {
+	if member, _ = findMember(set); err == nil && (member.Get("initial-cluster") != list || !member.RequiresExistingCluster()) {
 		return fmt.Errorf("etcd's manifest must have --initial-cluster=${node.%s} and ${node.%s}, as perch init writes it", membersKey, memberStateKey)
 	}
 	return err

@@ -15,8 +15,12 @@ var releasedPhrases = strings.NewReplacer(
 	"Once this component is enabled, update the list yourself when a member joins or leaves.", "perch node add and perch node remove keep the list current.",
 )
 
-// generateReleasedGracefulComponent returns the component as perch 0.4.0 wrote it.
-func generateReleasedGracefulComponent(nodes [][]*corev1.Pod) string {
-	header := strings.Replace(gracefulHeader, "each Pod that it patches", "each API server", 1)
-	return formatGracefulComponent(nodes, header, "")
+// generateReleasedGracefulComponents returns the component as perch 0.4.0 wrote it, and as the releases up to 0.9.0 did.
+func generateReleasedGracefulComponents(nodes [][]*corev1.Pod) []string {
+	oldestHeader := strings.Replace(gracefulHeader, "each Pod that it patches", "each API server", 1)
+	list := formatEtcdServers(nodes)
+	return []string{
+		formatGracefulComponent(nodes, oldestHeader, "", list),
+		formatGracefulComponent(nodes, gracefulHeader, formatStartupProbePatches(nodes), list),
+	}
 }

@@ -28,6 +28,10 @@ patches:
     - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/periodSeconds, value: 1}
     - {op: add, path: /spec/containers/0/startupProbe/failureThreshold, value: 250}
+- target: {kind: Pod, namespace: kube-system, name: etcd}
+  patch: |
+    # Exit without data, instead of serving an empty cluster to the API servers of all nodes. The last copy of the flag wins.
+    - {op: add, path: /spec/containers/0/command/-, value: "--initial-cluster-state=existing"}
 replacements:
 # Use the other etcd members while one restarts. These must be the members of one cluster, each with a server certificate for
 # its address. perch node add and perch node remove keep the list current.
