@@ -38,8 +38,14 @@ func (results initResults) printText(out io.Writer) error {
 		}
 		printList(w, "Pods that were edited on this node, which perch restarts once when it applies the commit", r.EditedPods)
 		r.printUnlistedWarning(w)
-		r.printOmissions(w)
+		if r.isExistingRepository {
+			r.printOmissions(w)
+		}
 	}
+	if !first.isExistingRepository {
+		results.printDifferences(w)
+	}
+	results.printForcedClusters(w)
 	if len(sources) > 0 {
 		w.Printf("\nThe rendered manifests match %s, so the first perch run restarts no Pod.\n", strings.Join(sources, ", "))
 	}

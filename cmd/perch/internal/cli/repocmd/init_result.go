@@ -9,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/nodesource"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/render"
 )
 
 // InitResult is the output of perch init.
@@ -67,6 +68,7 @@ type InitResult struct {
 	isLegacy             bool              // The repository has the layout from before node variables.
 	hasUnlistedNodes     bool              // Nodes without an entry in the fleet file may need the new variables.
 	labels               map[string]string // labels holds the values of --label.
+	manifests            render.Manifests  // manifests holds the Pods that the node runs.
 }
 
 // InitFleetResult is the output of perch init --from.
@@ -108,6 +110,7 @@ func (i *initOptions) newResult(dir, digest string, repository scaffold.Reposito
 		isLegacy:             scaffold.IsLegacy(repository.Tree()),
 		hasUnlistedNodes:     repository.HasUnlistedNodes,
 		labels:               i.node.Labels,
+		manifests:            source.scanned.Manifests,
 	}
 	for _, m := range source.findEdits() {
 		result.EditedPods = append(result.EditedPods, m.String())

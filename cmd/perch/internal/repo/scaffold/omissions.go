@@ -58,13 +58,18 @@ func (o *Omissions) addMissing(desired, running render.Manifests, isOwnValue fun
 	}
 }
 
-func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev1.Container, isEquivalent func(desired, running string) bool) {
-	program := pod.Name
+// nameProgram returns the component that a container runs, or else the name of its Pod.
+func nameProgram(pod render.Manifest, container corev1.Container) string {
 	for _, component := range controlplane.Detect(pod.Pod) {
-		if component.Container.Name == want.Name {
-			program = component.Name
+		if component.Container.Name == container.Name {
+			return component.Name
 		}
 	}
+	return pod.Name
+}
+
+func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev1.Container, isEquivalent func(desired, running string) bool) {
+	program := nameProgram(pod, want)
 	wantFlags := flagValues(want)
 	gotFlags := flagValues(got)
 	for _, flag := range slices.Sorted(maps.Keys(wantFlags)) {
