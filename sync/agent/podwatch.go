@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/route"
@@ -160,13 +161,20 @@ func (p *podWatch) save(previous, next state.PodHealth) (hasNews bool) {
 func (p *podWatch) warn() {
 	var warnings []state.Warning
 	stored := p.store.State()
-	for _, pod := range p.store.LastSync().Pods.Failing {
+	failing := p.store.LastSync().Pods.Failing
+	var installed render.Manifests
+	if len(failing) > 0 {
+		installed, _, _ = p.rollout.InstalledPods() // The next sync reports an error.
+	}
+	for _, pod := range failing {
 		advice := lifecycle.Advice{
 			Problem: fmt.Sprintf("Pod %s is failing", pod.Pod),
 			Detail:  pod.Reason,
 			Fix:     "for details, run `crictl ps -a` and `crictl logs CONTAINER` on the node",
 		}
-		if update := stored.FindSuspectUpdate(pod); update != nil {
+		if m := installed.Of(pod.File); m != nil && etcd.MustJoinCluster(m.Pod) { // No revert brings the data back.
+			advice = etcd.AdviseOnLostData(*m)
+		} else if update := stored.FindSuspectUpdate(pod); update != nil {
 			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s", pod.Pod, update.Commit)
 			advice.Fix = p.adviseOnRegression(*update)
 		}

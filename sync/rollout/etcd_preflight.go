@@ -33,8 +33,9 @@ func (pf *preflight) checkEtcdBootstrap(ctx context.Context, p *plan) error {
 	}
 	var objections []guard.Objection
 	for _, change := range p.changes {
-		isNewPod := change.Old == nil && change.New != nil
-		if isNewPod && wouldBootstrap(*change.New) {
+		// A member that has lost its data must keep the flag that makes it exit, even if the commit that added it is reverted.
+		hasNoCluster := change.Old == nil || etcd.MustJoinCluster(change.Old.Pod)
+		if change.New != nil && hasNoCluster && wouldBootstrap(*change.New) {
 			// The Of text is a released identifier. Do not change it.
 			objections = append(objections, guard.Objection{
 				Guard: nodeselect.EtcdQuorum,

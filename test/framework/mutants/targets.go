@@ -31,6 +31,8 @@ var targets = []target{
 		"saveStartFailures", "endsIndirectly", "isBystander",
 		// Checks that ask the node
 		"asksHost", "checkConnections", "awaitKMSSockets",
+		// Members without data
+		"FindBootstrappingMember",
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},

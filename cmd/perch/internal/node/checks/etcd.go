@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -19,7 +21,24 @@ import (
 
 const statusFix = "inspect the members with `perch etcd status`"
 
+// checkEtcd adds the hazards in the manifests to the state of the members.
 func checkEtcd(ctx context.Context, n *Node) Result {
+	manifests := n.installed
+	if n.revision != nil {
+		manifests = slices.Concat(manifests, n.revision.Manifests)
+	}
+	result := checkEtcdMembers(ctx, n)
+	var problems []Result
+	for _, advice := range slices.Compact(guard.ForcedClusterWarnings(manifests)) {
+		problems = append(problems, warn(advice.Problem, advice.Fix))
+	}
+	if len(problems) > 0 && (result.Status == Warn || result.Status == Fail) {
+		problems = append(problems, result)
+	}
+	return combine(problems, result)
+}
+
+func checkEtcdMembers(ctx context.Context, n *Node) Result {
 	client := n.Config.NewEtcd(etcd.Config{})
 	if client != nil && etcd.IsExternal(n.installed) {
 		return n.checkExternalEtcd(ctx, client)
@@ -115,13 +134,21 @@ func checkEtcdBootstrap(_ context.Context, n *Node) Result {
 	}
 	const forbidFix = "once the cluster exists, run `perch setup` without --bootstrap-etcd"
 	member := n.findBootstrappingMember()
+	joining := slices.IndexFunc(n.revision.Manifests, func(m render.Manifest) bool { return etcd.MustJoinCluster(m.Pod) })
 	switch isAllowed := *n.Config.Etcd.AllowBootstrap; {
+	case n.IsBootstrapImpossible():
+		advice := rollout.AdviseOnMissingCluster(*member)
+		return fail(advice.Problem, strings.ReplaceAll(advice.Fix, "; ", "\n"))
 	case member != nil && isAllowed:
 		return warn(fmt.Sprintf("Pod %s has no data on this node, and may create a new etcd cluster", member), forbidFix)
 	case member != nil:
 		return fail(fmt.Sprintf("Pod %s has no data on this node and could create a new etcd cluster, so the agent refuses to start it", member),
 			"to join an existing cluster, run `perch prepare-join` and `kubeadm join` first, or add the member and set --initial-cluster-state=existing\n"+
 				"to create a new cluster, run `perch setup --bootstrap-etcd --start`")
+	case isAllowed && joining >= 0:
+		return warn(fmt.Sprintf("Pod %s has no data on this node, and with %s, etcd can only join a cluster",
+			n.revision.Manifests[joining], controlplane.ExistingClusterArgument),
+			"to create one, push a commit without that flag, which the graceful component adds\n"+forbidFix)
 	case isAllowed:
 		return warn("etcd.allowBootstrap is true, so this node could create a second etcd cluster if it loses its data", forbidFix)
 	}
@@ -131,6 +158,13 @@ func checkEtcdBootstrap(_ context.Context, n *Node) Result {
 // IsBootstrapRefused reports whether the agent would refuse the newest commit because it could create an etcd cluster.
 func (n *Node) IsBootstrapRefused() bool {
 	return n.findBootstrappingMember() != nil && !*n.Config.Etcd.AllowBootstrap
+}
+
+// IsBootstrapImpossible reports whether the newest commit would start an etcd member that can neither create a cluster nor
+// join one.
+func (n *Node) IsBootstrapImpossible() bool {
+	member := n.findBootstrappingMember()
+	return member != nil && etcd.HasNoClusterToJoin(member.Pod)
 }
 
 func (n *Node) findBootstrappingMember() *render.Manifest {

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/checks"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // Run sets up this node. The report lists the actions that were taken, even if there is an error.
@@ -145,6 +146,9 @@ func (r *runner) findObstacle() (obstacle Outcome, advice string) {
 	// A running agent would apply these changes anyway, unless the new settings cause them.
 	isCausedBySetup := !r.isAgentRunning || r.hasNewSettings()
 	switch {
+	case r.node.IsBootstrapImpossible():
+		return BootstrapRefused, "etcd has no data, and cannot create a cluster with " + controlplane.ExistingClusterArgument +
+			", even with --bootstrap-etcd. Follow the advice of the check etcd-bootstrap."
 	case r.node.IsBootstrapRefused():
 		return BootstrapRefused, "The next sync could create a new etcd cluster. Join this node to its cluster first, or pass --bootstrap-etcd and --start to create one."
 	case !r.node.CanRunAgent():
