@@ -6,6 +6,7 @@ func fleetShards() []Shard {
 		holder   = "TestAFleet/the_holder_of_the_slot_is_deleted"
 		disaster = "TestDisasterRecoveryAsItIsWritten"
 		recovery = "TestRecovery_OnThreeNodes"
+		emptied  = "TestGracefulSettings_OutlastAnEmptiedMember"
 		identity = "TestKubeletIdentity_WorksWithoutTheLocalAPIServer"
 		statuses = "TestCommitStatus_OnGitea"
 		upgrade  = "TestUpgrade_IsReversibleUntilFinalized"
@@ -61,6 +62,7 @@ func fleetShards() []Shard {
 		shard("fleet-repair", "TestRepair_SurvivesOnThreeNodes/the_API_servers_stop", "TestRepair_SurvivesOnThreeNodes", "TestOutage_RollbackKeepsTheQuorum"),
 		shard("fleet-verdict", "TestVerdict_OnThreeNodes/a_new_cluster_is_well", "TestVerdict_OnThreeNodes", "TestVerdict_AsksTheCluster"),
 		shard("fleet-replace", "TestNodes_ReplacesTheFirstNode/a_running_node_is_not_deleted", "TestNodes_ReplacesTheFirstNode"),
+		shard("fleet-emptied-member", emptied+"/a_push_enables_the_settings", emptied),
 		shard("fleet-grow", "TestNodes_GrowsFromOneToThree/one_push_adds_both_nodes", "TestNodes_GrowsFromOneToThree"),
 		shard("fleet-single", "TestSingleNode_ChangesItsAddress", "TestSingleNode_ChangesItsAddress", "TestSingleNode_RestoresABackupWithARetiredKey"),
 		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges/dangerous_changes_are_refused", "TestEtcdData_SurvivesOneLineChanges"),

@@ -97,7 +97,8 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
 		},
 		Shard{
-			Name: "node-restore", tests: []string{"TestRestore_OneNode"}, setup: []string{buildComponents + " minio"},
+			Name: "node-restore", setup: []string{buildComponents + " minio"},
+			tests: []string{"TestRestore_OneNode", "TestRestore_BesideAnEarlyAgent"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestRestore_OneNode", "Adoption", "Restore")},
 		},
