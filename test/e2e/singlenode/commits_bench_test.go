@@ -13,43 +13,56 @@ import (
 // These tests measure where perch stops common mistakes, and what each commit costs the clients of a single node.
 // test/perf/README.md describes the method.
 
-// minCheapMistakes is how many mistakes of both tests together must cost no API downtime if their author heeds perch validate.
-// A node applies a commit despite a warning, and on a single node, any restart of the API server costs downtime.
-const minCheapMistakes = 24
-
 func TestCommits_CheapMistakesAndGoodChanges(t *testing.T) {
 	r, b := newCommitBench(t, "commits")
-	for _, result := range checkMistakes(t, b.playMistakes(r, cheapMistakes)) {
-		t.Errorf("%s: the API was down for %s, want no downtime", result.name, result.downtime)
-	}
-	for _, result := range b.playGoodCommits(r, goodCommits) {
-		if result.validation == validateRefuses || result.verdict != nodeConfirms {
-			t.Errorf("%s: the verdicts are %q and %q, want a valid and confirmed commit", result.name, result.validation, result.verdict)
-		}
-	}
+	checkMistakes(t, b.playMistakes(r, cheapMistakes))
+	checkGoodCommits(t, b.playGoodCommits(r, goodCommits))
 }
 
 func TestCommits_CostlyMistakes(t *testing.T) {
 	r, b := newCommitBench(t, "costly")
-	costly := checkMistakes(t, b.playMistakes(r, costlyMistakes))
-	unannounced := slices.DeleteFunc(costly, func(result commitResult) bool { return result.validation != validatePasses })
-	if limit := len(cheapMistakes) + len(costlyMistakes) - minCheapMistakes; len(unannounced) > limit {
-		t.Errorf("%d mistakes passed perch validate and cost API downtime, want at most %d: %q", len(unannounced), limit, unannounced)
-	}
+	checkMistakes(t, b.playMistakes(r, costlyMistakes))
 }
 
-// checkMistakes checks that no mistake is confirmed without a warning, and returns those that cost API downtime.
-func checkMistakes(t *testing.T, results []commitResult) (costly []commitResult) {
+func TestCommits_SubtleMistakes(t *testing.T) {
+	r, b := newCommitBench(t, "subtle")
+	checkMistakes(t, b.playMistakes(r, subtleMistakes))
+}
+
+func TestCommits_SlowMistakesAndUnusualChanges(t *testing.T) {
+	r, b := newCommitBench(t, "unusual")
+	checkMistakes(t, b.playMistakes(r, slowMistakes))
+	checkGoodCommits(t, b.playGoodCommits(r, unusualCommits))
+}
+
+// checkMistakes checks that each mistake is stopped where its row says, and that none is confirmed without a warning.
+func checkMistakes(t *testing.T, results []commitResult) {
 	t.Helper()
 	for _, result := range results {
-		if result.downtime > 0 {
-			costly = append(costly, result)
+		if result.verdict != result.want || !strings.Contains(result.message, result.reason) {
+			t.Errorf("%s: the verdict is %q (%s), want %q (%s)",
+				result.name, result.verdict, result.message, result.want, result.reason)
+		}
+		if isInvalid := result.validation == validateRefuses; isInvalid != result.isInvalid {
+			t.Errorf("%s: perch validate %s, want a refusal: %t", result.name, result.validation, result.isInvalid)
+		}
+		if result.downtime > 0 && !result.costsDowntime {
+			t.Errorf("%s: the API was down for %s, want no downtime", result.name, result.downtime)
 		}
 		if result.verdict == nodeConfirms && result.needsWarning() {
 			t.Errorf("%s: confirmed with the warnings %q, want one about the mistake", result.name, result.warnings)
 		}
 	}
-	return costly
+}
+
+func checkGoodCommits(t *testing.T, results []commitResult) {
+	t.Helper()
+	for _, result := range results {
+		if result.validation == validateRefuses || result.verdict != nodeConfirms {
+			t.Errorf("%s: the verdicts are %q and %q (%s), want a valid and confirmed commit",
+				result.name, result.validation, result.verdict, result.message)
+		}
+	}
 }
 
 // verdict is the reaction of perch validate or of the node to a commit.
@@ -62,6 +75,7 @@ const (
 
 	nodeRefuses      verdict = "node's check"
 	rehearsalRefuses verdict = "rehearsal"
+	nodeWaits        verdict = "waits"
 	nodeRollsBack    verdict = "rollback"
 	nodeConfirms     verdict = "confirmed"
 )
@@ -69,9 +83,11 @@ const (
 type commitResult struct {
 	benchCommit
 	validation, verdict verdict
+	// message is the error of the sync.
+	message string
 	// warnings holds those of perch validate and of the node.
 	warnings []string
-	// decision is the time from the sync request to the refusal, the start of the rollback, or the confirmation.
+	// decision is the time from the sync request to the refusal, the wait, the start of the rollback, or the confirmation.
 	decision time.Duration
 	downtime time.Duration
 	// serverAge is how long the API server had run before the commit.

@@ -39,6 +39,11 @@ func newCommitBench(t *testing.T, name string) (*rig, *commitBench) {
 	t.Helper()
 	r := newRig(t, node.Options{Name: name}, shortSoak)
 	r.fit = fleet.FitWithOwnProbes
+	t.Cleanup(func() {
+		if err := os.RemoveAll(visibleDir(r)); err != nil {
+			t.Error(err)
+		}
+	})
 	settings := strings.NewReplacer(
 		node.KubernetesVersion, node.FormerKubernetes,
 		"- kube-apiserver\n", "- kube-apiserver\n    - --shutdown-watch-termination-grace-period=2s\n",
@@ -218,7 +223,10 @@ func followSync(r *rig, result *commitResult) (unchangedAt time.Time) {
 		r.Fatalf("perch sync --wait: %v; parse its output: %v", <-done, err)
 	}
 	r.tl.Add("test   perch sync: %s %s", sync.Outcome, sync.Error)
+	result.message = sync.Error
 	switch {
+	case sync.Outcome == "Held":
+		result.verdict = nodeWaits
 	case sync.Outcome == "Confirmed":
 		result.verdict = nodeConfirms
 	case sync.Outcome == "RolledBack":

@@ -17,67 +17,115 @@ type benchCommit struct {
 	edit func(*rig)
 	// setUp, if set, is a good change that the node confirms before this row.
 	setUp func(*rig)
+
+	// want is where the node stops a mistake, and reason is a part of its message.
+	want   verdict
+	reason string
+	// isInvalid is true if perch validate refuses the mistake too.
+	isInvalid bool
+	// costsDowntime is true if the mistake may interrupt the API.
+	costsDowntime bool
 	// warning is part of any warning about this mistake. An unrelated warning must not excuse its confirmation.
 	warning string
 	// mayPassSilently is true for a mistake that nothing reveals before the end of the soak.
 	mayPassSilently bool
 }
 
-// cheapMistakes must cost no API downtime.
+// cheapMistakes cost no API downtime.
 var cheapMistakes = []benchCommit{
-	{name: "a mount without its volume", edit: func(r *rig) {
+	{name: "a mount without its volume", want: nodeRefuses, isInvalid: true, edit: func(r *rig) {
 		r.editPod(apiServerPod, func(_ *corev1.Pod, c *corev1.Container) {
 			c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "audit", MountPath: "/var/log/audit"})
 		})
 	}},
-	{name: "an image that the mirror lacks", edit: func(r *rig) {
+	{name: "an image that the mirror lacks", want: nodeRefuses, edit: func(r *rig) {
 		r.edit("base/kube-apiserver.yaml", "registry.k8s.io", node.StartRegistry(r.T).Address)
 	}},
-	{name: "a replaced token issuer", edit: setsFlags(apiServerPod, "--service-account-issuer=https://oidc.example.com")},
-	{name: "another data directory for etcd", edit: setsFlags("etcd", "--data-dir=/var/lib/etcd-from-backup")},
-	{name: "a wrong port in --etcd-servers", edit: func(r *rig) {
+	{
+		name: "a replaced token issuer", want: nodeRefuses, isInvalid: true,
+		edit: setsFlags(apiServerPod, "--service-account-issuer=https://oidc.example.com"),
+	},
+	{
+		name: "another data directory for etcd", want: nodeRefuses, isInvalid: true,
+		edit: setsFlags("etcd", "--data-dir=/var/lib/etcd-from-backup"),
+	},
+	{name: "a wrong port in --etcd-servers", want: nodeRefuses, isInvalid: true, edit: func(r *rig) {
 		setsFlags(apiServerPod, fmt.Sprintf("--etcd-servers=https://127.0.0.1:%d", r.freePort()))(r)
 	}},
-	{name: "etcd drops its loopback listener", edit: func(r *rig) {
+	{name: "etcd drops its loopback listener", want: nodeRefuses, isInvalid: true, edit: func(r *rig) {
 		setsFlags("etcd", fmt.Sprintf("--listen-client-urls=https://%s:%d", r.n.IP, r.n.EtcdClient))(r)
 	}},
-	{name: "an audit log on a read-only mount", edit: auditsWith("--audit-log-path=/etc/kubernetes/audit/audit.log")},
-	{name: "an audit webhook without its file", edit: auditsWith("--audit-webhook-config-file=/etc/kubernetes/audit/webhook.yaml")},
-	reuseCommit("unknown flag"),
-	reuseCommit("removed feature gate"),
-	{name: "a file that is not mounted", edit: findEdit("missing file")},
-	{name: "a typo in haproxy.cfg", edit: findEdit("haproxy.cfg")},
-	reuseCommit("malformed encryption configuration"),
-	reuseCommit("a short election timeout"),
-	reuseCommit("no anonymous access with HTTP probes"),
-	reuseCommit("a low memory limit"),
-	{name: "a CA for self-signed kubelets", edit: findEdit("a CA for self-signed kubelets"), warning: "x509"},
-	reuseCommit("another plugin in place of NodeRestriction"),
-	{name: "a Pod range without this node", edit: setsFlags(managerPod, "--cluster-cidr=10.247.0.0/16")},
+	{
+		name: "an audit log on a read-only mount", want: nodeRefuses, isInvalid: true,
+		edit: auditsWith("--audit-log-path=/etc/kubernetes/audit/audit.log"),
+	},
+	{
+		name: "an audit webhook without its file", want: nodeRefuses, isInvalid: true,
+		edit: auditsWith("--audit-webhook-config-file=/etc/kubernetes/audit/webhook.yaml"),
+	},
+	reuseMistake("unknown flag"),
+	reuseMistake("removed feature gate"),
+	{name: "a file that is not mounted", want: rehearsalRefuses, edit: findEdit("missing file")},
+	{name: "a typo in haproxy.cfg", want: rehearsalRefuses, edit: findEdit("haproxy.cfg")},
+	reuseMistake("malformed encryption configuration"),
+	reuseMistake("a short election timeout"),
+	reuseMistake("no anonymous access with HTTP probes"),
+	reuseMistake("a low memory limit"),
+	reuseMistake("a CA for self-signed kubelets"),
+	reuseMistake("another plugin in place of NodeRestriction"),
+	{name: "a Pod range without this node", want: rehearsalRefuses, edit: setsFlags(managerPod, "--cluster-cidr=10.247.0.0/16")},
 	// The range lacks workerPodRange, so the controller manager exits as soon as it leads.
-	{name: "a controller manager that cannot lead", edit: setsFlags(managerPod, "--cluster-cidr=10.244.0.0/22")},
-	{name: "quotes around a value", edit: setsFlags(managerPod, `--cluster-name="production"`), warning: "--cluster-name"},
+	{name: "a controller manager that cannot lead", want: nodeRollsBack, edit: setsFlags(managerPod, "--cluster-cidr=10.244.0.0/22")},
+	{
+		name: "quotes around a value", want: nodeConfirms, warning: "--cluster-name",
+		edit: setsFlags(managerPod, `--cluster-name="production"`),
+	},
 }
 
-// costlyMistakes may reach etcd, the API server or the load balancer.
+// costlyMistakes reach etcd, the API server or the load balancer.
 var costlyMistakes = []benchCommit{
-	{name: "a wrong backend in haproxy", edit: func(r *rig) {
+	{name: "a wrong backend in haproxy", want: nodeRollsBack, costsDowntime: true, edit: func(r *rig) {
 		r.edit("haproxy/haproxy.cfg", fmt.Sprintf(":%d\n", r.n.APIServer), fmt.Sprintf(":%d\n", r.freePort()))
 	}},
-	{name: "a flag that is indented too far", warning: "--requestheader-group-headers", edit: func(r *rig) {
-		r.edit("base/kube-apiserver.yaml", "=X-Remote-Group\n", "=X-Remote-Group\n     - --event-ttl=2h\n")
-	}},
-	{name: "Pod Security that rejects kube-proxy", edit: enforcesBaseline(""), warning: "kube-proxy"},
-	{name: "anonymous limits that break a join", edit: configuresFromGit("--authentication-config", anonymousHealthOnly), warning: "join"},
+	{
+		name: "a flag that is indented too far", want: nodeConfirms, costsDowntime: true, warning: "--requestheader-group-headers",
+		edit: func(r *rig) {
+			r.edit("base/kube-apiserver.yaml", "=X-Remote-Group\n", "=X-Remote-Group\n     - --event-ttl=2h\n")
+		},
+	},
+	{
+		name: "Pod Security that rejects kube-proxy", want: nodeConfirms, costsDowntime: true, warning: "kube-proxy",
+		edit: enforcesBaseline(""),
+	},
+	{
+		name: "anonymous limits that break a join", want: nodeConfirms, costsDowntime: true, warning: "join",
+		edit: configuresFromGit("--authentication-config", anonymousHealthOnly),
+	},
 	// This limit suffices for an empty cluster. The benchmark does not add the load under which the API server exceeds it.
-	{name: "a memory limit that survives the soak", edit: limitsMemory(apiServerPod, "512Mi"), mayPassSilently: true},
-	{name: "an API server that exits at once", edit: addsFlags(apiServerPod, node.CrashingAPIServerFlag)},
-	{name: "a wrong peer port", warning: "peer", edit: func(r *rig) {
+	{
+		name: "a memory limit that survives the soak", want: nodeConfirms, costsDowntime: true, mayPassSilently: true,
+		edit: limitsMemory(apiServerPod, "512Mi"),
+	},
+	{
+		name: "an API server that exits at once", want: nodeRollsBack, costsDowntime: true,
+		edit: addsFlags(apiServerPod, node.CrashingAPIServerFlag),
+	},
+	{name: "a wrong peer port", want: nodeConfirms, costsDowntime: true, warning: "peer", edit: func(r *rig) {
 		setsFlags("etcd", fmt.Sprintf("--listen-peer-urls=https://%s:%d", r.n.IP, r.freePort()))(r)
 	}},
-	{name: "an etcd that exits at once", edit: addsFlags("etcd", node.CrashingEtcdFlag)},
-	// The plugin runs, but nothing listens on the socket that the encryption configuration names.
-	{name: "an API server that is never ready", setUp: balanceByReadiness, edit: addKMSPlugin},
+	{name: "an etcd that exits at once", want: nodeRollsBack, costsDowntime: true, edit: addsFlags("etcd", node.CrashingEtcdFlag)},
+	// The plugin listens, but reports an empty key ID, which the API server rejects (k8s.io/apiserver/pkg/server/options/
+	// encryptionconfig, isKMSv2ProviderHealthyAndMaybeRotateDEK).
+	{
+		name: "an API server that is never ready", want: nodeRollsBack, reason: "not healthy after", costsDowntime: true,
+		setUp: balanceByReadiness, edit: runsKMSPlugin(0, ""),
+	},
+}
+
+// slowMistakes cost no downtime, but take until the deadline.
+var slowMistakes = []benchCommit{
+	// The plugin's Pod runs, but nothing listens on the socket that the encryption configuration names.
+	{name: "a KMS plugin without its socket", want: nodeRollsBack, reason: "socket", edit: addVisibleKMSPlugin},
 }
 
 // goodCommits accumulate, but none needs another. etcd changes before the API server has ever restarted, because perch
@@ -110,6 +158,11 @@ var goodCommits = []benchCommit{
 }
 
 func reuseCommit(name string) benchCommit { return benchCommit{name: name, edit: findEdit(name)} }
+
+// reuseMistake returns the row for a mistake of the rehearsal tests.
+func reuseMistake(name string) benchCommit {
+	return benchCommit{name: name, want: rehearsalRefuses, edit: findEdit(name)}
+}
 
 // findEdit returns the edit with the given name in the tables of the rehearsal tests.
 func findEdit(name string) func(*rig) {

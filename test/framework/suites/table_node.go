@@ -92,6 +92,16 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestCommits_CostlyMistakes", "a_wrong_backend_in_haproxy")},
 		},
 		Shard{
+			Name: "node-commits-subtle", tests: []string{"TestCommits_SubtleMistakes"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestCommits_SubtleMistakes", "a_wrong_liveness_port")},
+		},
+		Shard{
+			Name: "node-commits-unusual", tests: []string{"TestCommits_SlowMistakesAndUnusualChanges"}, setup: []string{buildComponents + " sops"},
+			full:  variant{nodes: 1, exclusive: true},
+			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestCommits_SlowMistakesAndUnusualChanges", "a_hardened_API_server")},
+		},
+		Shard{
 			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
 			full:  variant{nodes: 1, exclusive: true},
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_NewestEtcd", "Adoption", "GoodBackup")},
