@@ -14,6 +14,7 @@ import (
 
 const (
 	maxErrorBytes = 1000
+	panicExitCode = 2
 	// MaxProgramExitCode is the highest exit code of a program that has run. Shells, wrappers and container runtimes use
 	// higher codes for a command that they could not start or that a signal ended.
 	MaxProgramExitCode = 123
@@ -23,6 +24,10 @@ const (
 var environmentPattern = regexp.MustCompile(`(?i)read-only file system|address already in use|no space left on device|cannot allocate memory|` +
 	`out of memory|too many open files|resource temporarily unavailable|connection refused|deadline exceeded|context canceled|i/o timeout|` + scratchDir + `/|` +
 	FilesDir + `/\S+: permission denied`) // SELinux may deny access to the volumes directory.
+
+// panicPattern matches the line with which the Go runtime reports a panic, before it exits with panicExitCode
+// (runtime/panic.go, printpanics and fatalpanic).
+var panicPattern = regexp.MustCompile(`(?m)^panic: .*`)
 
 // observe checks a temporary Pod once, and reports whether it has a result.
 func (r *Runner) observe(ctx context.Context, pod *Pod) (Result, bool) {
@@ -73,12 +78,14 @@ func (pod *Pod) JudgeExit(s Step, exit kubelet.Exit) Result {
 		return result
 	}
 	text := extractError(s.Kind, exit.Log)
+	panicText := pod.findClientPanic(exit)
+	text = cmp.Or(panicText, text)
 	result := pod.NewResult(Failed, fmt.Sprintf("%s exited with code %d", s.Program, exit.Code))
 	switch {
 	case exit.Code > MaxProgramExitCode || exit.Code <= 0 || exit.Reason == "OOMKilled":
 		result.Verdict = Inconclusive
 		result.Message += " (" + sanitize.Message(strings.TrimSuffix(exit.Reason+": "+exit.Message, ": "), maxErrorBytes) + ")"
-	case !isOwnError(s.Kind, exit.Code, text):
+	case panicText == "" && !isOwnError(s.Kind, exit.Code, text):
 		result.Verdict = Inconclusive
 	case environmentPattern.MatchString(text), s.Kind != StepArguments && pod.mentionsUncertainPath(text), s.Kind == StepCommand && pod.lacksFiles:
 		result.Verdict = Inconclusive
@@ -97,6 +104,16 @@ func (pod *Pod) JudgeExit(s Step, exit kubelet.Exit) Result {
 		result.Message += ": " + text
 	}
 	return result
+}
+
+// findClientPanic returns the message with which a controller manager or scheduler has panicked, or an empty string. They
+// report some invalid settings in that way (k8s.io/client-go/tools/leaderelection, RunOrDie). A crash by chance is harmless,
+// because the exit of a client refuses a commit only if it recurs, and the current manifest starts.
+func (pod *Pod) findClientPanic(exit kubelet.Exit) string {
+	if !pod.isClient || exit.Code != panicExitCode {
+		return ""
+	}
+	return kubelet.TailLog(panicPattern.FindString(exit.Log))
 }
 
 // DescribeExit says how a server has ended, and why. The result may contain secrets, so only root on this node may see it.
