@@ -29,7 +29,35 @@ func checkControlPlaneRemoval(c Change) []Objection {
 				"check the selectors in the fleet file, the node's labels and the overlay's resources",
 		}}
 	}
-	return nil
+	return checkClientRemoval(c)
+}
+
+// checkClientRemoval objects if a node keeps its API server, but loses its controller manager or its scheduler. Every node
+// would confirm that, because the remaining Pods are healthy.
+func checkClientRemoval(c Change) (objections []Objection) {
+	servers := podNames(c.Before, []string{apiServer})
+	keepsServer := len(servers) > 0 && len(findInstances(c.After, apiServer)) > 0
+	// The released override for the removal of etcd must remain sufficient.
+	if c.IsRemedy || c.IsDriftRepair || !keepsServer || len(checkEtcdInUse(c)) > 0 {
+		return nil
+	}
+	for _, client := range []string{controllerManager, scheduler} {
+		lost := podNames(c.Before, []string{client})
+		// A Pod that keeps its name may run a build of the program that perch does not recognize.
+		keepsPod := slices.ContainsFunc(c.After, func(m render.Manifest) bool { return slices.Contains(lost, m.String()) })
+		if len(lost) == 0 || keepsPod || len(findInstances(c.After, client)) > 0 {
+			continue
+		}
+		// Users copy the Of text into their fleet files. Do not change it.
+		objections = append(objections, Objection{
+			Guard: nodeselect.LastControlPlanePod,
+			Of:    strings.Join(podReleases(c.Before, []string{client}), ", ") + " beside " + strings.Join(servers, ", "),
+			Reason: "this change would leave the API server on this node without a " + client + ", and no Pod would fail " +
+				"if every node lost it; check the overlay's resources",
+			KeepsServers: true,
+		})
+	}
+	return objections
 }
 
 // podNames returns the sorted names of the Pods that run any of the components.

@@ -84,6 +84,8 @@ type Objection struct {
 	BorrowsGuard bool
 	// PreventsStart is true if the component would exit because its version does not accept one of its flags.
 	PreventsStart bool
+	// KeepsServers is true if the objection concerns the removal of a Pod that no request to the cluster passes through.
+	KeepsServers bool
 }
 
 // String formats the objection as it appears in a refusal. A borrowed name appears only in the override.

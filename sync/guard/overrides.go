@@ -78,13 +78,17 @@ func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []l
 	return warnings
 }
 
-// allowsRemoval reports whether an override would allow a change that removes the control plane, the API server or etcd
-// from a set.
+// allowsRemoval reports whether an override would allow a change that removes the control plane or one of its
+// components from a set.
 func allowsRemoval(override nodeselect.Override, set render.Manifests) bool {
 	if override.Guard != nodeselect.LastControlPlanePod {
 		return false
 	}
-	for _, after := range []render.Manifests{nil, withoutComponent(set, apiServer), withoutComponent(set, etcd)} {
+	outcomes := []render.Manifests{nil}
+	for _, component := range []string{apiServer, etcd, controllerManager, scheduler} {
+		outcomes = append(outcomes, withoutComponent(set, component))
+	}
+	for _, after := range outcomes {
 		change := Change{Before: set, After: after}
 		objections := slices.Concat(checkControlPlaneRemoval(change), checkEtcdInUse(change))
 		if slices.ContainsFunc(objections, func(o Objection) bool { return o.isOverriddenBy(override) }) {

@@ -115,7 +115,7 @@ func TestTheWayThereIsJudgedToo(t *testing.T) {
 		"an upgrade with the scheduler's turn first":      {"kube-apiserver=a:1.37.2 kube-scheduler=s:1.37.2", "kube-apiserver=a:1.38.0 kube-scheduler@5=s:1.38.0", sched + "1.38.0" + api + "1.37.2"},
 		"a downgrade with the scheduler's turn first":     {"kube-apiserver=a:1.38.0 kube-scheduler=s:1.38.0", "kube-apiserver=a:1.37.2 kube-scheduler@5=s:1.37.2", ""},
 		"turns in one wave go by the file's name":         {"kube-apiserver=a:1.38.0 kube-scheduler=s:1.38.0", "kube-apiserver@7=a:1.37.2 kube-scheduler@7=s:1.37.2", sched + "1.38.0" + api + "1.37.2"},
-		"the clients that are removed go last":            {plane("1.38.0", "1.38.0", ""), plane("1.37.2", "", ""), manager + "1.38.0" + api + "1.37.2"},
+		"the clients that are removed go last":            {plane("1.38.0", "1.38.0", "") + " old(kube-controller-manager)=c:1.37.2", plane("1.37.2", "", "") + " old(kube-controller-manager)=c:1.37.2", manager + "1.38.0" + api + "1.37.2"},
 		"an upgrade under other names":                    {plane("1.37.2", "1.37.2", ""), "api(kube-apiserver)=a:1.38.0 man(kube-controller-manager)=c:1.38.0", ""},
 		"a downgrade under other names":                   {plane("1.38.0", "1.38.0", ""), "api(kube-apiserver)=a:1.37.2 man(kube-controller-manager)=c:1.37.2", manager + "1.38.0 with kube-system/api 1.37.2"},
 		"a node that had no API server":                   {plane("", "1.38.0", ""), plane("1.37.2", "1.37.2", ""), ""},
