@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -48,8 +49,8 @@ func (p *plan) clusterPlan() clusterchecks.Plan {
 
 // allowsEndpointLoss reports whether the fleet file lets the change take the endpoint away, or the node's API server with it.
 func (p *plan) allowsEndpointLoss() bool {
-	return guard.AllowsEndpointLoss(p.next.Overrides) ||
-		slices.ContainsFunc(p.overridden, func(o guard.Objection) bool { return o.Guard == nodeselect.LastControlPlanePod })
+	removesServer := func(o guard.Objection) bool { return o.Guard == nodeselect.LastControlPlanePod && !o.KeepsServers }
+	return guard.AllowsEndpointLoss(p.next.Overrides) || slices.ContainsFunc(p.overridden, removesServer)
 }
 
 // combineChecks returns a check that succeeds once all of the given ones do, or nil if there are none. It omits nil checks.
@@ -76,6 +77,18 @@ func combineChecks(checks ...health.ClusterCheck) health.ClusterCheck {
 func (c *healthChecker) checksClients() bool {
 	t := c.in.Change
 	return (t.Endpoint != nil || t.NeedsAdmission) && !t.IsRollingBack() && c.ledger.CanRollBack(t)
+}
+
+// omitClientsOfMovedServer omits the controller manager and the scheduler once the API server has left its address. They stay
+// unready if their kubeconfigs lead there, and an outage must not last until they have timed out. The last health check
+// includes them again.
+func (c *healthChecker) omitClientsOfMovedServer(set render.Manifests) render.Manifests {
+	if !c.checksClients() || c.in.Endpoint == nil || !clusterchecks.MovesAPIServer(c.in.FromManifests, set) {
+		return set
+	}
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
+		return runsAPIClient(m) && !manifestset.RunsServer(m)
+	})
 }
 
 // watchClients returns the checks of the endpoint and of admission for the given Pods, or nil if the change needs neither.

@@ -78,6 +78,7 @@ func (c *healthChecker) waitForWave(ctx context.Context, check waveCheck) error 
 	if len(pending) == 0 && len(set) == len(c.in.set) {
 		return nil
 	}
+	set = c.omitClientsOfMovedServer(set)
 	check.skipsSoak = check.skipsSoak || c.in.isRepairPending(pending)
 	want := health.DesiredState{Running: set, Removed: findDisplacedPods(pending), SkipsSoak: check.skipsSoak}
 	if c.in.IsRollingBack() {
@@ -171,7 +172,8 @@ func (c *healthChecker) waitForAll(ctx context.Context) error {
 	}
 	c.isLastCheck = true
 	// The checks of the cluster begin once the Pods are healthy, and an outage must not last until an exempt Pod has timed out.
-	if required := manifestset.WithoutFiles(c.in.set, c.in.exemptFiles); len(required) < len(c.in.set) && c.checksClients() {
+	required := manifestset.WithoutFiles(c.omitClientsOfMovedServer(c.in.set), c.in.exemptFiles)
+	if len(required) < len(c.in.set) && c.checksClients() {
 		if err := c.checkHealth(ctx, health.DesiredState{Running: required, SkipsSoak: true}); err != nil {
 			return err
 		}

@@ -90,6 +90,13 @@ func isOtherPod(manifest *render.Manifest) bool {
 	return manifest != nil && len(controlplane.Detect(manifest.Pod)) == 0
 }
 
+// MovesAPIServer reports whether two sets both have an API server, but at different addresses or ports.
+func MovesAPIServer(before, after render.Manifests) bool {
+	current := manifestset.FindAPIServer(before)
+	next := manifestset.FindAPIServer(after)
+	return current != nil && next != nil && describeAPIServerAddress(current) != describeAPIServerAddress(next)
+}
+
 // describeAPIServerAddress returns the settings that decide where an API server can be reached, or nothing for another Pod.
 func describeAPIServerAddress(manifest *render.Manifest) (settings [4]string) {
 	if manifest == nil {
