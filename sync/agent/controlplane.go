@@ -15,7 +15,6 @@ import (
 // cluster while it is idle.
 func (a *Agent) describeControlPlane(installed render.Manifests) *status.ControlPlane {
 	summary := &status.ControlPlane{Certificate: a.certificates.nextExpiry, BackupDue: a.data.BackupDue}
-	isControlPlane := false
 	missing := manifestset.FindMissing(a.drift.missing, installed)
 	pods := slices.Concat(installed, missing).ListPods()
 	summary.IsEtcdHost = controlplane.IsEtcdHost(pods)
@@ -25,14 +24,16 @@ func (a *Agent) describeControlPlane(installed render.Manifests) *status.Control
 		if missing.Of(manifest.File) != nil {
 			pod.Health = status.Unhealthy
 		}
-		isControlPlane = isControlPlane || len(controlplane.Detect(manifest.Pod)) > 0
+		for _, component := range controlplane.Detect(manifest.Pod) {
+			summary.Components = append(summary.Components, component.Name)
+		}
 		if election, err := controlplane.ReadElection(manifest.Pod); err == nil {
 			component, _ := controlplane.FindElectingComponent(manifest.Pod)
 			summary.Leases = append(summary.Leases, status.Lease{Component: component.Name, Namespace: election.Namespace, Name: election.Name})
 		}
 		summary.Pods = append(summary.Pods, pod)
 	}
-	if !isControlPlane {
+	if len(summary.Components) == 0 {
 		return nil
 	}
 	if member := a.data.Etcd; member != nil && !member.IsExternal {

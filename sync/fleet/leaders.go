@@ -4,11 +4,15 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -28,11 +32,14 @@ type Leader struct {
 	// RenewedAt is zero if the Lease was not checked, because it is missing or forbidden.
 	RenewedAt time.Time `json:"renewedAt,omitzero"`
 	IsStale   bool      `json:"stale,omitempty"`
+	// IsAbandoned is true for a stale default Lease whose component runs on no node.
+	IsAbandoned bool `json:"abandoned,omitempty"`
 }
 
 // readLeaders reads the Leases of the controller managers and schedulers.
 func readLeaders(ctx context.Context, c Config, f Fleet) (leaders []Leader, err error) {
-	leases := listLeases(f.Members)
+	unused := listUnusedLeases(c, f)
+	leases := slices.Concat(listLeases(f.Members), unused)
 	if len(leases) == 0 {
 		return nil, nil
 	}
@@ -51,7 +58,12 @@ func readLeaders(ctx context.Context, c Config, f Fleet) (leaders []Leader, err 
 		} else if err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
 			return nil, err
 		}
-		leaders = append(leaders, newLeader(name, lease.Spec, f.Time))
+		leader := newLeader(name, lease.Spec, f.Time)
+		leader.IsAbandoned = slices.Contains(unused, name)
+		// A component may also run outside of any static Pod, or never have run.
+		if !leader.IsAbandoned || leader.IsStale {
+			leaders = append(leaders, leader)
+		}
 	}
 	return leaders, nil
 }
@@ -82,6 +94,38 @@ func listLeases(members []Member) (leases []status.Lease) {
 		}
 	}
 	return leases
+}
+
+// listUnusedLeases returns the default Leases of the components that no node runs. It returns none if a node does not report its Pods.
+func listUnusedLeases(c Config, f Fleet) (leases []status.Lease) {
+	hasControlPlane := slices.ContainsFunc(f.Members, func(m Member) bool { return m.IsControlPlane && m.Overview.ControlPlane != nil })
+	isUnseen := func(node nodeselect.Node) bool { return slices.Contains(f.Unseen, node.Name) }
+	if !hasControlPlane || len(f.Uncoordinated) > 0 || slices.ContainsFunc(c.ListedNodes, isUnseen) {
+		return nil
+	}
+	for _, component := range []string{controlplane.ControllerManager, controlplane.Scheduler} {
+		if !slices.ContainsFunc(f.Members, func(m Member) bool { return m.Overview.mayRun(component) }) {
+			leases = append(leases, status.Lease{Component: component, Namespace: metav1.NamespaceSystem, Name: component})
+		}
+	}
+	return leases
+}
+
+// mayRun reports whether a node runs a controller manager or scheduler, or does not reveal that.
+func (o Overview) mayRun(component string) bool {
+	summary := o.ControlPlane
+	switch {
+	case summary == nil:
+		return o.Agent == "" // A worker has an overview without a summary.
+	case len(summary.Components) > 0:
+		return slices.Contains(summary.Components, component)
+	}
+	// A released agent has no guard against the removal, and publishes only its Leases and the names of some Pods.
+	hasLease := slices.ContainsFunc(summary.Leases, func(lease status.Lease) bool { return lease.Component == component })
+	isNamedAlike := func(pod status.StaticPod) bool {
+		return strings.Contains(pod.Name, strings.TrimPrefix(component, "kube-"))
+	}
+	return hasLease || len(summary.Pods) >= maxStaticPods || slices.ContainsFunc(summary.Pods, isNamedAlike)
 }
 
 func newLeader(name status.Lease, spec coordinationv1.LeaseSpec, now time.Time) Leader {

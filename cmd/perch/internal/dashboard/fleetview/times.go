@@ -36,14 +36,21 @@ func (j judge) hasOverdueBackup(n Node) bool {
 
 // findMissingLeader reports a stale Lease, unless the only node that could renew it is changing.
 func (j judge) findMissingLeader() Verdict {
+	isChanging := slices.ContainsFunc(j.nodes, func(n Node) bool { return n.ControlPlane != nil && n.isChanging(j.Time) })
 	for _, leader := range j.Leaders {
+		age := duration.HumanDuration(j.Time.Sub(leader.RenewedAt))
+		if leader.IsAbandoned && !isChanging { // The change may bring the component back.
+			reason := fmt.Sprintf("no node runs a %s, and none has renewed its Lease for %s; restore the Pod in Git, or if that is intended, "+
+				"delete the Lease %s/%s to end this finding", leader.Component, age, leader.Namespace, leader.Name)
+			return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "git log -S " + leader.Component}
+		}
 		candidates := filter(j.nodes, func(n Node) bool {
 			return n.ControlPlane != nil && slices.Contains(n.ControlPlane.Leases, leader.Lease)
 		})
 		if !leader.IsStale || len(candidates) == 0 || (len(candidates) == 1 && candidates[0].isChanging(j.Time)) {
 			continue
 		}
-		reason := fmt.Sprintf("no %s has renewed its Lease for %s, so none leads or etcd rejects writes", leader.Component, duration.HumanDuration(j.Time.Sub(leader.RenewedAt)))
+		reason := fmt.Sprintf("no %s has renewed its Lease for %s, so none leads or etcd rejects writes", leader.Component, age)
 		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: candidates[0].Name}
 	}
 	return Verdict{}

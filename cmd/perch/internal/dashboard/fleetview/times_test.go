@@ -50,7 +50,13 @@ func TestVerdict_OnLeaders(t *testing.T) {
 			}
 		}
 	}
+	abandon := func(f *fleet.Fleet) {
+		f.Leaders = []fleet.Leader{{Lease: schedulerLease, RenewedAt: f.Time.Add(-time.Hour), IsStale: true, IsAbandoned: true}}
+		f.Members[0].Overview.ControlPlane = &status.ControlPlane{}
+	}
 	checkVerdicts(t, map[string]verdictCase{
+		"abandoned":                 {abandon, "^NeedsAttention: no node runs a kube-scheduler.*delete the Lease kube-system/kube-scheduler.*git log"},
+		"abandoned, but changing":   {combine(abandon, giveSlotToControlPlane), "^Changing"},
 		"renewed":                   {elect(false, 1), "^Well.*no problem: @$"},
 		"stale":                     {elect(true, 1), "^NeedsAttention: no kube-scheduler has renewed.*perch status@cp-1$"},
 		"the only node is changing": {combine(elect(true, 1), giveSlotToControlPlane), "^Changing"},
