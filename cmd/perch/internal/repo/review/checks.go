@@ -44,6 +44,7 @@ var checks = []check{
 	{run: warnAboutEmptyStarts},
 	{run: warnAboutGracefulSettings, isAdvice: true},
 	{run: warnAboutRepeatedFlags},
+	{run: warnAboutPrivilegedPods},
 	{run: warnAboutPitfalls, isAdvice: true},
 	{run: warnAboutRemovedNodes},
 	{run: warnAboutLargeFiles},
