@@ -97,7 +97,10 @@ func (c *scriptedCluster) ServeHTTP(w http.ResponseWriter, request *http.Request
 	switch path := request.URL.Path; {
 	case strings.HasSuffix(path, "/secrets") && fault != CheckAuthorization:
 		w.WriteHeader(http.StatusForbidden)
-	case request.URL.Query().Has("dryRun") && fault != CheckNodeRestriction:
+	case strings.HasSuffix(path, "/pods") && request.Method == http.MethodPost && admissionFaults[fault] != 0:
+		w.WriteHeader(admissionFaults[fault])
+		body = fmt.Sprintf(`{"message": %q}`, fault)
+	case path == "/api/v1/nodes" && request.URL.Query().Has("dryRun") && fault != CheckNodeRestriction:
 		w.WriteHeader(http.StatusForbidden)
 	case path == "/healthz" && fault == unhealthy:
 		w.WriteHeader(http.StatusInternalServerError)
@@ -285,7 +288,7 @@ func TestRehearser_ReportsChecksThatCannotRun(t *testing.T) {
 		change := c.newChange(parse(t, apiServerYAML))
 		change.Installed = change.Installed[1:]
 		wantResult(t, runChecks(t, r, change), temppod.Passed,
-			"skipped authorization, kubelet-credential, kubelet-connection, new-tokens, probes, controllers, scheduling, root-ca, because etcd does not run on this node")
+			"skipped authorization, kubelet-credential, kubelet-connection, new-tokens, probes, new-pods, controllers, scheduling, root-ca, because etcd does not run on this node")
 	})
 }
 

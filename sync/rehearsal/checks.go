@@ -20,6 +20,7 @@ const (
 	CheckNewTokens          = "new-tokens"
 	CheckTokenKeys          = "token-keys"
 	CheckStoredObjects      = "stored-objects"
+	CheckNewPods            = "new-pods"
 	CheckControllers        = "controllers"
 	CheckScheduling         = "scheduling"
 	CheckRootCA             = "root-ca"
@@ -114,6 +115,7 @@ var checks = []check{
 		success: "a kubelet cannot change another Node", impact: "one compromised node could take over the Pods and Secrets of others",
 	},
 	probesCheck,
+	newPodsCheck,
 	controllersCheck,
 	schedulingCheck,
 	{

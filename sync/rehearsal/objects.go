@@ -33,7 +33,7 @@ func (p *controlPlane) create(ctx context.Context, collection, kind string, obje
 		p.created[kind] = true
 		return nil
 	case status == http.StatusBadRequest, status == http.StatusForbidden, status == http.StatusUnprocessableEntity:
-		return temppod.NewVerdictError(temppod.Skipped, "the API server does not admit the check's %s: %v", kind, err)
+		return &denialError{kind: kind, response: err}
 	default:
 		return fmt.Errorf("create a %s: %w", kind, err)
 	}

@@ -30,6 +30,10 @@ type Result struct {
 	HasFailedToStart bool `json:"-"`
 	// starts tells for each of the Pod's programs whether it has started.
 	starts []bool
+	// HasAdmissionVerdict is true if a temporary API server has admitted or denied a Pod.
+	HasAdmissionVerdict bool `json:"-"`
+	// BackendRefusal is the denial of a new API server whose admission backend has refused the connection, or empty.
+	BackendRefusal string `json:"-"`
 }
 
 // HasStarted reports whether the Pod's programs have started, even if another check has no verdict.

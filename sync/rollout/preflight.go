@@ -122,6 +122,7 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{run: pf.checkEtcdBootstrapAllowed},
 			{run: pf.checkHostFiles},
 			{run: pf.checkConnections},
+			{run: pf.checkAdmissionBackend},
 		},
 	)
 }

@@ -89,7 +89,10 @@ func (pf *preflight) rehearse(ctx context.Context, p *plan) error {
 			return err
 		}
 	}
-	return pf.rehearsals.recordRehearsal(p, results)
+	if err := pf.rehearsals.recordRehearsal(p, results); err != nil {
+		return err
+	}
+	return pf.checkAdmissionBackend(ctx, p)
 }
 
 // runRehearsal rehearses a change. The failure of a Pod whose current version is also unhealthy is inconclusive: the cause
@@ -121,7 +124,7 @@ func (rs *rehearsals) needsRehearsal(p *plan) bool {
 	stored := rs.store.State()
 	isConfirmed := stored.Confirmed != nil && stored.Confirmed.Digest == p.next.Digest
 	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !p.isHeldAtTarget(rs.store)
-	isRehearsed := stored.Rehearsal != nil && stored.Rehearsal.Digest == p.next.Digest
+	isRehearsed := stored.Rehearsal != nil && stored.Rehearsal.Digest == p.next.Digest && rs.findBackendRefusal(p.next) == ""
 	if !p.policy().NeedsRehearsal || !isNewCommit || isRehearsed || rs.skipsRehearsal(p.next) {
 		return false
 	}
@@ -201,13 +204,17 @@ func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 
 // recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.
 func (rs *rehearsals) recordRehearsal(p *plan, results rehearsal.Results) error {
-	record := &state.Rehearsal{Digest: p.next.Digest, Time: ledger.Now()}
+	record := &state.Rehearsal{Digest: p.next.Digest, Time: ledger.Now(), BackendRefusal: rs.updateBackendRefusal(p.next, results)}
+	summary := "rehearsal was inconclusive; continuing: "
+	if record.BackendRefusal != "" {
+		summary = "rehearsal was inconclusive; waiting: "
+	}
 	for _, result := range results {
 		if result.Verdict == temppod.Passed {
 			ledger.WithOrigin(rs.log, p.next.Origin).WithField("pod", result.Pod).Info("rehearsal passed: " + result.Message)
 			continue
 		}
-		ledger.WithOrigin(rs.log, p.next.Origin).WithField("pod", result.Pod).Warn("rehearsal was inconclusive; continuing: " + result.Message)
+		ledger.WithOrigin(rs.log, p.next.Origin).WithField("pod", result.Pod).Warn(summary + result.Message)
 		record.Inconclusive = append(record.Inconclusive, state.InconclusivePod{Pod: result.Pod, Reason: result.Message, Output: result.Output})
 	}
 	stored := rs.store.State()

@@ -290,7 +290,8 @@ func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	for _, digest := range digests {
 		unblocked = append(unblocked, stored.Retry(digest, ledger.Now())...)
 	}
-	if len(unblocked) == 0 {
+	awaitsBackend := stored.Rehearsal != nil && stored.Rehearsal.BackendRefusal != ""
+	if len(unblocked) == 0 && !awaitsBackend {
 		return nil, nil
 	}
 	stored.Rehearsal = nil // The node's files may have changed since.

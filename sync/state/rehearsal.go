@@ -15,6 +15,9 @@ type Rehearsal struct {
 	Time   time.Time `json:"time"`
 	// Inconclusive lists the Pods that neither passed nor failed.
 	Inconclusive []InconclusivePod `json:"inconclusive,omitempty"`
+	// BackendRefusal is the denial of a Pod by the new API server, if its admission backend has refused the connection. The
+	// revision then waits for another rehearsal.
+	BackendRefusal string `json:"backendRefusal,omitempty"`
 }
 
 // InconclusivePod explains why a rehearsal gave no verdict on a Pod.

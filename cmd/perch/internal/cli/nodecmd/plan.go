@@ -171,6 +171,13 @@ func (p *Preview) addRehearsal(results rehearsal.Results) {
 	p.Rehearsal = results
 	failure := results.Failure()
 	if failure == nil {
+		for _, result := range results {
+			if result.BackendRefusal != "" && p.Outcome == "" {
+				p.Outcome = lifecycle.Held
+				p.WaitReason = "it waits until its API server can reach an admission backend: " + result.BackendRefusal
+				p.Error = p.WaitReason
+			}
+		}
 		return
 	}
 	reason := rollout.DescribeFailedRehearsal(*failure)
