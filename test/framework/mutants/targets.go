@@ -33,12 +33,14 @@ var targets = []target{
 		"asksHost", "checkConnections", "awaitKMSSockets",
 		// Members without data
 		"FindBootstrappingMember",
+		// Admission and the endpoint
+		"checkAdmissionBackend", "findBackendRefusal", "updateBackendRefusal", "allowsEndpointLoss", "omitClientsOfMovedServer",
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
-		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn", "FindPeerCutoffs", "isUsedByPeers",
+		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn", "FindPeerCutoffs", "isUsedByPeers", "MovesAPIServer",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/state", conditions: []string{"SaveNewChange", "HasStarted", "CancelRestart"}},
@@ -48,6 +50,8 @@ var targets = []target{
 		// Checks that ask the node
 		"checkHostPaths", "hadVolume", "explainUnusablePath", "explainMissingPath", "mayCreatePath", "checkListenAddresses", "mayProvideAddress",
 		"checkProbeListeners", "checkEtcdServers", "mayReachEtcd", "connectsLikeAgent", "CheckKMSSockets",
+		// Removals
+		"checkClientRemoval",
 	}},
 	{dir: "sync/stopgate", testedBy: []string{"sync/stopgate", "sync/rollout"}, conditions: []string{
 		"WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",
@@ -61,7 +65,9 @@ var targets = []target{
 		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart",
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
-	{dir: "sync/fleet", conditions: []string{"revertsLostMember"}},
+	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun"}},
+	{dir: "sync/rehearsal", conditions: []string{"judgeAdmission", "isBackendRefusal"}},
+	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal"}, conditions: []string{"findClientPanic"}},
 	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "sync/agent", conditions: []string{
