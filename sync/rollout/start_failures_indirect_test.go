@@ -245,8 +245,10 @@ func TestRollout_EndsNoLeaderThatIsKnownNotToStart(t *testing.T) {
 		"a commit for another Pod passes": func(h *brokenHost) {
 			_ = h.apply(withPods(newRevision(h, "c2", "", flag), "dns=dns:1"), lifecycle.Confirmed)
 		},
-		"a commit that also removes the leader passes": func(h *brokenHost) {
-			_ = h.apply(newRevision(h, "c3", "", ""), lifecycle.Confirmed)
+		"a commit that also removes the leader needs only the override for that": func(h *brokenHost) {
+			next := newRevision(h, "c3", "", "")
+			next.Overrides = parsePrintedOverride(h.t, h.apply(next, lifecycle.Refused))
+			_ = h.apply(next, lifecycle.Confirmed)
 		},
 		"a commit that also repairs the leader passes": func(h *brokenHost) {
 			_ = h.apply(newRevision(h, "c3", "", "--v=1"), lifecycle.Confirmed)
