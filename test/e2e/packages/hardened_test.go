@@ -25,8 +25,8 @@ func (s *backupStory) survivesAnotherOwner(r *rig) {
 	shell("useradd --system etcd; chown -R etcd:etcd /var/lib/etcd; chmod 700 /var/lib/etcd; mkdir -p " + filepath.Dir(dropIn))
 	s.awaitReport(r, "cannot read etcd's data")
 
-	// A rehearsal does not listen on the member's addresses, so only the real member fails.
-	upgraded := strings.NewReplacer(node.Etcd36, node.Etcd37, "[etcd, ", `[etcd, "--listen-metrics-urls=http://192.0.2.1:2381", `).Replace(s.manifest)
+	// The kubelet has this port. A rehearsal does not listen on the member's addresses, so only the real member fails.
+	upgraded := strings.NewReplacer(node.Etcd36, node.Etcd37, "[etcd, ", `[etcd, "--listen-metrics-urls=http://127.0.0.1:10248", `).Replace(s.manifest)
 	r.git.Write("node/etcd.yaml", upgraded)
 	r.git.CommitAll("Upgrade etcd")
 	awaitStatus("is waiting because the agent cannot read")
