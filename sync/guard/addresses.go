@@ -111,11 +111,7 @@ func checkEtcdServers(ctx context.Context, c Change, host Host, wasDelayed bool)
 		return nil
 	}
 	// A commit that is waiting must not slip through while the current etcd restarts.
-	worksNow := wasDelayed || slices.ContainsFunc(current.EtcdServers(), func(url string) bool {
-		endpoint, isValid := controlplane.ParseEndpoint(url)
-		return isValid && host.Connect(ctx, endpoint) == ConnectionAccepted
-	})
-	if !worksNow {
+	if !wasDelayed && !canReachEtcd(ctx, host, current) {
 		return nil
 	}
 	return []Objection{{
@@ -137,6 +133,14 @@ func findAPIServer(set render.Manifests) (render.Manifest, controlplane.Componen
 
 func hasSameElements(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}
+
+// canReachEtcd reports whether one of the --etcd-servers of an API server accepts a connection.
+func canReachEtcd(ctx context.Context, host Host, server controlplane.Component) bool {
+	return slices.ContainsFunc(server.EtcdServers(), func(url string) bool {
+		endpoint, isValid := controlplane.ParseEndpoint(url)
+		return isValid && host.Connect(ctx, endpoint) == ConnectionAccepted
+	})
 }
 
 // mayReachEtcd reports whether the API server in a Pod may find a server at a URL after the change.

@@ -62,10 +62,11 @@ func CheckHost(ctx context.Context, c Change, host Host) []Objection {
 // CheckConnections returns an objection for each new address at which a component would find no server. Such a server may only be
 // down, so these objections delay a commit. wasDelayed is true if they have delayed the same commit in the last sync.
 func CheckConnections(ctx context.Context, c Change, host Host, wasDelayed bool) []Objection {
+	objections := CheckKMSSockets(c, host)
 	if !c.sharesNetwork(ctx, host) {
-		return CheckKMSSockets(c, host)
+		return objections
 	}
-	return slices.Concat(checkProbeListeners(ctx, c, host), checkEtcdServers(ctx, c, host, wasDelayed), CheckKMSSockets(c, host))
+	return slices.Concat(objections, checkProbeListeners(ctx, c, host), checkEtcdServers(ctx, c, host, wasDelayed))
 }
 
 // isIncoming reports whether a manifest is neither installed nor confirmed.

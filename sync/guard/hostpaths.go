@@ -93,11 +93,9 @@ func (c Change) explainUnusablePath(host Host, m render.Manifest, volume hostVol
 		return ""
 	case found.Kind != PathMissing:
 		return fmt.Sprintf("%s is %s", volume.path, found.Kind)
-	case volume.pathType == corev1.HostPathDirectoryOrCreate:
-		return ""
 	case volume.pathType == corev1.HostPathFileOrCreate: // The kubelet creates no directory for the file (makeFile).
 		return c.explainMissingPath(host, m, path.Dir(found.Resolved))
-	default:
+	default: // A volume of the type DirectoryOrCreate creates its own path.
 		return c.explainMissingPath(host, m, volume.path)
 	}
 }

@@ -25,17 +25,19 @@ const (
 
 // asksHost reports whether the checks that ask the node apply to a change. Like a rehearsal, they judge only a new commit on a
 // node that works. During a bootstrap, paths and servers may appear only after the first Pods.
-func (p *plan) asksHost(store *state.Store) bool {
-	return p.kind == state.KindUpdate && p.isCommit() && !p.isHeldAtTarget(store)
+func asksHost(kind state.ChangeKind, target state.Origin, holds state.Holds) bool {
+	isRollback := holds.Node != nil && holds.Node.Revision == target.Digest
+	return kind == state.KindUpdate && !isRollback
 }
 
 // checkConnections delays a commit, without blame, while nothing listens at an address that the commit introduces.
 func (pf *preflight) checkConnections(ctx context.Context, p *plan) error {
-	if !p.asksHost(pf.store) {
+	if !asksHost(p.kind, p.next.Origin, pf.store.Holds()) {
 		return nil
 	}
 	last := pf.store.LastSync()
-	wasDelayed := last.Wait != nil && last.Wait.Check == lifecycle.CheckConnection && last.Desired != nil && last.Desired.Digest == p.next.Digest
+	isSameCommit := last.Desired != nil && last.Desired.Digest == p.next.Digest
+	wasDelayed := isSameCommit && last.Wait != nil && last.Wait.Check == lifecycle.CheckConnection
 	objections := guard.CheckConnections(ctx, pf.describeChange(p), pf.host, wasDelayed)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -52,9 +54,7 @@ func (pf *preflight) checkConnections(ctx context.Context, p *plan) error {
 // its successor. A plugin without a readiness probe is healthy before that, so it gets another health deadline.
 func (ins *installer) awaitKMSSockets(ctx context.Context, checker *healthChecker, change manifestdir.Change) error {
 	in := checker.in
-	hold := ins.store.Holds().Node
-	isRollback := hold != nil && hold.Revision == in.To.Digest
-	if in.Kind != state.KindUpdate || isRollback || !isAPIServerStop(change) {
+	if !asksHost(in.Kind, in.To, ins.store.Holds()) || !isAPIServerStop(change) {
 		return nil
 	}
 	scan, err := ins.dir.Scan()
@@ -62,22 +62,22 @@ func (ins *installer) awaitKMSSockets(ctx context.Context, checker *healthChecke
 		return err
 	}
 	remaining := guard.Change{Before: scan.Pods(), Confirmed: in.FromManifests, After: in.set, ReadFile: ins.readFile}
-	deadline := time.Now().Add(ins.settings.HealthTimeout)
-	for hasWaited := false; ctx.Err() == nil; hasWaited = true {
-		objections := guard.RemoveOverridden(guard.CheckKMSSockets(remaining, ins.host), in.Overrides)
-		// Once the wait has begun, a moment of unreadiness does not give up the API server.
-		if len(objections) == 0 || (!hasWaited && !checker.stopsWorkingPod(ctx, change)) {
-			break
-		}
-		if !time.Now().Before(deadline) {
-			return &health.UnhealthyError{Reason: fmt.Sprintf("Pod %s was not changed, because no KMS plugin created its socket within %s; "+
-				"push a fix, or run `perch retry` after a repair or an override:\n%s",
-				change.Pod(), window.FormatDuration(ins.settings.HealthTimeout), (&guard.Error{Objections: objections}).Details())}
-		}
-		if !hasWaited {
-			ins.waiter.ReportProgress("waiting for the new KMS socket of " + change.Pod() + ins.timeoutSuffix())
-		}
-		ins.waiter.Sleep(ctx, socketPollInterval)
+	findMissing := func() []guard.Objection {
+		return guard.RemoveOverridden(guard.CheckKMSSockets(remaining, ins.host), in.Overrides)
 	}
-	return context.Cause(ctx)
+	missing := findMissing()
+	// Once the wait has begun, a moment of unreadiness does not give up the API server.
+	if len(missing) == 0 || !checker.stopsWorkingPod(ctx, change) {
+		return nil
+	}
+	ins.waiter.ReportProgress("waiting for the new KMS socket of " + change.Pod() + ins.timeoutSuffix())
+	for deadline := time.Now().Add(ins.settings.HealthTimeout); time.Now().Before(deadline); {
+		ins.waiter.Sleep(ctx, socketPollInterval)
+		if missing = findMissing(); len(missing) == 0 || ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	return &health.UnhealthyError{Reason: fmt.Sprintf("Pod %s was not changed, because no KMS plugin created its socket within %s; "+
+		"push a fix, or run `perch retry` after a repair or an override:\n%s",
+		change.Pod(), window.FormatDuration(ins.settings.HealthTimeout), (&guard.Error{Objections: missing}).Details())}
 }

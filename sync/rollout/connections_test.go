@@ -1,6 +1,7 @@
 package rollout_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -56,8 +58,10 @@ func TestRollout_WaitsForTheListenerOfAMovedProbe(t *testing.T) {
 	t.Run("a manual edit does not make the confirmed probe new", func(t *testing.T) {
 		n := newHostNode(t)
 		n.mustApply(n.newCommit(wrong, balancer), lifecycle.Confirmed)
-		n.write("kube-apiserver.yaml", probes("6443").formatYAML())
-		n.mustApply(n.newCommit(wrong, balancer, hostPod{name: "web", hasOwnNetwork: true}), lifecycle.Confirmed)
+		n.editByHand(probes("6443"))
+		next := n.newCommit(wrong, balancer, hostPod{name: "web", hasOwnNetwork: true})
+		n.mustApply(next, lifecycle.Confirmed)
+		n.wantInstalled(next)
 	})
 }
 
@@ -135,6 +139,14 @@ func TestRollout_EndsTheWaitForEtcdServers(t *testing.T) {
 		next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: n.expand("--etcd-servers=" + closedURL + " without a local member")}}
 		n.mustApply(next, lifecycle.Confirmed)
 	})
+	t.Run("not with a hold, under which a plan still shows it", func(t *testing.T) {
+		n, next := start(t)
+		n.hold(holdNode)
+		preview, err := n.Preview(t.Context(), next, false)
+		if err != nil || len(preview.Objections) != 2 || preview.Objections[1].Check != lifecycle.CheckConnection {
+			t.Errorf("Preview() = %v, %v, want the hold and the connection", preview.Objections, err)
+		}
+	})
 	for selection, want := range map[string]lifecycle.Outcome{
 		"[{name: cluster}]": lifecycle.Held, "[{name: cluster}, {name: Etcd}]": lifecycle.Confirmed, "[": lifecycle.Confirmed, "": lifecycle.Confirmed,
 	} {
@@ -153,23 +165,30 @@ func TestRollout_EndsTheWaitForEtcdServers(t *testing.T) {
 func TestRollout_KeepsWaitingWhileTheCurrentEtcdIsDown(t *testing.T) {
 	const current = closedURL + ",https://127.0.0.1:1"
 	for name, test := range map[string]struct {
-		urls, check    string
-		wasOtherCommit bool
-		want           lifecycle.Outcome
+		// edit is the list in a manual edit.
+		urls, edit, check string
+		waitedFor         *state.Origin
+		want              lifecycle.Outcome
 	}{
-		"the commit has waited":       {urls: foreignURL, check: lifecycle.CheckConnection, want: lifecycle.Held},
-		"it has waited for a slot":    {urls: foreignURL, check: lifecycle.CheckSlot, want: lifecycle.Confirmed},
-		"another commit has waited":   {urls: foreignURL, check: lifecycle.CheckConnection, wasOtherCommit: true, want: lifecycle.Confirmed},
-		"the list is only reordered":  {urls: "https://127.0.0.1:1," + closedURL, check: lifecycle.CheckConnection, want: lifecycle.Confirmed},
-		"the list is empty": {urls: ",", check: lifecycle.CheckConnection, want: lifecycle.Confirmed},
+		"a manual edit has the list": {urls: foreignURL, edit: foreignURL, check: lifecycle.CheckConnection, want: lifecycle.Confirmed},
+		"the list is confirmed":      {urls: current + " --v=2", edit: openURL, check: lifecycle.CheckConnection, want: lifecycle.Confirmed},
+		"the commit has waited":      {urls: foreignURL, check: lifecycle.CheckConnection, want: lifecycle.Held},
+		"it has not waited":          {urls: foreignURL, want: lifecycle.Confirmed},
+		"it has waited for a slot":   {urls: foreignURL, check: lifecycle.CheckSlot, want: lifecycle.Confirmed},
+		"another commit has waited":  {urls: foreignURL, check: lifecycle.CheckConnection, waitedFor: &state.Origin{Digest: "other"}, want: lifecycle.Confirmed},
+		"the list is only reordered": {urls: "https://127.0.0.1:1," + closedURL, check: lifecycle.CheckConnection, want: lifecycle.Confirmed},
+		"the list is empty":          {urls: ",", check: lifecycle.CheckConnection, want: lifecycle.Confirmed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newHostNode(t)
 			first, next := n.newCommit(newEtcdClientPod(current)), n.newCommit(newEtcdClientPod(test.urls))
 			n.mustApply(first, lifecycle.Confirmed)
-			last := state.LastSync{Desired: &next.Origin, Wait: &state.Wait{Check: test.check}}
-			if test.wasOtherCommit {
-				last.Desired = &first.Origin
+			if test.edit != "" {
+				n.editByHand(newEtcdClientPod(test.edit + " --v=3"))
+			}
+			last := state.LastSync{Desired: cmp.Or(test.waitedFor, &next.Origin), Wait: &state.Wait{Check: test.check}}
+			if test.check == "" {
+				last.Wait = nil
 			}
 			requireNoError(t, n.Store.SaveLastSync(last))
 			n.mustApply(next, test.want)
@@ -299,10 +318,18 @@ func TestRollout_KeepsTheAPIServerUntilANewPluginListens(t *testing.T) {
 	run("the plugin needs another Pod", func(t *testing.T, n *hostNode, _ state.Revision) {
 		_, server := newKMSHostNode(t, "DIR")
 		helper := hostPod{name: "plugin-helper", wave: "6"}
+		n.mustApply(n.newCommit(helper, hostPod{name: server.name}), lifecycle.Confirmed)
+		helper.flags = "--v=2"
 		first := plugin
 		first.wave = "5"
-		// The plugin listens only once the helper runs, so the change must not wait before it has written the helper.
-		n.onceInPlace("plugin-helper", func() { requireNoError(t, createSocket(n.path("kms.sock"))) })
-		n.mustApply(n.newCommit(first, helper, server), lifecycle.Confirmed)
+		next := n.newCommit(first, helper, server)
+		// The plugin listens only once the new helper runs, so the change must not wait before it has written the helper.
+		n.judge = func(context.Context, health.DesiredState) error {
+			if n.read("plugin-helper.yaml").Digest == next.Manifests.Of("plugin-helper.yaml").Digest {
+				_ = createSocket(n.path("kms.sock")) // It exists after the first call.
+			}
+			return nil
+		}
+		n.mustApply(next, lifecycle.Confirmed)
 	})
 }

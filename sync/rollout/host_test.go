@@ -186,6 +186,9 @@ func runHostCases(t *testing.T, objection lifecycle.Outcome, cases map[string]ho
 	}
 }
 
+// editByHand replaces a manifest, which the next change overwrites.
+func (n *hostNode) editByHand(p hostPod) { n.write(p.name+".yaml", n.expand(p.formatYAML())) }
+
 func (n *hostNode) wantInstalled(r state.Revision) {
 	n.t.Helper()
 	for _, m := range r.Manifests {
