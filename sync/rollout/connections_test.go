@@ -192,6 +192,9 @@ func TestRollout_KeepsWaitingWhileTheCurrentEtcdIsDown(t *testing.T) {
 			}
 			requireNoError(t, n.Store.SaveLastSync(last))
 			n.mustApply(next, test.want)
+			if test.want == lifecycle.Confirmed { // A drift repair has the same outcome.
+				n.wantInstalled(next)
+			}
 		})
 	}
 }
@@ -302,6 +305,14 @@ func TestRollout_KeepsTheAPIServerUntilANewPluginListens(t *testing.T) {
 		_, err = n.Retry([]string{next.Digest})
 		requireNoError(t, err)
 		n.mustApply(next, lifecycle.Confirmed)
+	})
+	run("the plugin listens at once", func(t *testing.T, n *hostNode, next state.Revision) {
+		requireNoError(t, createSocket(n.path("kms.sock")))
+		started := time.Now()
+		n.mustApply(next, lifecycle.Confirmed)
+		if waited := time.Since(started); waited > 0 {
+			t.Errorf("the change has waited for %s", waited)
+		}
 	})
 	run("the API server is down already", func(_ *testing.T, n *hostNode, next state.Revision) {
 		n.reportUnhealthy("kube-apiserver.yaml")
