@@ -82,6 +82,7 @@ func TestUsage_LeavesAChangedCAToTheOperator(t *testing.T) {
 		"a trusted leaf that is due":        {loaded: files{"both.crt": old}, replaced: files{"both.crt": other}, elapsed: 95 * day},
 		"a CA":                              {loaded: server, replaced: files{"ca.crt": old + other}, wantWait: true},
 		"a bundle in any flag":              {loaded: files{"tls.crt": old}, replaced: files{"tls.crt": old + other}, wantWait: true},
+		"the end of a bundle in any flag":   {loaded: files{"tls.crt": old + other}, replaced: files{"tls.crt": other}, wantWait: true},
 		"a CA that is due":                  {loaded: files{"ca.crt": old}, replaced: files{"ca.crt": other}, elapsed: 95 * day, wantWait: true},
 		"a CA and a leaf":                   {loaded: server, replaced: files{"ca.crt": old + other, "tls.crt": renewed}, wantWait: true},
 		"a CA and a leaf that is due":       {loaded: server, replaced: files{"ca.crt": old + other, "tls.crt": renewed}, elapsed: 46 * day},

@@ -96,7 +96,7 @@ func (f fileUsage) hasChangedCA(c Certificate, start Start) bool {
 		authorities = c.content.certificates
 	}
 	switch {
-	case c.IsCA && f.Loaded.CAs != f.Observed.CAs:
+	case f.Loaded.CAs != f.Observed.CAs:
 		return true
 	case isLoadedKnown && (c.IsCA || f.Loaded.ServerCAs != ""):
 		return false

@@ -217,6 +217,19 @@ func (r *Rollout) PruneStartFailures(desired *state.Origin, pendingRestarts []st
 	}))
 }
 
+// retryStartFailures forgets the failures. One that delays a commit only becomes due for another rehearsal, because the commit's
+// own rehearsal would not find the failure of a bystander again.
+func (r *Rollout) retryStartFailures() error {
+	var kept state.StartFailures
+	for _, failure := range r.store.State().StartFailures {
+		if failure.WaitingDigest != "" {
+			failure.HostFiles = ""
+			kept = append(kept, failure)
+		}
+	}
+	return r.store.SaveStartFailures(kept)
+}
+
 // hashHostFiles identifies the versions of a Pod's files on the host. It hashes no content, which may be secret.
 func hashHostFiles(m render.Manifest) string {
 	var versions []string

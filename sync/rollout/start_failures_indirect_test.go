@@ -134,6 +134,18 @@ func TestRollout_MayEndAServerThatCannotStartAgain(t *testing.T) {
 			h.breakServer()
 			h.wantKills(h.tuneEtcd(fakes.HostFileFlag, "--v=2"), 0, 0)
 		},
+		"without repeating the rehearsal of a repair that has to wait": func(h *interruptionHost) {
+			h.breakServer()
+			h.useEtcd(new(member).hooks())
+			h.Etcd.Snapshot = func(context.Context, render.Manifest) error { return errors.New("the disk is nearly full") }
+			_, err := h.Apply(h.t.Context(), h.tuneEtcd(fakes.HostFileFlag, "--v=2"))
+			wantErrorText(h.t, err, "nearly full")
+			time.Sleep(time.Hour)
+			h.breakServer()
+			if h.Store.State().Rehearsal == nil {
+				h.t.Error("a known failure has outdated the rehearsal")
+			}
+		},
 		"for a restart alone": func(h *interruptionHost) {
 			h.IsAlone = alwaysAlone
 			_ = h.restartPods(newRenewal("etcd"), lifecycle.Confirmed)
@@ -165,10 +177,13 @@ func TestRestart_RehearsesTheAPIServerOnce(t *testing.T) {
 		wantKills int
 	}{
 		{name: "for a renewal of both Pods", restart: newRenewal("etcd", "kube-apiserver"), wantKills: 1},
+		{name: "for a renewal of all Pods", restart: newRenewal("etcd", "kube-apiserver", "kube-scheduler"), wantKills: 1},
 		{name: "for a renewal of etcd", restart: newRenewal("etcd"), wantKills: 1},
 		{name: "even without a verdict", restart: newRenewal("etcd", "kube-apiserver"), isFull: true},
 	} {
 		runInterruption(t, tt.name, nil, func(h *interruptionHost) {
+			h.pods["kube-scheduler.yaml"] = strings.ReplaceAll(h.runtime.APIServerYAML("--v=1"), "kube-apiserver", "kube-scheduler")
+			h.mustApply(h.edit(), lifecycle.Confirmed)
 			if tt.isFull {
 				h.runtime.Impair(fakes.Full, time.Hour)
 			}
@@ -232,6 +247,19 @@ func TestRollout_EndsNoLeaderThatIsKnownNotToStart(t *testing.T) {
 			h.wantReplaced()
 			h.writeHostFile(kubeconfig)
 			_ = h.apply(next, lifecycle.Confirmed)
+		},
+		"a retry without a repair does not end the wait": func(h *brokenHost) {
+			next := newRevision(h, "c3", "", flag)
+			_ = h.apply(next, lifecycle.Held)
+			if _, err := h.Retry(nil); err != nil {
+				h.t.Fatal(err)
+			}
+			_ = h.apply(next, lifecycle.Held)
+		},
+		"a retry forgets a failure that delays no commit": func(h *brokenHost) {
+			if _, err := h.Retry(nil); err != nil || len(h.Store.State().StartFailures) > 0 {
+				h.t.Errorf("failures = %v (%v), want none", h.Store.State().StartFailures, err)
+			}
 		},
 		"the printed override ends the wait": func(h *brokenHost) {
 			next := newRevision(h, "c3", "", flag)

@@ -28,7 +28,7 @@ var targets = []target{
 		"excuse", "lacksQuorum", "mayCauseOutage", "probeExternalEtcd", "pinServingPlugin", "unpinPlugins", "staysUnready",
 		// Pods that could not start again
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
-		"saveStartFailures", "endsIndirectly", "isBystander",
+		"saveStartFailures", "retryStartFailures", "endsIndirectly", "isBystander",
 		// Checks that ask the node
 		"asksHost", "checkConnections", "awaitKMSSockets",
 		// Members without data
