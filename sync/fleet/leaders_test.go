@@ -55,9 +55,9 @@ func TestInspectHealth_FindsAnAbandonedLease(t *testing.T) {
 		patch  string
 		listed []nodeselect.Node
 		// leaseStatus, if set, is the response in place of a stale Lease.
-		leaseStatus              int
-		isRenewed, hasOnlyWorker bool
-		want                     bool
+		leaseStatus        int
+		isRenewed, isAlone bool
+		want               bool
 	}{
 		{name: "no node runs a scheduler", other: withoutScheduler, want: true},
 		{name: "the other node is a worker", want: true},
@@ -76,7 +76,8 @@ func TestInspectHealth_FindsAnAbandonedLease(t *testing.T) {
 			patch: `{"metadata": {"labels": {"perch/group": null, "node-role.kubernetes.io/control-plane": ""}}}`,
 		},
 		{name: "a listed host is unseen", listed: []nodeselect.Node{{Name: "cp-3"}}},
-		{name: "perch runs on no control-plane node", hasOnlyWorker: true},
+		{name: "perch runs only on an etcd host", other: &status.ControlPlane{Components: []string{"etcd"}}, isAlone: true},
+		{name: "the only control-plane node has no static Pods", patch: withRole, isAlone: true},
 		{name: "a scheduler outside the static Pods leads", isRenewed: true},
 		{name: "the Lease was deleted", leaseStatus: http.StatusNotFound},
 		{name: "the Lease is forbidden", leaseStatus: http.StatusForbidden},
@@ -84,7 +85,7 @@ func TestInspectHealth_FindsAnAbandonedLease(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(t, "cp-1", "other")
 			summaries := map[string]*status.ControlPlane{"other": tt.other}
-			if !tt.hasOnlyWorker {
+			if !tt.isAlone {
 				summaries["cp-1"] = withoutScheduler
 				c.patch(nodesPath+"/cp-1", withRole)
 			}

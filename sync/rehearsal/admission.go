@@ -51,11 +51,12 @@ func (p *controlPlane) probeNewPods(ctx context.Context) error {
 
 // judgeAdmission makes a denial inconclusive if the change has caused it, and adds what it has learned to the API server's result.
 func (c *checker) judgeAdmission(ctx context.Context, results Results) {
-	outcome, isChecked := c.outcomes[CheckNewPods]
-	i := slices.IndexFunc(results, func(result Result) bool { return result.Pod == c.nextServer.Manifest.String() })
-	if !isChecked || i < 0 {
+	server, _ := c.findOwner(newPodsCheck)
+	i := slices.IndexFunc(results, func(result Result) bool { return result.Pod == server.Manifest.String() })
+	if i < 0 { // The API server does not change.
 		return
 	}
+	outcome := c.outcomes[CheckNewPods]
 	if !isDenial(outcome) {
 		results[i].HasAdmissionVerdict = outcome == nil
 		if isFailure(outcome) {

@@ -7,9 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -20,22 +23,33 @@ const (
 	clientsDeadline = 5 * time.Minute
 )
 
-func withoutScheduler(r state.Revision) state.Revision {
-	r.Manifests = slices.DeleteFunc(r.Manifests, func(m render.Manifest) bool { return m.File == schedulerManifest })
+func withoutFile(r state.Revision, file string) state.Revision {
+	r.Manifests = slices.DeleteFunc(r.Manifests, func(m render.Manifest) bool { return m.File == file })
 	r.Digest = r.Manifests.Digest()
 	return r
 }
 
 func TestRollout_KeepsTheSchedulerOfAnAPIServer(t *testing.T) {
 	runUsedCluster(t, "the printed override removes it", func(t *testing.T, c *usedCluster) {
-		next := withoutScheduler(newUsedRevision(t, "c2", nil))
+		next := withoutFile(newUsedRevision(t, "c2", nil), schedulerManifest)
 		next.Overrides = parsePrintedOverride(t, c.apply(next, lifecycle.Refused))
 		if c.mustApply(next, lifecycle.Confirmed); strings.Contains(c.files(), schedulerManifest) {
 			t.Errorf("the manifest directory still has %s", c.files())
 		}
 	})
-	runUsedCluster(t, "that override keeps the check of the endpoint", func(t *testing.T, c *usedCluster) {
-		next := withoutScheduler(newUsedRevision(t, "c2", map[string]string{"vip": losesEndpoint}))
+	runUsedCluster(t, "the override of another guard keeps the check of the endpoint", func(t *testing.T, c *usedCluster) {
+		c.write("vip.yaml.bak", pod("vip", "vip:0"))
+		next := newUsedRevision(t, "c2", map[string]string{"vip": losesEndpoint})
+		next.Overrides = []nodeselect.Override{{Guard: nodeselect.ForeignFile, Of: "vip.yaml.bak"}}
+		c.mustApply(next, lifecycle.RolledBack, "control-plane endpoint")
+	})
+	runUsedCluster(t, "the override that removes the API server lifts that check", func(t *testing.T, c *usedCluster) {
+		next := withoutFile(newUsedRevision(t, "c2", map[string]string{"vip": losesEndpoint}), "kube-apiserver.yaml")
+		next.Overrides = parsePrintedOverride(t, c.apply(next, lifecycle.Refused))
+		c.mustApply(next, lifecycle.Confirmed)
+	})
+	runUsedCluster(t, "the override for the scheduler keeps the check of the endpoint", func(t *testing.T, c *usedCluster) {
+		next := withoutFile(newUsedRevision(t, "c2", map[string]string{"vip": losesEndpoint}), schedulerManifest)
 		next.Overrides = parsePrintedOverride(t, c.apply(next, lifecycle.Refused))
 		c.mustApply(next, lifecycle.RolledBack, "control-plane endpoint")
 	})
@@ -73,6 +87,34 @@ func TestRollout_ChecksTheEndpointOfAMovedAPIServerBeforeItsClients(t *testing.T
 	runUsedCluster(t, "the scheduler must still become healthy", func(t *testing.T, c *usedCluster) {
 		c.failSchedulerWith(movesServer)
 		next := newUsedRevision(t, "c2", map[string]string{"kube-apiserver": movesServer})
+		c.mustApply(next, lifecycle.RolledBack, "the scheduler is not ready")
+	})
+	runUsedCluster(t, "the check waits for all other Pods, including an API server with its own scheduler", func(t *testing.T, c *usedCluster) {
+		var checked []string
+		c.judge = func(ctx context.Context, want health.DesiredState) error {
+			if want.CheckCluster != nil && checked == nil {
+				checked = manifestset.Files(want.Running)
+			}
+			return c.checkHealth(ctx, want)
+		}
+		next := newUsedRevision(t, "c2", map[string]string{"kube-apiserver": movesServer})
+		text := string(next.Manifests[0].Data) + "  - {name: scheduler, image: 'kube-scheduler:v1.36.3', command: [kube-scheduler]}\n"
+		next.Manifests[0] = revisionOfText(t, "c2", "kube-apiserver", text).Manifests[0]
+		next.Digest = next.Manifests.Digest()
+		if c.mustApply(next, lifecycle.Confirmed); !slices.Equal(checked, []string{"kube-apiserver.yaml", "vip.yaml"}) {
+			t.Errorf("the first check of the endpoint waits for %q, want all Pods but the scheduler", checked)
+		}
+	})
+	runUsedCluster(t, "if the endpoint may go, later Pods wait for the scheduler", func(t *testing.T, c *usedCluster) {
+		const change = "--v=9"
+		c.failSchedulerWith(losesEndpoint)
+		c.onHealthCheck = func() {
+			if c.hasArgument(change) {
+				t.Error("the next Pod has changed, although the scheduler is not ready")
+			}
+		}
+		next := newUsedRevision(t, "c2", map[string]string{"kube-apiserver": losesEndpoint, "kube-scheduler": "--v=2", "vip": change})
+		next.Overrides = []nodeselect.Override{guard.EndpointOverride(next.ContentID)}
 		c.mustApply(next, lifecycle.RolledBack, "the scheduler is not ready")
 	})
 	runUsedCluster(t, "without a move, a load balancer has until the scheduler is healthy", func(t *testing.T, c *usedCluster) {

@@ -83,7 +83,7 @@ func (c *healthChecker) checksClients() bool {
 // unready if their kubeconfigs lead there, and an outage must not last until they have timed out. The last health check
 // includes them again.
 func (c *healthChecker) omitClientsOfMovedServer(set render.Manifests) render.Manifests {
-	if !c.checksClients() || c.in.Endpoint == nil || !clusterchecks.MovesAPIServer(c.in.FromManifests, set) {
+	if c.in.Endpoint == nil || !clusterchecks.MovesAPIServer(c.in.FromManifests, set) {
 		return set
 	}
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {

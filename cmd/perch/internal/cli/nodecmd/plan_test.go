@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -45,5 +47,15 @@ func TestPreview_ShowsDowntimeOfReplacement(t *testing.T) {
 				t.Errorf("the output lacks %q:\n%s", test.want, out.String())
 			}
 		})
+	}
+}
+
+func TestPreview_WaitsForARefusedAdmissionBackend(t *testing.T) {
+	for refusal, want := range map[string]lifecycle.Outcome{"dial tcp 127.0.0.1:1323: connect: connection refused": lifecycle.Held, "": ""} {
+		var preview Preview
+		preview.addRehearsal(rehearsal.Results{{BackendRefusal: refusal}})
+		if preview.Outcome != want || !strings.Contains(preview.WaitReason, refusal) {
+			t.Errorf("preview = %+v, want the outcome %q, and the reason %q", preview, want, refusal)
+		}
 	}
 }
