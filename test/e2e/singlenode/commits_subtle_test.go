@@ -63,7 +63,7 @@ var subtleMistakes = []benchCommit{
 		setsFlags("etcd", fmt.Sprintf("--listen-metrics-urls=http://127.0.0.1:%d,http://%s:%[1]d", r.n.EtcdMetrics, foreign))(r)
 	}},
 	{
-		name: "read-only mounts for etcd", want: nodeRefuses, reason: "read-only", isInvalid: true,
+		name: "read-only mounts for etcd", want: nodeRefuses, reason: "readOnly", isInvalid: true,
 		edit: editsContainer("etcd", func(c *corev1.Container) {
 			for i := range c.VolumeMounts {
 				c.VolumeMounts[i].ReadOnly = true
