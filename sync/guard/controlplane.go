@@ -32,13 +32,12 @@ func checkControlPlaneRemoval(c Change) []Objection {
 	return checkClientRemoval(c)
 }
 
-// checkClientRemoval objects if a node keeps its API server, but loses its controller manager or its scheduler. Every node
-// would confirm that, because the remaining Pods are healthy.
+// checkClientRemoval objects if a node with an API server loses its controller manager or its scheduler. Every node would
+// confirm that, because the remaining Pods are healthy. The caller has made sure that the API server stays.
 func checkClientRemoval(c Change) (objections []Objection) {
 	servers := podNames(c.Before, []string{apiServer})
-	keepsServer := len(servers) > 0 && len(findInstances(c.After, apiServer)) > 0
 	// The released override for the removal of etcd must remain sufficient.
-	if c.IsRemedy || c.IsDriftRepair || !keepsServer || len(checkEtcdInUse(c)) > 0 {
+	if c.IsRemedy || c.IsDriftRepair || len(servers) == 0 || len(checkEtcdInUse(c)) > 0 {
 		return nil
 	}
 	for _, client := range []string{controllerManager, scheduler} {
