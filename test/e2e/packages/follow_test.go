@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
+	"github.com/perch-gitops/perch/test/framework/node"
 )
 
 // configuration is the packaged default with what an administrator sets. The password is systemd's to hand over.
@@ -21,6 +22,10 @@ metrics: {textfile: /var/lib/prometheus/node-exporter/perch.prom}
 `
 
 const credential = "[Service]\nLoadCredential=token:/etc/perch/token\n"
+
+// plainCredential resolves the same name without LoadCredential=, which fails with systemd 247: that version mounts the
+// directory of the credentials for ExecCondition= before it has created it.
+const plainCredential = "[Service]\nEnvironment=CREDENTIALS_DIRECTORY=/etc/perch\n"
 
 const etcdPod = `apiVersion: v1
 kind: Pod
@@ -60,7 +65,11 @@ spec:
 func followed(r *rig) {
 	r.write("/etc/perch/ca.crt", r.git.ca, 0o644)
 	r.write("/etc/perch/token", *r.git.token.Load()+"\n", 0o600)
-	r.write("/etc/systemd/system/perch.service.d/token.conf", credential, 0o644)
+	dropIn := credential
+	if r.release == node.Debian11 {
+		dropIn = plainCredential
+	}
+	r.write("/etc/systemd/system/perch.service.d/token.conf", dropIn, 0o644)
 	r.write("/etc/perch/perch.yaml", fmt.Sprintf(configuration, r.git.url, "2s"), 0o644)
 	r.do("mkdir", "-p", "/var/lib/prometheus/node-exporter") // as the package prometheus-node-exporter makes it
 	r.git.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays:\n- path: node\n  nodeNames: [perch-1]\n")

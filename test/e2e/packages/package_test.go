@@ -38,7 +38,9 @@ func playInstallationToPurge(r *rig) {
 	r.scene("it is upgraded, and no Pod restarts", upgraded)
 	r.scene("its configuration is read anew, unless it is broken", reloaded)
 	r.scene("what its unit keeps from it, it says, and how to change that", advised)
-	r.scene("its credentials are systemd's, and can be replaced", handedOver)
+	if r.release != node.Debian11 { // See plainCredential.
+		r.scene("its credentials are systemd's, and can be replaced", handedOver)
+	}
 	r.scene("a loop that hangs is restarted, and ends what it had begun", hung)
 	r.scene("it writes its status file, and starts without it", checkStatusFile)
 	r.scene("it returns after any exit or signal, unless it has nothing to follow", checkRestarts)

@@ -22,11 +22,12 @@ import (
 // rig is a guest, a real Git server in its network, and the packages.
 type rig struct {
 	*testing.T
-	g      *node.Guest
-	git    *gitServer
-	tl     *node.Timeline
-	built  built
-	commit string // that the node is to run
+	g       *node.Guest
+	release node.DebianRelease
+	git     *gitServer
+	tl      *node.Timeline
+	built   built
+	commit  string // that the node is to run
 }
 
 func newRig(t *testing.T, extraPackages ...string) *rig {
@@ -36,7 +37,7 @@ func newRig(t *testing.T, extraPackages ...string) *rig {
 
 func newRigWithRelease(t *testing.T, release node.DebianRelease, extraPackages ...string) *rig {
 	t.Helper()
-	r := &rig{T: t, tl: node.NewTimeline(t.Context(), func(format string, args ...any) { fmt.Printf(format+"\n", args...) })}
+	r := &rig{T: t, release: release, tl: node.NewTimeline(t.Context(), func(format string, args ...any) { fmt.Printf(format+"\n", args...) })}
 	t.Cleanup(r.tl.Close)
 	var building sync.WaitGroup
 	var err error
