@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -115,6 +116,11 @@ func (p *podWatch) check(ctx context.Context) bool {
 		next.Failing = append(next.Failing, failure.FailingPod)
 	}
 	for i, pod := range next.Failing {
+		// A commit stays suspect even if etcd has lost its data, because it may delete the data of the other members too.
+		next.Failing[i].Fix = ""
+		if m := installed.Of(pod.File); m != nil && etcd.MustJoinCluster(m.Pod) {
+			next.Failing[i].Fix = etcd.AdviseOnLostData(*m)
+		}
 		if pod.LastSeen == 0 || p.tracker.isDisturbed(pod.File) || suspicion.cannotRecover(pod) {
 			next.Failing[i].LastSeen = stored.Facts.Clock
 		}
@@ -161,23 +167,17 @@ func (p *podWatch) save(previous, next state.PodHealth) (hasNews bool) {
 func (p *podWatch) warn() {
 	var warnings []state.Warning
 	stored := p.store.State()
-	failing := p.store.LastSync().Pods.Failing
-	var installed render.Manifests
-	if len(failing) > 0 {
-		installed, _, _ = p.rollout.InstalledPods() // The next sync reports an error.
-	}
-	for _, pod := range failing {
+	for _, pod := range p.store.LastSync().Pods.Failing {
 		advice := lifecycle.Advice{
 			Problem: fmt.Sprintf("Pod %s is failing", pod.Pod),
 			Detail:  pod.Reason,
 			Fix:     "for details, run `crictl ps -a` and `crictl logs CONTAINER` on the node",
 		}
-		if m := installed.Of(pod.File); m != nil && etcd.MustJoinCluster(m.Pod) { // No revert brings the data back.
-			advice = etcd.AdviseOnLostData(*m)
-		} else if update := stored.FindSuspectUpdate(pod); update != nil {
+		if update := stored.FindSuspectUpdate(pod); update != nil {
 			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s", pod.Pod, update.Commit)
 			advice.Fix = p.adviseOnRegression(*update)
 		}
+		advice.Fix = cmp.Or(pod.Fix, advice.Fix)
 		warnings = append(warnings, state.NewWarnings(state.WarningPod, advice)...)
 	}
 	p.warnings.replace(warnings)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // WouldBootstrapCluster reports whether a new etcd Pod would bootstrap a new cluster: it has no data on this node, and
@@ -38,16 +37,13 @@ func HasNoClusterToJoin(pod *corev1.Pod) bool {
 
 // AdviseOnLostData explains the failure of a member for which MustJoinCluster is true. It has forgotten its votes, so it can
 // return only as a new member (https://etcd.io/docs/v3.6/op-guide/runtime-configuration/#replace-a-failed-machine).
-func AdviseOnLostData(m render.Manifest) lifecycle.Advice {
+func AdviseOnLostData(m render.Manifest) string {
 	data := LocateData(m)
 	if !controlplane.IsResolved(data.Name) {
 		data.Name = "NAME"
 	}
-	return lifecycle.Advice{
-		Problem: fmt.Sprintf("Pod %s is failing, and its etcd member has no data", m),
-		Fix: fmt.Sprintf("if the disk for %s is not mounted, mount it; otherwise, run `perch etcd remove-member %s` on the node of "+
-			"a working member, and follow its output; if no member works, see docs/disaster.md", data, data.Name),
-	}
+	return fmt.Sprintf("etcd has no data in %s, so mount its disk if that is missing; otherwise, run `perch etcd remove-member %s` "+
+		"on the node of a working member, and follow its output; if no member works, see docs/disaster.md", data, data.Name)
 }
 
 // findMemberWithoutData returns the member of a Pod, and whether it is known to have no data on this node.

@@ -30,6 +30,8 @@ type FailingPod struct {
 	Digest string `json:"digest"`
 	// Reason contains no output of the Pod, so it may be published.
 	Reason string `json:"reason"`
+	// Fix is the remedy for a cause that no commit can repair. It is empty unless such a cause is known.
+	Fix string `json:"fix,omitempty"`
 	// Since is when the problem was first seen, and ReportedAt is when it came to count as a failure.
 	Since      time.Time `json:"since"`
 	ReportedAt time.Time `json:"reportedAt"`

@@ -178,6 +178,11 @@ func (v statusView) suggestNextStep() string {
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}
+	for _, pod := range v.FailingPods {
+		if pod.Fix != "" {
+			return pod.Fix
+		}
+	}
 	if next := v.suggestRevert(); next != "" {
 		return next
 	}

@@ -39,3 +39,12 @@ func TestStatusView_PromisesNoProgressIfEveryNodeWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusView_PrefersAKnownRemedyToARevert(t *testing.T) {
+	for fix, want := range map[string]string{"": "run `git revert c0ffee`", "mount the disk": "mount the disk"} {
+		view := statusView{Node: status.Node{Regression: &state.Regression{Commit: "c0ffee"}, FailingPods: []state.FailingPod{{Fix: fix}}}}
+		if got := view.suggestNextStep(); !strings.HasPrefix(got, want) {
+			t.Errorf("next step = %q, want %q", got, want)
+		}
+	}
+}
