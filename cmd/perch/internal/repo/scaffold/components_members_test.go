@@ -133,3 +133,41 @@ func TestGracefulComponent_RecognizesRelease090(t *testing.T) {
 		f.wantStates("cp-1")
 	})
 }
+
+func TestEditNodes_AddsToAnImportOfTheGracefulSettings(t *testing.T) {
+	source := newTestFleet(t, "1.37", "cp-1", "cp-2")
+	source.extend(baseFile, enableGraceful)
+	f := newTestFleet(t, "1.37")
+	for _, node := range []string{"cp-1", "cp-2"} {
+		f.adopt(node, source.installed(node))
+	}
+	change := NodeChange{Added: nodeselect.Node{Name: "cp-3"}, Address: "192.0.2.13"}
+	edit, err := EditNodes(t.Context(), withSharedCache(os.DirFS(f.directory)), change)
+	if err != nil || !strings.Contains(string(edit.Files[nodeselect.File]), "cp-3=") {
+		t.Errorf("error = %v, and the fleet file is:\n%s", err, edit.Files[nodeselect.File])
+	}
+}
+
+func TestForcedCluster_ReachesNoOtherNode(t *testing.T) {
+	for name, edit := range map[string][2]string{
+		"as a flag":     {"    - etcd\n", "    - etcd\n    - --force-new-cluster\n"},
+		"as a variable": {"    image:", "    env: [{name: ETCD_FORCE_NEW_CLUSTER, value: \"true\"}]\n    image:"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTestFleet(t, "1.37")
+			files := kubeadmFiles(t, "1.37", "cp-1")
+			files["etcd.yaml"] = replaceOnce(t, files["etcd.yaml"], edit[0], edit[1])
+			f.adopt("cp-1", files)
+
+			config, err := GenerateKubeadmConfig("cp-1", f.render("cp-1"))
+			if err != nil || strings.Contains(strings.ToLower(string(config)), "force") {
+				t.Errorf("kubeadm's configuration is (%v):\n%s", err, config)
+			}
+			change := NodeChange{Added: nodeselect.Node{Name: "cp-2"}, Address: "192.0.2.12"}
+			_, err = EditNodes(t.Context(), withSharedCache(os.DirFS(f.directory)), change)
+			if err == nil || !strings.Contains(err.Error(), "has --force-new-cluster") {
+				t.Errorf("adding a node returns the error %v", err)
+			}
+		})
+	}
+}

@@ -78,6 +78,7 @@ var kubeadmFlags = map[string]map[string]string{
 		"initial-advertise-peer-urls":    "",
 		"initial-cluster":                "",
 		"initial-cluster-state":          "",
+		"force-new-cluster":              "", // kubeadm does not set this, and must never pass it on to other nodes.
 		"listen-client-urls":             "",
 		"listen-peer-urls":               "",
 		"data-dir":                       "",
@@ -173,7 +174,7 @@ func GenerateKubeadmConfig(node string, set render.Manifests) ([]byte, error) {
 			found.ExtraArgs = slices.Concat(found.ExtraArgs, findEtcdServersArg(set, c), findClusterStateArg(set, c))
 			// kubeadm copies the proxy variables from its own environment.
 			found.ExtraEnvs = slices.DeleteFunc(slices.Clone(c.Container.Env), func(e corev1.EnvVar) bool {
-				return strings.HasSuffix(strings.ToLower(e.Name), "_proxy")
+				return strings.HasSuffix(strings.ToLower(e.Name), "_proxy") || e.Name == "ETCD_FORCE_NEW_CLUSTER"
 			})
 			if c.Name != controlplane.Etcd {
 				found.ExtraVolumes = findExtraVolumes(m.Pod.Spec, c.Container)

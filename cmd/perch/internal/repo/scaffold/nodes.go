@@ -198,7 +198,10 @@ func (e *nodeEditor) inherit() error {
 			_, isGiven := e.Added.Vars[key]
 			isComputed := key == addressKey || key == membersKey || key == memberStateKey
 			differs := slices.ContainsFunc(e.models, func(other nodeselect.Node) bool { return other.Vars[key] != value })
-			if !isGiven && !isComputed && (differs || identity.isOwnValue("", value)) {
+			// An import of members that run the graceful component has a variable for each copy of the state, and one suffices.
+			if !isComputed && differs && strings.HasPrefix(key, memberStateKey) {
+				value = ""
+			} else if !isGiven && !isComputed && (differs || identity.isOwnValue("", value)) {
 				addOnce(&missing, "--var "+key+"=VALUE")
 			}
 			vars[key] = value

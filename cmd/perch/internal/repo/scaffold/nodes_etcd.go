@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 )
 
 // etcdServersPattern matches the flag with its value. It does not match the field path of a replacement, which has no URL.
@@ -36,6 +37,9 @@ func (e *nodeEditor) editMemberLists(ctx context.Context) error {
 	member, hasMember := findMember(set)
 	if err != nil || !hasMember {
 		return err
+	}
+	if warnings := guard.ForcedClusterWarnings(set); len(warnings) > 0 {
+		return fmt.Errorf("on node %s, %s; remove the setting from the repository first", e.Added.Name, warnings[0].Problem)
 	}
 	e.result.AddedMember = member
 	for _, peerURL := range member.List("initial-advertise-peer-urls") {
