@@ -36,8 +36,8 @@ var pathKinds = map[fs.FileMode]guard.PathKind{
 type LocalHost struct {
 	// IsHidden reports whether the agent's sandbox may replace a path.
 	IsHidden func(path string) bool
-	// KubeletRoot is the root directory of a kubelet that runs in a container, or empty.
-	KubeletRoot string
+	// KubeletRoot returns the root directory of a kubelet that runs in a container. It is nil for any other kubelet.
+	KubeletRoot func() string
 	// NodeIP is the node's likely address, or empty if it is unknown.
 	NodeIP string
 	// Heartbeat is called before each step that may block.
@@ -99,13 +99,13 @@ func (h LocalHost) walkPath(path string) guard.PathInfo {
 // describePath describes a path by its part that exists, and the remaining elements. A kubelet in a container checks its own
 // files, so the path counts only if the container shares that part.
 func (h LocalHost) describePath(existing string, rest []string, kind guard.PathKind) guard.PathInfo {
-	if h.KubeletRoot != "" && !isSameFile(existing, filepath.Join(h.KubeletRoot, existing)) {
+	if h.KubeletRoot != nil && !isSameFile(existing, filepath.Join(h.KubeletRoot(), existing)) {
 		return guard.PathInfo{}
 	}
 	return guard.PathInfo{Kind: kind, Resolved: filepath.Join(existing, filepath.Join(rest...))}
 }
 
-// FindKubeletRoot returns the value of LocalHost.KubeletRoot for a kubelet's process.
+// FindKubeletRoot returns the root directory of a kubelet's process if that runs in a container, and otherwise "".
 func FindKubeletRoot(pid int) string {
 	root := "/proc/" + strconv.Itoa(pid) + "/root"
 	if _, err := os.Stat(root); err != nil || isSameFile(root, "/") {

@@ -274,8 +274,9 @@ func TestRollout_RefusesAHostPathThatTheKubeletRejects(t *testing.T) {
 
 func TestRollout_JudgesOnlyPathsThatAKubeletInAContainerShares(t *testing.T) {
 	n := newHostNode(t)
-	n.host.KubeletRoot = t.TempDir()
-	shared := filepath.Join(n.host.KubeletRoot, n.path("directory"))
+	containerRoot := t.TempDir()
+	n.host.KubeletRoot = func() string { return containerRoot }
+	shared := filepath.Join(containerRoot, n.path("directory"))
 	requireNoError(t, os.MkdirAll(filepath.Dir(shared), 0o700), os.Symlink(n.path("directory"), shared))
 	n.mustApply(n.newCommit(hostPod{name: "app"}), lifecycle.Confirmed)
 	n.mustApply(n.newCommit(hostPod{name: "app", volumes: []string{"DIR/file Directory", "DIR/new File"}}), lifecycle.Confirmed)

@@ -1,12 +1,14 @@
 package assembly
 
 import (
+	"cmp"
 	"os"
 	"slices"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -37,9 +39,21 @@ func (n *Node) newGuardHost() guard.Host {
 		IsHidden: func(path string) bool {
 			return temppod.IsHiddenFromService(path) || slices.Contains([]string{"/proc", "/sys", "/run/credentials"}, path)
 		},
-		KubeletRoot: rollout.FindKubeletRoot(n.config.RunningKubelet.PID),
+		KubeletRoot: n.followKubeletRoot(),
 		NodeIP:      n.config.Kubelet.NodeIP,
 		Heartbeat:   n.heartbeat,
+	}
+}
+
+// followKubeletRoot returns the value of LocalHost.KubeletRoot. The agent outlives the kubelet's process, and with it that root.
+func (n *Node) followKubeletRoot() func() string {
+	firstRoot := rollout.FindKubeletRoot(n.config.RunningKubelet.PID)
+	if firstRoot == "" {
+		return nil
+	}
+	return func() string {
+		current, _ := kubelet.FindByHealthz(n.config.Kubelet.Healthz) // Without a process, every path is unknown.
+		return cmp.Or(rollout.FindKubeletRoot(current.PID), firstRoot)
 	}
 }
 
