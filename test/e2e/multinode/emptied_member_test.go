@@ -61,6 +61,10 @@ perch validate . --since HEAD; git commit -qam 'Restart gracefully'; git push -q
 		for _, m := range c.Nodes[1:] {
 			c.powerOff(ctx, m)
 		}
+		c.await(time.Minute, "the remaining member has no leader", func() bool {
+			status, err := survivor.ReadEtcdStatus(ctx)
+			return err == nil && status.Leader == 0
+		})
 		c.runOnNode(ctx, survivor, "exec < <(yes)\n"+manual.Blocks(c.t, "docs/disaster.md", "Quorum is lost", "sh")[0])
 		c.expectConfigMaps(ctx, survivor, []string{"last"})
 		c.runInClone(ctx, "kubectl create configmap recovered")

@@ -93,7 +93,8 @@ var unusualCommits = []benchCommit{
 }
 
 const (
-	emptyAuditPolicy = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}\n"
+	// The API server takes a file that starts with a brace for JSON.
+	emptyAuditPolicy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None}]\n"
 	// backendKubeconfig takes a port.
 	backendKubeconfig = `apiVersion: v1
 kind: Config

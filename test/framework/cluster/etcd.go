@@ -21,8 +21,8 @@ type EtcdStatus struct {
 // EtcdLeader returns the node whose member leads the etcd cluster, and its status.
 func (c *Cluster) EtcdLeader(ctx context.Context) (*Member, EtcdStatus, error) {
 	for _, m := range c.Nodes {
-		var status EtcdStatus
-		if err := m.callEtcd(ctx, "/v3/maintenance/status", struct{}{}, &status); err != nil {
+		status, err := m.ReadEtcdStatus(ctx)
+		if err != nil {
 			return nil, status, err
 		}
 		if status.Leader == status.Header.MemberID {
@@ -30,6 +30,12 @@ func (c *Cluster) EtcdLeader(ctx context.Context) (*Member, EtcdStatus, error) {
 		}
 	}
 	return nil, EtcdStatus{}, fmt.Errorf("none of the %d etcd members is the leader", len(c.Nodes))
+}
+
+// ReadEtcdStatus returns the status of the node's etcd member, which answers even without a quorum.
+func (m *Member) ReadEtcdStatus(ctx context.Context) (status EtcdStatus, err error) {
+	err = m.callEtcd(ctx, "/v3/maintenance/status", struct{}{}, &status)
+	return status, err
 }
 
 // callEtcd sends an empty request to the JSON gateway of the node's etcd member.
