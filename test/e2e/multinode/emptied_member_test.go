@@ -56,6 +56,7 @@ perch validate . --since HEAD; git commit -qam 'Restart gracefully'; git push -q
 		c.expectConfigMaps(ctx, emptied, written)
 	})
 	c.run("a lost quorum is recovered", func(*testing.T) {
+		c.configureAgent(ctx, survivor, "kubelet: {restart: [sh, -c, '"+survivor.KubeletRestart()+"']}")
 		d := &disaster{world: c.world}
 		d.writes(ctx, "last")
 		for _, m := range c.Nodes[1:] {

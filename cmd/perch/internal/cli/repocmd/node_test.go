@@ -93,7 +93,7 @@ func TestNode_RefusesWithoutWriting(t *testing.T) {
 		{add, "perch.yaml", "    ip: 192.0.2.12\n", "    ip: 192.0.2.12\n    interface: eth1\n", "--var interface=VALUE"},
 		{add, "perch.yaml", "nodeNames: [", "nodeNames: &all [", "anchors"},
 		{add, "base/kube-apiserver.yaml", "advertise-address=${node.ip}", "advertise-address=192.0.2.11", "would get the address 192.0.2.11"},
-		{add, "base/etcd.yaml", "    - ${node.etcdInitialClusterState}\n", "", "etcd's manifest must have"},
+		{add, "base/etcd.yaml", "    - --initial-cluster=${node.etcdInitialCluster}\n", "", "etcd's manifest must have"},
 		{"remove cp-3", "components/graceful/kustomization.yaml", "https://192.0.2.11:2379,https://192.0.2.12:2379,", "", "would also change the Pods of node cp-1"},
 	} {
 		t.Run(c.want, func(t *testing.T) {

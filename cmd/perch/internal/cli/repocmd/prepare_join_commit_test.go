@@ -108,10 +108,12 @@ func TestPrepareJoin_ChoosesTheMemberList(t *testing.T) {
 		node              string
 		members           []string
 		want, wantWarning string
+		// wantFlags counts the membership flags. Those of Git include the state that the graceful component appends.
+		wantFlags int
 	}{
-		{"cp-1", []string{two, three}, one + "," + two + "," + three, "restarts this node's etcd once"},
-		{"cp-3", []string{two, one}, one + "," + two + "," + three, "[]"},
-		{"cp-2", nil, one + "," + two, "lacks cp-3"},
+		{"cp-1", []string{two, three}, one + "," + two + "," + three, "restarts this node's etcd once", 2},
+		{"cp-3", []string{two, one}, one + "," + two + "," + three, "[]", 3},
+		{"cp-2", nil, one + "," + two, "lacks cp-3", 3},
 	} {
 		f := newJoinFixture(t)
 		f.Repo = newNodeRepository(t, "1.37")
@@ -120,7 +122,7 @@ func TestPrepareJoin_ChoosesTheMemberList(t *testing.T) {
 		warnings := f.prepare(t).Warnings
 		patch := f.readPatch(t, "etcd")
 		hasFlags := strings.Contains(patch, `"--initial-cluster=`+c.want+`"`) && strings.Contains(patch, "--initial-cluster-state=existing")
-		if !hasFlags || strings.Count(patch, "--initial-cluster") != 2 || len(warnings) > 1 || !strings.Contains(fmt.Sprint(warnings), c.wantWarning) {
+		if !hasFlags || strings.Count(patch, "--initial-cluster") != c.wantFlags || len(warnings) > 1 || !strings.Contains(fmt.Sprint(warnings), c.wantWarning) {
 			t.Errorf("%s has the warnings %q, and the patch\n%s", c.node, warnings, patch)
 		}
 	}
