@@ -1,8 +1,8 @@
 # Does kubeadm's half of an upgrade. It stops at the first failure, and can be run again. See docs/upgrade.md.
 #
-#   ansible-playbook -i INVENTORY upgrade.yaml -e maintenance_version=v1.37.2 --tags prepare
+#   ansible-playbook -i INVENTORY upgrade.yaml -e maintenance_version=v1.37.3 --tags prepare
 #   (merge the commits of perch upgrade)
-#   ansible-playbook -i INVENTORY upgrade.yaml -e maintenance_version=v1.37.2 --tags finish
+#   ansible-playbook -i INVENTORY upgrade.yaml -e maintenance_version=v1.37.3 --tags finish
 - name: Inspect the nodes
   hosts: all
   become: true

@@ -76,7 +76,7 @@ func (u *upgraded) startBlankNode() *upgraded {
 	// The kubelet runs briefly while the machine is set up, and must not register then.
 	member.Endpoint = member.IP + ":6443"
 	options := node.Options{Name: joiningName, Kubeadm: true, Member: &member}
-	if strings.Contains(u.manifest("kube-apiserver"), ":"+node.Kubernetes36) {
+	if strings.Contains(u.manifest("kube-apiserver"), ":"+node.PreviousKubernetes) {
 		options.Kubelet = node.OldKubelet
 	}
 	blank := &upgraded{T: u.T, git: u.git, tl: u.tl, n: node.Start(u.T, options), config: "/etc/perch/perch.yaml"}

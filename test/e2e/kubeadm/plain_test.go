@@ -15,7 +15,7 @@ import (
 func TestPlainKubeadmUpgrade_WithoutAgent(t *testing.T) {
 	t.Parallel()
 	u := newUpgraded(t, "plain")
-	u.etcd = "3.6.8-0"
+	u.etcd = node.PreviousKubeadmEtcd
 	u.enableEncryptionAndAudit()
 	protection := u.protectAgainstPlainKubeadm()
 	u.editKubeadmConfig("forceUpgrade: true", "forceUpgrade: true\n  etcdUpgrade: false")
@@ -31,7 +31,7 @@ func TestPlainKubeadmUpgrade_WithoutAgent(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "recover everything into the earlier state") {
 			u.Fatalf("got %v, want kubeadm to roll back", err)
 		}
-		u.runs(node.Kubernetes36)
+		u.runs(node.PreviousKubernetes)
 		u.assertProtected(observer, 2)
 		if logs := observer.readLogs(u); !strings.Contains(logs, "no such file or directory") {
 			u.Error("kubeadm's API server did not exit because of a missing file")

@@ -20,7 +20,7 @@ import (
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
-// TestPlaybook_UpgradesWithPerch follows the manual from 1.36 to 1.37, with etcd and the kubelets, and with the agent's default timings.
+// TestPlaybook_UpgradesWithPerch follows the manual through a minor upgrade, with etcd and the kubelets, and with the agent's default timings.
 func TestPlaybook_UpgradesWithPerch(t *testing.T) {
 	ctx := limit(t, 45*time.Minute)
 	w := startKubeadmCluster(ctx, t)
@@ -111,7 +111,7 @@ func writeProbePatches(dir string) error {
 	return err
 }
 
-// startKubeadmCluster returns three nodes as kubeadm 1.36 makes them, with an etcd that is recent enough for 3.7.
+// startKubeadmCluster returns three nodes as the previous kubeadm makes them, with an etcd that is recent enough for 3.7.
 func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
 	t.Helper()
 	balancer, err := os.ReadFile("../../../examples/configmaps/load-balancer/haproxy.cfg")
@@ -135,7 +135,7 @@ func startKubeadmClusterWith(ctx context.Context, t *testing.T, options cluster.
 		if err := writeProbePatches(m.KubeadmPatchesDir()); err != nil {
 			return err
 		}
-		return m.StartEditedControlPlane36(ctx, node.Etcd36, func(config string) string {
+		return m.StartEditedPreviousControlPlane(ctx, node.Etcd36, func(config string) string {
 			return strings.Replace(config, "kind: ClusterConfiguration\n", settings, 1)
 		})
 	})
@@ -231,7 +231,9 @@ func (a *ansible) finishUpgrade(ctx context.Context) (took time.Duration, result
 		}
 		took = time.Since(started)
 	})
-	(&upgradeWorld{world: a.world}).wantKubernetes37(ctx, "37")
+	for _, m := range a.Nodes {
+		(&upgradeWorld{world: a.world}).wantServedVersion(ctx, m, node.KubernetesVersion, strings.TrimPrefix(node.NewestKubelet, "1."))
+	}
 	versions := a.kubectl(ctx, "get", "nodes", "--output=jsonpath={.items[*].status.nodeInfo.kubeletVersion}")
 	recorded := a.kubectl(ctx, "get", "configmap/kubeadm-config", "--namespace=kube-system", "--output=jsonpath={.data.ClusterConfiguration}")
 	if strings.Count(versions, node.KubernetesVersion) != len(a.Nodes) || !strings.Contains(recorded, "kubernetesVersion: "+node.KubernetesVersion) {

@@ -57,8 +57,8 @@ func newImportedWorldWith(ctx context.Context, t *testing.T, s settings, options
 		options.HAProxy = haproxyTimingPattern.ReplaceAllString(options.HAProxy, "")
 	}
 	w := &world{t: t, Cluster: cluster.Start(t, options)}
-	if options.Kubernetes == node.Kubernetes36 {
-		w.importKubernetes36(ctx)
+	if options.Kubernetes == node.PreviousKubernetes {
+		w.importPreviousKubernetes(ctx)
 	}
 	w.git = &cluster.Repository{Repo: gittest.New(t)}
 	w.git.URL, _ = w.git.Serve(w.Switch.IP)

@@ -13,7 +13,7 @@ import (
 )
 
 // kubernetes36 describes a cluster before a minor upgrade. Its kubelets must not be newer than the emulated version.
-var kubernetes36 = cluster.Options{Kubernetes: node.Kubernetes36, Kubelet: node.OldKubelet, KubeadmProbes: true}
+var kubernetes36 = cluster.Options{Kubernetes: node.PreviousKubernetes, Kubelet: node.OldKubelet, KubeadmProbes: true}
 
 // TestClients_DuringMinorUpgrade follows the manual from Kubernetes 1.36 to 1.37, with the graceful component and the
 // agent's default timings.
@@ -57,7 +57,7 @@ func measureManualMinorUpgrade(t *testing.T, s settings) {
 	u := &upgradeWorld{world: newImportedWorldWith(ctx, t, s, kubernetes36)}
 	components := cluster.Components[1:]
 	for _, component := range components {
-		u.git.Repo.Edit("base/"+component+".yaml", node.Kubernetes36, node.KubernetesVersion)
+		u.git.Repo.Edit("base/"+component+".yaml", node.PreviousKubernetes, node.KubernetesVersion)
 	}
 	u.observeClients(ctx, func() {
 		for _, m := range u.Nodes {

@@ -19,10 +19,10 @@ import (
 )
 
 // These are the states of the upgrade, as perch status describes them.
-const (
-	beforeUpgrade = "1.36.3"
-	whileEmulated = "1.37.3 emulating 1.36 (reversible)"
-	afterUpgrade  = "1.37.3"
+var (
+	beforeUpgrade = node.PreviousKubernetes[1:]
+	whileEmulated = afterUpgrade + " emulating " + node.MinorOf(beforeUpgrade) + " (reversible)"
+	afterUpgrade  = node.KubernetesVersion[1:]
 )
 
 // upgradeWorld is a cluster that starts with the real binaries of Kubernetes 1.36.
@@ -38,7 +38,7 @@ func TestUpgrade_IsReversibleUntilFinalized(t *testing.T) {
 	ctx := limit(t, 40*time.Minute)
 	u := newUpgradeWorld(ctx, t)
 	u.writeObjects(ctx, "before")
-	u.wantVersion(ctx, beforeUpgrade, node.Kubernetes36, "36")
+	u.wantVersion(ctx, beforeUpgrade, node.PreviousKubernetes, "36")
 
 	u.run("the new binaries emulate the old version", func(*testing.T) {
 		u.rollOut(ctx, u.commitNextStep(ctx, 2))
@@ -47,7 +47,7 @@ func TestUpgrade_IsReversibleUntilFinalized(t *testing.T) {
 	})
 	u.run("git revert returns to the old binaries", func(*testing.T) {
 		u.rollOut(ctx, u.git.Revert)
-		u.wantVersion(ctx, beforeUpgrade, node.Kubernetes36, "36")
+		u.wantVersion(ctx, beforeUpgrade, node.PreviousKubernetes, "36")
 		u.writeObjects(ctx, "reverted")
 	})
 	u.run("the upgrade is finalized", func(*testing.T) {
@@ -75,8 +75,8 @@ func TestUpgrade_IsReversibleUntilFinalized(t *testing.T) {
 func newUpgradeWorld(ctx context.Context, t *testing.T) *upgradeWorld {
 	t.Helper()
 	// A kubelet must not be newer than the emulated version.
-	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{Kubernetes: node.Kubernetes36, Kubelet: node.OldKubelet})}
-	w.importKubernetes36(ctx)
+	w := &world{t: t, Cluster: cluster.Start(t, cluster.Options{Kubernetes: node.PreviousKubernetes, Kubelet: node.OldKubelet})}
+	w.importPreviousKubernetes(ctx)
 	boot(t, w.Cluster)
 	w.apply(ctx, "../../../examples/cluster")
 	w.git = w.Repository(ctx, "")
@@ -88,10 +88,10 @@ func newUpgradeWorld(ctx context.Context, t *testing.T) *upgradeWorld {
 	return &upgradeWorld{world: w}
 }
 
-func (w *world) importKubernetes36(ctx context.Context) {
+func (w *world) importPreviousKubernetes(ctx context.Context) {
 	w.t.Helper()
 	for _, m := range w.Nodes {
-		if err := m.ImportKubernetes36(ctx); err != nil {
+		if err := m.ImportPreviousKubernetes(ctx); err != nil {
 			w.t.Fatal(err)
 		}
 	}

@@ -24,16 +24,16 @@ var (
 	certificateKeyPattern = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
 )
 
-// AllowJoin creates a bootstrap token and uploads the certificate authorities of a cluster that Kubeadm36 has created.
+// AllowJoin creates a bootstrap token and uploads the certificate authorities of a cluster that InitPreviousCluster has created.
 func (n *Node) AllowJoin(ctx context.Context) (JoinCredentials, error) {
 	var credentials JoinCredentials
 	// With its default kubeconfig, kubeadm also grants the rights of admin.conf, which a joining node uses.
-	output, err := n.Do(ctx, n.programs.kube36("kubeadm"), "init", "phase", "bootstrap-token", "--config="+n.kubeadmConfig())
+	output, err := n.Do(ctx, n.programs.previousKube("kubeadm"), "init", "phase", "bootstrap-token", "--config="+n.kubeadmConfig())
 	if err != nil {
 		return credentials, err
 	}
 	credentials.Token = bootstrapTokenPattern.FindString(output)
-	output, err = n.Do(ctx, n.programs.kube36("kubeadm"), "init", "phase", "upload-certs", "--upload-certs", "--config="+n.kubeadmConfig())
+	output, err = n.Do(ctx, n.programs.previousKube("kubeadm"), "init", "phase", "upload-certs", "--upload-certs", "--config="+n.kubeadmConfig())
 	if err != nil {
 		return credentials, err
 	}
@@ -61,7 +61,7 @@ func hashPublicKey(certificateFile string) (string, error) {
 }
 
 // ResetForJoin stops the kubelet and removes all certificates and kubeconfigs, which leaves a machine that has never joined
-// a cluster. It also imports the control plane of Kubernetes36. The node must have the Kubeadm option.
+// a cluster. It also imports the control plane of PreviousKubernetes. The node must have the Kubeadm option.
 func (n *Node) ResetForJoin(ctx context.Context) error {
 	n.StopKubelet()
 	if _, err := n.Do(ctx, "sh", "-ec", `rm -r "$1" "$2"/*.conf`, "sh", n.PKI, n.KubeconfigDir); err != nil {
@@ -69,7 +69,7 @@ func (n *Node) ResetForJoin(ctx context.Context) error {
 	}
 	images := n.KubeadmEtcds()
 	for _, name := range controlPlaneComponents {
-		images = append(images, Image{Name: "registry.k8s.io/" + name + ":" + Kubernetes36, Program: n.programs.kube36(name), As: name})
+		images = append(images, Image{Name: "registry.k8s.io/" + name + ":" + PreviousKubernetes, Program: n.programs.previousKube(name), As: name})
 	}
 	return n.ImportImages(ctx, images...)
 }

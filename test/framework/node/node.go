@@ -39,7 +39,7 @@ type Options struct {
 	FileCheckFrequency time.Duration
 	// Images are imported besides those every node has.
 	Images []Image
-	// Kubeadm lays the node out so that kubeadm upgrade can be run on it; see Kubeadm36. It has to be a Member.
+	// Kubeadm lays the node out so that kubeadm upgrade can be run on it; see InitPreviousCluster. It has to be a Member.
 	Kubeadm bool
 	// UserNamespaces lets Pods have hostUsers: false.
 	UserNamespaces bool

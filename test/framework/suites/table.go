@@ -9,8 +9,8 @@ const buildComponents = "test/framework/components/build.sh"
 
 // Table returns all shards in the order in which they start.
 func Table() []Shard {
-	return slices.Concat(nodeShards(), kubeletShards(), serverShards(), fleetShards(), robustnessShards(), kubeadmShards(), scaleShards(),
-		unitShards(), cpuShards(), mutantShards(), simulatorShards(), fuzzShards(), benchmarkShards())
+	return slices.Concat(nodeShards(), kubeletShards(), serverShards(), fleetShards(), robustnessShards(), kubeadmShards(),
+		nextShards(), scaleShards(), unitShards(), cpuShards(), mutantShards(), simulatorShards(), fuzzShards(), benchmarkShards())
 }
 
 // withDefaults fills in the module, packages and tag that the shards omit, and prepends the common setup.

@@ -24,7 +24,7 @@ type sourceTest struct {
 func (s sourceTest) isBuiltWith(t *testing.T, tag string) bool {
 	t.Helper()
 	context := build.Default
-	context.BuildTags = strings.Fields(tag)
+	context.BuildTags = strings.Split(tag, ",")
 	matches, err := context.MatchFile(filepath.Join(repositoryRoot, s.dir), s.file)
 	if err != nil {
 		t.Fatal(err)
