@@ -3,6 +3,7 @@ package repocmd
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
@@ -80,11 +81,17 @@ func (c Comparison) printChanges(w *terminal.Writer) {
 // summary returns a one-line summary of the comparison.
 func (c Comparison) summary() string {
 	text := "No changes."
-	if len(c.Pods) > 0 {
+	switch {
+	case len(c.Pods) > 0:
 		text = fmt.Sprintf("%d of %s would change. Pods to restart: %d, to start: %d, to stop: %d.",
 			c.ChangedNodes, humanize.Count(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
-	} else if len(c.NotCompared)+len(c.Errors) > 0 {
-		text = "No changes on the nodes that could be compared."
+	case len(c.NotCompared)+len(c.Errors) > 0:
+		text = "No Pod changes on the nodes that could be compared."
+	case len(c.FleetFile) > 0:
+		text = "No Pod changes."
+	}
+	if len(c.FleetFile) > 0 {
+		text += " Changed in the fleet file: " + strings.Join(c.FleetFile, ", ") + "."
 	}
 	if n := len(c.NotCompared); n > 0 {
 		text += fmt.Sprintf(" %s (%s) cannot be compared because %s is invalid for them.",

@@ -36,8 +36,8 @@ no fleet file, the command compares all clusters below it. The inventory default
 see perch validate for --nodes and --var.
 
 The output also lists the changes that nodes would refuse, such as an etcd downgrade, with the overrides that force
-them. It points out the changes that cannot be undone, the refusals that an override suppresses, and the expected
-downtime of API servers and etcd. If barriers divide the change into steps, it lists them and checks each of them.
+them. It points out the changes that cannot be undone, the refusals that an override suppresses, the changed fields of the fleet
+file, and the expected downtime of API servers and etcd. If barriers divide the change into steps, it lists and checks them.
 
 The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes or if a node cannot be compared because REV1 is
 invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.

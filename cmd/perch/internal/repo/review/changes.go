@@ -2,14 +2,16 @@ package review
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Changes describes how the Pods of the nodes differ between two revisions.
+// Changes describes how the Pods of the nodes, and the fleet file, differ between two revisions.
 type Changes struct {
 	ChangedNodes int `json:"changedNodes"`
 	// Restarts, Starts and Stops count Pods across all nodes.
@@ -18,6 +20,8 @@ type Changes struct {
 	Stops    int `json:"stops"`
 	// Pods is in the order in which a node applies the changes: by wave, with removals last.
 	Pods []PodChange `json:"changes"`
+	// FleetFile lists the top-level fields of the fleet file that have changed.
+	FleetFile []string `json:"fleetFile,omitempty"`
 }
 
 // PodChange is a change to one Pod, with the nodes on which the change is identical.
@@ -31,7 +35,7 @@ type PodChange struct {
 
 // DescribeChanges returns the changes to the Pods of each node that could be compared.
 func (r Report) DescribeChanges() Changes {
-	c := Changes{Pods: []PodChange{}}
+	c := Changes{Pods: []PodChange{}, FleetFile: r.changedFields}
 	indexByKey := map[string]int{}
 	for _, t := range r.transitions {
 		if !t.IsNode() {
@@ -47,6 +51,21 @@ func (r Report) DescribeChanges() Changes {
 		return cmp.Or(cmp.Compare(rank[a.Action], rank[b.Action]), cmp.Compare(a.Wave, b.Wave), cmp.Compare(a.File, b.File))
 	})
 	return c
+}
+
+// listChangedFields returns the top-level fields in which two valid fleet files differ. It compares the parsed values, so
+// comments and formatting do not count, and it uses reflection, so a new field cannot be forgotten.
+func listChangedFields(before, after *Fleet) (names []string) {
+	if before.FileErr != nil || after.FileErr != nil {
+		return nil
+	}
+	for field, old := range reflect.ValueOf(before.File).Fields() {
+		if !reflect.DeepEqual(old.Interface(), reflect.ValueOf(after.File).FieldByIndex(field.Index).Interface()) {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // diffManifests returns the changes that turn before into after. They are not in the order in which a node applies them.

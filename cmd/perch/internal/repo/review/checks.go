@@ -38,6 +38,7 @@ var checks = []check{
 	{run: checkAddedOverrides},
 	{run: checkIrreversibleSteps},
 	{run: warnAboutUnusedOverlays, isAdvice: true},
+	{run: warnAboutUnknownNames, isAdvice: true},
 	{run: warnAboutIneffectiveEntries, isAdvice: true},
 	{run: warnAboutIneffectiveGuards},
 	{run: warnAboutEtcdIdentities},
@@ -108,13 +109,33 @@ func warnAboutUnusedOverlays(c *comparison) {
 	}
 	isUsed := findUsedOverlays(c.after.File, nodes)
 	for i, overlay := range c.after.File.Overlays {
-		if isUsed[overlay.Path] {
-			continue
+		if !isUsed[overlay.Path] {
+			c.warnAboutField(fmt.Sprintf("overlays[%d]", i), "overlay "+overlay.Path+" matches no node in the inventory")
 		}
-		field := fmt.Sprintf("overlays[%d]", i)
-		c.warnings.add(Finding{File: nodeselect.File, Line: strictyaml.FindLine(c.after.fileData, field), Field: field,
-			Message: fmt.Sprintf("overlay %s matches no node in the inventory", overlay.Path)})
 	}
+}
+
+// warnAboutUnknownNames warns about the groups and windows that name only unknown nodes. Such a name is probably mistyped,
+// and the node that was meant then changes without its canary or its window. A pattern may be meant for unlisted nodes.
+func warnAboutUnknownNames(c *comparison) {
+	file := c.after.File
+	warn := func(field string, names []string) {
+		mayMatch := func(name string) bool { return isPattern(name) || c.after.knowsNode(name) }
+		if len(file.Nodes) > 0 && len(names) > 0 && !slices.ContainsFunc(names, mayMatch) {
+			c.warnAboutField(field, "names no node that the fleet file lists, so it may have no effect; correct the names, or add them to nodes")
+		}
+	}
+	for i, group := range cmp.Or(file.Rollout, &nodeselect.Rollout{}).Groups {
+		warn(fmt.Sprintf("rollout.groups[%d].nodeNames", i), group.NodeNames)
+	}
+	for i, window := range file.Maintenance {
+		warn(fmt.Sprintf("windows[%d].nodeNames", i), window.NodeNames)
+	}
+}
+
+// warnAboutField adds a warning about a field of the fleet file.
+func (c *comparison) warnAboutField(field, message string) {
+	c.warnings.add(Finding{File: nodeselect.File, Line: strictyaml.FindLine(c.after.fileData, field), Field: field, Message: message})
 }
 
 // warnAboutIneffectiveGuards warns about overly broad overrides and images without a version, about flags that a guard
@@ -168,12 +189,8 @@ func warnAboutRemovedNodes(c *comparison) {
 	if c.before == nil || c.after.FileErr != nil || c.after.options.InventoryFile != "" {
 		return
 	}
-	isKnown := map[string]bool{}
-	for _, node := range slices.Concat(c.after.File.Nodes, c.after.selection.nodes) {
-		isKnown[node.Name] = true
-	}
 	for _, entry := range c.before.File.Nodes {
-		if !isKnown[entry.Name] {
+		if !c.after.knowsNode(entry.Name) {
 			c.warnings.addFor(Target{Node: entry}, Finding{File: nodeselect.File, Field: "nodes",
 				Message: "changes to nodes that are no longer listed are not checked; if such a node still runs perch, check it with --nodes"})
 		}

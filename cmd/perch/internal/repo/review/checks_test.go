@@ -147,6 +147,50 @@ func TestEngine_OmitsKnownAdvice(t *testing.T) {
 	expectFinding(t, reviewFiles(t, Options{}, unused, unused).Warnings, "matches no node")
 }
 
+func TestEngine_WarnsAboutUnknownNames(t *testing.T) {
+	const group = "\nrollout: {groups: [{name: first, nodeSelector: {}}, {name: canary, nodeNames: [%s]}]}"
+	const window = "\nwindows: [{nodeNames: [%s], schedule: '@daily', duration: 1h}]"
+	const content = "{apiVersion: perch/v1alpha1, kind: Inventory, nodes: [{name: cp-1}, {name: cp-7}]}"
+	inventory := filepath.Join(t.TempDir(), "nodes.yaml")
+	if err := os.WriteFile(inventory, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ name, fleet, inventory, want string }{
+		{name: "a mistyped name in a group", fleet: oneNode + fmt.Sprintf(group, "cp1"), want: "perch.yaml line 5: rollout.groups[1].nodeNames: names no node"},
+		{name: "a mistyped name in a window", fleet: oneNode + fmt.Sprintf(window, "cp1"), want: "perch.yaml line 5: windows[0].nodeNames: names no node"},
+		{name: "one listed name", fleet: oneNode + fmt.Sprintf(group+window, "cp-7, cp-1", "cp-1")},
+		{name: "a pattern", fleet: oneNode + fmt.Sprintf(group, "cp1, edge-*")},
+		{name: "a node of the inventory", fleet: oneNode + fmt.Sprintf(group, "cp-7"), inventory: inventory},
+		{name: "no listed nodes", fleet: "overlays: [{path: a, nodeNames: [cp-*]}]\nnodes: []" + fmt.Sprintf(group, "cp1")},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			report := reviewFiles(t, Options{InventoryFile: tt.inventory}, nil, newTree(tt.fleet, newPod("web", "1")))
+			expectFinding(t, report.Errors, "")
+			expectFinding(t, report.Warnings, tt.want)
+		})
+	}
+}
+
+func TestReport_ListsChangedFieldsOfTheFleetFile(t *testing.T) {
+	const canary = oneNode + "\nrollout: {groups: [{name: canary, nodeNames: [cp-1], soak: 10m}]}"
+	for _, tt := range []struct{ name, after, want string }{
+		{name: "a comment and another spelling", after: strings.Replace(canary, "10m", "600s", 1) + " # ten minutes"},
+		{name: "a soak", after: strings.Replace(canary, "10m", "0s", 1), want: "rollout"},
+		{name: "no groups", after: oneNode, want: "rollout"},
+		{name: "a window", after: canary + "\nwindows: [{nodeSelector: {}, schedule: '@daily', duration: 1h}]\nallowUrgent: true", want: "windows allowUrgent"},
+		{name: "an overlay for unlisted nodes", after: strings.Replace(canary, "cp-*", "'*'", 1), want: "overlays"},
+		{name: "an invalid file", after: canary + "\nunknown: true"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			pod := newPod("web", "1")
+			changes := reviewFiles(t, Options{}, newTree(canary, pod), newTree(tt.after, pod)).DescribeChanges()
+			if got := strings.Join(changes.FleetFile, " "); got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
 func TestCompare_ChecksEachStepOfASeries(t *testing.T) {
 	engine, err := NewEngine(Options{})
 	if err != nil {

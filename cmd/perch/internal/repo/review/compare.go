@@ -43,6 +43,8 @@ type Report struct {
 	NotCompared []Target
 
 	transitions []transition
+	// changedFields is the value of Changes.FleetFile.
+	changedFields []string
 	// hopWarnings counts the last Warnings, which do not apply if barriers divide the change.
 	hopWarnings int
 }
@@ -160,6 +162,7 @@ func (c *comparison) toReport() (Report, error) {
 		earlier := newComparison(nil, c.before)
 		checkRendering(earlier)
 		r.EarlierErrors = earlier.errors.list()
+		r.changedFields = listChangedFields(c.before, c.after)
 	}
 	var err error
 	r.Groups, err = assignGroups(c.after.File, nodes)

@@ -123,6 +123,11 @@ func (f *Fleet) listsNode(name string) bool {
 	return isListed
 }
 
+// knowsNode reports whether the fleet file or the inventory lists a node.
+func (f *Fleet) knowsNode(name string) bool {
+	return f.listsNode(name) || slices.ContainsFunc(f.selection.nodes, func(n nodeselect.Node) bool { return n.Name == name })
+}
+
 // isComparable reports whether a change can start from a result. A node that no overlay selects runs no Pods, whereas any
 // other error leaves a node on an earlier revision, which is unknown.
 func (f *Fleet) isComparable(r Result) bool {
