@@ -104,7 +104,7 @@ func (v *view) invalidate(want rule.Request, now time.Time) {
 		v.Loaded &^= rule.PartSlots | rule.PartOtherGroups | rule.PartRecheck
 	case v.lastDecision.Part == rule.PartMembers, v.lastDecision.Err == nil: // Another node may have acquired the slot first.
 		v.Loaded &= rule.PartRollbacks | rule.PartLagging | rule.PartNearestGroups
-	case errors.As(v.lastDecision.Err, &wait) && wait.IsSoaking: // Nothing can shorten a soak.
+	case errors.As(v.lastDecision.Err, &wait) && wait.IsSoaking: // Only a new fleet file can shorten a soak.
 		v.Loaded &= rule.PartRollbacks | rule.PartNearestGroups
 	case v.lastDecision.Part > rule.PartRollbacks:
 		v.Loaded &= rule.PartRollbacks

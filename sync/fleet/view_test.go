@@ -57,6 +57,24 @@ func TestAGroupBeginsAfterTheOneBefore(t *testing.T) {
 	goes(t, a.Acquire(t.Context(), after))
 }
 
+func TestCluster_EndsASoakAsItsMessageAdvises(t *testing.T) {
+	soaking := nodeselect.Group{Name: "canary", Soak: metav1.Duration{Duration: time.Hour}}
+	ended := nodeselect.Group{Name: "canary"}
+	for _, tt := range []struct{ name, commit string }{
+		{name: "the nodes go to the new commit", commit: c2},
+		{name: "a barrier keeps the nodes at the soaking commit", commit: c1},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(t, "a", "x")
+			a, x := c.agent("a", t.TempDir()), c.agent("x", t.TempDir())
+			x.Settle(t.Context(), in(soaking, c1).ran(), true)
+			waits(t, a.Acquire(t.Context(), in(cp, c1, soaking)), "push `soak: 0s` for that group")
+			x.Settle(t.Context(), in(ended, tt.commit).ran(), true)
+			goes(t, a.Acquire(t.Context(), in(cp, tt.commit, ended)))
+		})
+	}
+}
+
 // The slots of the group that comes first are read once more just before one of the own group is taken.
 func TestWhoHadToWaitInItsOwnGroupIsNotOvertaken(t *testing.T) {
 	canary := nodeselect.Group{Name: "canary"}

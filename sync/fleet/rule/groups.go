@@ -150,7 +150,8 @@ func checkGroupSoaked(w Request, f *Fleet, group nodeselect.Group) error {
 		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting for earlier group %q: %s not ready, but maxUnavailable is %d", w.Commit, group.Name, formatNamesWithVerb(unready), maxUnavailable)
 	}
 	if remaining := RemainingSoak(group, members, f.Now); remaining > 0 {
-		return &RetryAfterError{IsSoaking: true, After: remaining, Reason: fmt.Sprintf("commit %.12s is waiting for group %q to soak: its most recently updated node, %s, has been running it since %s, and the soak time is %s",
+		return &RetryAfterError{IsSoaking: true, After: remaining, Reason: fmt.Sprintf("commit %.12s is waiting for group %q to soak: its most recently updated node, %s, has been running it since %s, and the soak time is %s; "+
+			"to end the soak, push `soak: 0s` for that group, and restore the value when all nodes have finished",
 			w.Commit, group.Name, newest.Name, newest.RunningSince.UTC().Format(time.RFC3339), group.Soak.Duration)}
 	}
 	return nil
