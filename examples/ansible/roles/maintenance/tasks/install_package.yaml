@@ -8,6 +8,8 @@
         update_cache: true
         allow_change_held_packages: true
         policy_rc_d: 101 # The package must not restart the kubelet.
+      environment:
+        NEEDRESTART_SUSPEND: "1" # Neither must needrestart, which ignores policy-rc.d.
 
     - name: Hold the deb
       ansible.builtin.dpkg_selections:

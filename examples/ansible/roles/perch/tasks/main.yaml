@@ -18,6 +18,8 @@
     - name: Install the deb
       ansible.builtin.apt:
         deb: "{{ perch_package_path }}"
+      environment:
+        NEEDRESTART_SUSPEND: "1" # Otherwise, needrestart may restart the kubelet or the runtime on several nodes at once.
       when: perch_format == 'deb' and not perch_has_repository
 
     - name: Install the rpm

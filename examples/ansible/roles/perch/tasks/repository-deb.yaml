@@ -29,5 +29,7 @@
   ansible.builtin.apt:
     name: perch={{ perch_version_number }}-1
     update_cache: true
+  environment:
+    NEEDRESTART_SUSPEND: "1" # Otherwise, needrestart may restart the kubelet or the runtime on several nodes at once.
   register: perch_install
   when: not (ansible_check_mode and perch_repository is changed)
