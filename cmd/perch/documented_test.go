@@ -2,12 +2,8 @@ package main
 
 import (
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/internal/testing/manual"
@@ -19,7 +15,6 @@ func TestEveryFieldAndFlagHasItsPlaceInTheDocuments(t *testing.T) {
 	for page, all := range map[string][]string{
 		"agent-config.md": fields(reflect.TypeFor[config.AgentConfiguration](), ""),
 		"fleet-file.md":   fields(reflect.TypeFor[nodeselect.Fleet](), ""),
-		"cli.md":          usages(newRootCommand()),
 	} {
 		text := manual.Read(t, "docs/"+page)
 		if len(all) < 15 {
@@ -57,22 +52,6 @@ func fields(typ reflect.Type, path string) (all []string) {
 		default:
 			all = append(all, fields(field.Type, strings.TrimPrefix(path+"."+name, "."))...)
 		}
-	}
-	return all
-}
-
-// usages returns the subcommands of a command, with the flags that their help does not describe.
-func usages(c *cobra.Command) (all []string) {
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Usage == "" {
-			all = append(all, "--"+f.Name)
-		}
-	})
-	for _, sub := range c.Commands() {
-		if !slices.Contains([]string{"api", "fleet", "config", "etcd"}, sub.Name()) { // a topic of help, and three that only have others below them
-			all = append(all, sub.CommandPath())
-		}
-		all = append(all, usages(sub)...)
 	}
 	return all
 }

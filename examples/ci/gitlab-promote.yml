@@ -12,6 +12,7 @@ promote:
     allow_failure: true # The pipelines of other teams do not wait for this job.
   environment: production
   resource_group: production
+  timeout: 5h # promote.sh waits up to two hours for each cluster, and GitLab's default is one hour.
   variables:
     GIT_DEPTH: "0" # perch searches the history for the last change to each cluster.
   before_script: !reference [fleet, before_script]

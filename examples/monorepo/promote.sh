@@ -3,13 +3,17 @@
 #
 # Usage: promote.sh COMMIT, at the root of a full clone that may push the branch production. STAGING_KUBECONFIG and
 # PRODUCTION_KUBECONFIG name kubeconfigs that may read Nodes and Leases. SOAK is the time on staging, 10m by default.
+# TIMEOUT limits the wait for each cluster, 2h by default. It must cover SOAK, any wait for a maintenance window, and the
+# soaks of the rollout groups, which repeat for each step of an upgrade.
 set -euo pipefail
 staging=control-planes/staging
 production=control-planes/production
 commit=$(git rev-parse --verify "$1^{commit}")
+soak=${SOAK:-10m}
+timeout=${TIMEOUT:-2h}
 
 # This fails if staging refuses the commit or rolls it back, or if a Pod begins to fail after it.
-result=$(perch fleet wait "$commit" --path "$staging" --soak "${SOAK:-10m}" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
+result=$(perch fleet wait "$commit" --path "$staging" --soak "$soak" --timeout "$timeout" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
   code=$?
   echo "$result"
   exit "$code"
@@ -31,4 +35,4 @@ perch diff "$(git rev-parse FETCH_HEAD)" "$commit" "$production" --not-above "$s
 
 # Without --force, Git only ever moves the branch forward.
 git push origin "$commit:refs/heads/production"
-perch fleet wait "$commit" --path "$production" --fetch --kubeconfig "$PRODUCTION_KUBECONFIG"
+perch fleet wait "$commit" --path "$production" --timeout "$timeout" --fetch --kubeconfig "$PRODUCTION_KUBECONFIG"

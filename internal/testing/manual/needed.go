@@ -25,6 +25,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Log in with OIDC":                           {"sh": 0, "diff": 1},
 		"Push a change":                              {"sh": 1},
 		"Rotate the service account key":             {"sh": 2, "diff": 2},
+		"Try a change on one node first":             {"yaml": 1},
 	},
 	"docs/external-etcd.md": {
 		"All machines are lost":   {"sh": 3},
@@ -50,11 +51,12 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Enroll with Flux": {"sh": 1},
 	},
 	"docs/nodes.md": {
-		"A node is dead":       {"sh": 1},
-		"Add a node":           {"sh": 1},
-		"Join from a clone":    {"sh": 3, "yaml": 1},
-		"Join without kubeadm": {"sh": 3},
-		"Remove a node":        {"sh": 2},
+		"A node is dead":                  {"sh": 1},
+		"Add a node":                      {"sh": 1},
+		"Copy files without a root login": {"sh": 1},
+		"Join from a clone":               {"sh": 3, "yaml": 1},
+		"Join without kubeadm":            {"sh": 3},
+		"Remove a node":                   {"sh": 2},
 	},
 	"docs/operations.md": {
 		"Change a node's name or address":  {"sh": 3},

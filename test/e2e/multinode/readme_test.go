@@ -191,7 +191,12 @@ func (a *adoption) prepareNode(ctx context.Context, m *cluster.Member) {
 // runOnLaptop runs commands outside of the nodes, in a directory that is relative to the operator's home.
 func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) string {
 	a.t.Helper()
-	const prelude = `ssh() { local host=$1; shift; nsenter -t "$(cat "$HOME/$host.pid")" -m -n sh -c 'sudo() { "$@"; }; '"$*"; }` + "\n"
+	// The nodes share this machine's home directories, so a session starts in a directory that only its node has.
+	const prelude = `ssh() {
+  [ "$1" != -t ] || shift
+  nsenter -t "$(cat "$HOME/$1.pid")" -m -n sh -c 'sudo() { "$@"; }; cd /etc/perch; '"${*:2}"
+}
+`
 	laptop := testutil.Isolated(a.t, filepath.Join(a.laptop, dir), "HOME="+a.laptop, "KUBECONFIG="+a.Kubeconfig, testutil.Path(a.bin[a.Nodes[0]]),
 		"GIT_AUTHOR_NAME=ada", "GIT_COMMITTER_NAME=ada", "EMAIL=ada@example.com")
 	output := laptop.WithContext(ctx).Script(prelude + strings.ReplaceAll(commands, exampleURL, a.url)).Want(0)

@@ -27,6 +27,7 @@ func TestREADME_AdoptsRecordedManifests(t *testing.T) {
 	run := onNodes(t, work, prelude, env)
 	run("", "git init -q --bare -b main fleet.git; mkdir cp-1 cp-2 cp-3")
 	says(t, run("", createRepository), "the first perch run restarts no Pod")
+	run("", `test -z "$(find cp-1 cp-2 cp-3 -type f)"`) // No archive stays on a node.
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
 		output := run(node, strings.ReplaceAll(setUpNode, "https://git.example.com", work))
 		says(t, output, "no Pod would be started, stopped or restarted", "node-role.kubernetes.io/control-plane")
@@ -45,6 +46,17 @@ func TestREADME_AdoptsRecordedManifests(t *testing.T) {
 	}
 }
 
+func TestManual_CopiesFilesWithoutARootLogin(t *testing.T) {
+	work := t.TempDir()
+	run := onNodes(t, work, hardenedSSH, append(os.Environ(), "WORK="+work))
+	run("", `mkdir -p cp-1/root/etc/perch cp-3/root/etc; cd cp-1/root/etc/perch; echo key > age.txt; chmod 600 age.txt`)
+	run("", manual.Blocks(t, "docs/nodes.md", "Copy files without a root login", "sh")[0])
+	got := run("", `find cp-1 cp-3 -type f -printf '%m %p\n'; cat cp-3/root/etc/perch/age.txt`)
+	if want := "600 cp-1/root/etc/perch/age.txt\n600 cp-3/root/etc/perch/age.txt\nkey"; strings.TrimSpace(got) != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
 // onNodes returns a function that runs a script for a node, in the directory named after that node.
 func onNodes(t *testing.T, work, prelude string, env []string) func(node, script string) string {
 	return func(node, script string) string {
@@ -53,11 +65,25 @@ func onNodes(t *testing.T, work, prelude string, env []string) func(node, script
 	}
 }
 
+// hardenedSSH simulates hosts whose sudo needs a terminal. ssh runs its command in the directory that is named after the
+// host, which is also the host's root for tar. As with a real terminal, ssh -t turns each line feed into CRLF.
+const hardenedSSH = `
+sudo() { [ "${terminal:-yes}" = yes ] || { echo 'sudo: a terminal is required' >&2; return 1; }; "$@"; }
+ssh() (
+  set -o pipefail
+  terminal=no
+  [ "$1" != -t ] || { terminal=yes; shift; }
+  cd "$WORK/$1"
+  line=${*:2}
+  line=${line/-C \/etc\/kubernetes\/manifests/-C ${NODES:-}/$1}
+  line=${line/-C \/ /-C root }
+  if [ $terminal = yes ]; then eval "$line" | sed 's/$/\r/'; else eval "$line"; fi
+)
+`
+
 // prelude simulates ssh and the nodes. It provides the settings that perch would discover from the kubelet, and keeps
 // perch from contacting the addresses in the manifests.
-const prelude = `
-sudo() { "$@"; }
-ssh() { local host=$1; shift; "${@/\/etc\/kubernetes\/manifests/$NODES/$host}"; }
+const prelude = hardenedSSH + `
 perch() {
   case $1 in
     init | validate) command perch "$@"; return ;;

@@ -77,7 +77,8 @@ mount from this node. With --with-files, it copies them into ConfigMaps that no 
 secrets stay on the node. Comments in manifests are not preserved.`,
 		Example: `  # Create a repository for a whole control plane, on any machine that can push it
   for node in cp-1 cp-2 cp-3; do
-    ssh "$node" sudo tar -C /etc/kubernetes/manifests -cf - . > "$node.tar"
+    ssh -t "$node" 'umask 077 && sudo tar -C /etc/kubernetes/manifests -cf - . > perch-import.tar'
+    ssh "$node" 'cat perch-import.tar && rm perch-import.tar' > "$node.tar"
   done
   perch init fleet --from cp-1.tar --from cp-2.tar --from cp-3.tar
 
