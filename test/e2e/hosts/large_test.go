@@ -41,9 +41,6 @@ var heapPattern = regexp.MustCompile(`\d+->(\d+)->\d+ MB`)
 // TestLargeEtcd_Benchmark compares the CPU time of the jobs that read all of etcd, at two sizes.
 func TestLargeEtcd_Benchmark(t *testing.T) {
 	sizes := []int{100_000, 1_000_000}
-	if testing.Short() {
-		sizes = []int{1_000, 10_000}
-	}
 	installation := cluster.StartStacked(t.Context(), t, agenttest.Perch(), 1)
 	r := importCluster(t, installation, installation.ControlPlanes)
 	h := r.ControlPlanes[0]

@@ -25,9 +25,6 @@ const unprotectedWarning = "the API server runs without encryption at rest and a
 func TestPlainKubeadmUpgrade_OnHeldNodes(t *testing.T) {
 	members := startThreeNodes(t)
 	first := members[0]
-	if testing.Short() {
-		return // The smoke size ends before any change.
-	}
 	first.addFlag("kube-apiserver", removedGateFlag)
 	startEncryptedFleet(members)
 

@@ -91,9 +91,7 @@ func TestOutage_BlocksNoGoodCommit(t *testing.T) {
 		t.Fatalf("%s does not back off because of the quorum: %+v\n%s", changing.Name, stored, w.logs())
 	}
 	w.Say("%s", stored.Deferred[0].Reason)
-	if testing.Short() { // The backoff takes ten minutes.
-		return
-	}
+	// The backoff takes ten minutes.
 	w.await(15*time.Minute, changing.Name+" confirms its retry", func() bool { return changing.Runs(good) })
 	w.awaitAll(good, 4*time.Minute)
 }
