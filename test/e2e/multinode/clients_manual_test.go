@@ -9,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/test/framework/cluster"
+	"github.com/perch-gitops/perch/test/framework/node"
 )
 
 // TestClients_DuringManualUpgrade measures the baselines for TestClients_DuringRollout.
@@ -46,6 +49,32 @@ func (w *world) replaceManifests(ctx context.Context, m *cluster.Member) {
 	manifests := w.render(m)
 	for _, component := range cluster.Components {
 		replace(ctx, w.t, m, component, manifests[component+".yaml"])
+	}
+}
+
+// replace writes a manifest, and returns when its Pod is another one and the node is healthy with it.
+func replace(ctx context.Context, t *testing.T, m *cluster.Member, component, manifest string) {
+	t.Helper()
+	uid := func() string {
+		pods, err := m.ControlPlane(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pod := pods[component]
+		return string(pod.UID)
+	}
+	before := uid()
+	if err := m.WriteManifest(component+".yaml", []byte(manifest)); err != nil {
+		t.Fatal(err)
+	}
+	isNew := func(pod *corev1.Pod) bool {
+		return pod.Name == component+"-"+m.Name && string(pod.UID) != before && node.Ready(pod)
+	}
+	if _, err := m.WaitForPod(ctx, isNew); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.AwaitWell(ctx); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -45,15 +45,14 @@ func (w *world) onePush(t *testing.T) {
 	began := time.Now()
 	w.commit = w.git.Push("etcd 3.7 and the newest API server")
 	w.awaitAll(w.commit, 10*time.Minute)
-	took := time.Since(began)
-	w.Say("from the push to the last of three nodes: %.0f s", took.Seconds())
-	if byHand > 0 {
-		w.Say("by hand, one node after the other, the same took %.0f s: perch takes %.2f times as long", byHand.Seconds(), took.Seconds()/byHand.Seconds())
-	}
+	w.Say("from the push to the last of three nodes: %.0f s", time.Since(began).Seconds())
 	o.Stop(t)
 	w.oneByOne(o)
 	w.checkNoPodHasFailed(t)
 	for _, m := range w.Nodes {
+		if len(o.Changes.Of(m.Name, cluster.Changing)) == 0 {
+			t.Errorf("the observers saw no change on %s, so they would not notice two at once", m.Name)
+		}
 		if n := strings.Count(w.agentLog(m), "acquired rollout slot"); n != 1 {
 			t.Errorf("%s held the slot %d times", m.Name, n)
 		}
@@ -63,9 +62,6 @@ func (w *world) onePush(t *testing.T) {
 		}
 	}
 }
-
-// byHand is what the same upgrade took without perch in this run; 0 if it was not done.
-var byHand time.Duration
 
 // oneByOne fails the test if two nodes changed at the same time.
 func (w *world) oneByOne(o *cluster.Observers) { w.t.Helper(); w.neverTwo(o, cluster.Changing) }

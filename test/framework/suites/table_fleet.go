@@ -70,7 +70,7 @@ func fleetShards() []Shard {
 		shard("fleet-encryption", "TestEncryption_OnThreeNodes/encryption_is_enabled", "TestEncryption_OnThreeNodes"),
 		shard("fleet-everyday", "TestEverydayChanges_OnThreeNodes/a_name_is_added_to_the_certificate", "TestEverydayChanges_OnThreeNodes", "TestCARotation_OnThreeNodes"),
 		shard("fleet-bootstrap", "TestACrashLeavesNothing",
-			"TestAgentsBringTheNodesUp", "TestByHand", "TestACrashLeavesNothing", "TestADoomedCluster"),
+			"TestAgentsBringTheNodesUp", "TestACrashLeavesNothing", "TestADoomedCluster"),
 		shard("fleet-identity", identity+"/the_kubelet_rotates_its_certificate_under_the_running_agent", identity),
 		shard("fleet-clients", "TestClients_DuringRollback", "TestClients_DuringRollout", "TestClients_DuringBalancedRollout", "TestClients_DuringRollback"),
 		Shard{
