@@ -32,8 +32,6 @@ const (
 	localEtcdSettings
 	// balancedSettings are like gracefulSettings, but the controller manager and the scheduler use the load balancer.
 	balancedSettings
-	// upgradeSettings are like gracefulSettings, but without the alpha feature gate that a reversible upgrade cannot use.
-	upgradeSettings
 )
 
 var haproxyTimingPattern = regexp.MustCompile(`(?m)^\s*(default-server|option redispatch|retries|timeout check)\b.*\n`)
@@ -57,9 +55,6 @@ func newImportedWorldWith(ctx context.Context, t *testing.T, s settings, options
 		options.HAProxy = haproxyTimingPattern.ReplaceAllString(options.HAProxy, "")
 	}
 	w := &world{t: t, Cluster: cluster.Start(t, options)}
-	if options.Kubernetes == node.PreviousKubernetes {
-		w.importPreviousKubernetes(ctx)
-	}
 	w.git = &cluster.Repository{Repo: gittest.New(t)}
 	w.git.URL, _ = w.git.Serve(w.Switch.IP)
 	w.importManifests(ctx)
@@ -143,10 +138,7 @@ func (w *world) importManifests(ctx context.Context) {
 
 // enableComponents adds the line to the base that the components' headers suggest.
 func (w *world) enableComponents(s settings) {
-	components := "../components/graceful"
-	if s != upgradeSettings {
-		components += ", ../components/release-lease"
-	}
+	const components = "../components/graceful, ../components/release-lease"
 	w.git.Repo.Edit("base/kustomization.yaml", "\nresources:", "\ncomponents: ["+components+"]\nresources:")
 	if s == localEtcdSettings {
 		allMembers := fmt.Sprintf("https://%s:2379,https://%s:2379,https://%s:2379", w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)

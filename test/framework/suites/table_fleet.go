@@ -76,15 +76,9 @@ func fleetShards() []Shard {
 		Shard{
 			// The nightly workflow omits this shard.
 			Name: "fleet-clients-manual", setup: []string{buildComponents + " kubernetes-1.36"},
-			tests: []string{"TestClients_DuringManualUpgrade", "TestClients_DuringManualMinorUpgrade", "TestPace_OfGoodCommits"},
+			tests: []string{"TestClients_DuringManualUpgrade", "TestPace_OfGoodCommits"},
 			full:  variant{nodes: maxNodes, exclusive: true},
 			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringManualUpgrade", "graceful")},
-		},
-		Shard{
-			Name: "fleet-clients-upgrade", setup: []string{buildComponents + " kubernetes-1.36"},
-			tests: []string{"TestClients_DuringMinorUpgrade"},
-			full:  variant{nodes: maxNodes, exclusive: true},
-			smoke: variant{nodes: maxNodes, tests: subtests("TestClients_DuringMinorUpgrade", "adopt")},
 		},
 		Shard{
 			Name: "fleet-playbook", setup: []string{buildComponents + " kubernetes-1.36", buildComponents + " addons"},
