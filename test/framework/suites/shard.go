@@ -89,12 +89,11 @@ func newJob(table []Shard, shard Shard, size Size) job {
 	return j
 }
 
-// subtestsOfOtherShards returns the subtests of a shard's tests that belong to other shards. A shard with other
-// arguments repeats a subtest instead of taking it over.
+// subtestsOfOtherShards returns the subtests of a shard's tests that belong to other shards.
 func subtestsOfOtherShards(table []Shard, shard Shard) []string {
 	var names []string
 	for _, other := range table {
-		if other.Name == shard.Name || other.full.args != shard.full.args || !slices.Equal(other.packages, shard.packages) {
+		if other.Name == shard.Name || other.tag != shard.tag || !slices.Equal(other.packages, shard.packages) {
 			continue
 		}
 		for _, name := range other.tests {

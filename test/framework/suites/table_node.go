@@ -124,12 +124,6 @@ func nodeShards() []Shard {
 			smoke: variant{nodes: 1, exclusive: true, tests: subtests("TestBackup_Cost", "Adoption", "102MiB")},
 		},
 		Shard{
-			Name:  "node-mirror-pods",
-			tests: subtests("TestUpdatesInPlace", "Bootstrap", "MirrorPods"),
-			full:  variant{nodes: 1, args: "-updates=50"},
-			smoke: variant{nodes: 1, args: "-updates=1"},
-		},
-		Shard{
 			Name: "node-interruption", tests: []string{"TestInterruption_Downtime"},
 			full:  variant{nodes: 2, exclusive: true},
 			smoke: variant{nodes: 1, tests: subtests("TestInterruption_Downtime", "perch/Adoption")},
