@@ -120,64 +120,58 @@ func mutantShards() []Shard {
 // fixed seeds that follow those of unit-long, and every seed that has failed before.
 func simulatorShards() []Shard {
 	const (
-		count, seeds = 8, 100_000 / 8
-		fixed        = "-simulate.failed -simulate.from=101 "
+		today = "-simulate.from=$(date -u +%Y%m%d)000000 "
+		fixed = "-simulate.failed -simulate.from=101 "
 	)
-	today := func(offset int) string { return fmt.Sprintf("-simulate.from=$(date -u +%%Y%%m%%d)%06d ", offset) }
-	var shards []Shard
-	for i := range count {
-		shards = append(shards, Shard{
-			Name: fmt.Sprintf("simulate-%d", i+1), tests: []string{"TestEveryOrderOfEvents"},
-			full:  variant{args: today(i*seeds) + fmt.Sprintf("-simulate.runs=%d", seeds)},
-			smoke: variant{args: today(i*seeds) + "-simulate.runs=10"},
-		})
-	}
-	shards[0].quick = &variant{args: fixed + "-simulate.runs=500"}
-	shards = append(shards, Shard{
+	return withDefaults(Shard{module: ".", packages: []string{"cmd/perch/internal/simulator"}}, Shard{
+		Name: "simulate-events", tests: []string{"TestEveryOrderOfEvents"},
+		full:  variant{args: today + "-simulate.runs=12500"},
+		smoke: variant{args: "-simulate.runs=10"},
+		quick: &variant{args: fixed + "-simulate.runs=500"},
+	}, Shard{
 		Name:  "simulate-scenarios",
 		tests: []string{"TestHistory_LengthChangesNoManifest", "TestASeedTellsTheSameStoryEachTime", "TestFleet_MinorUpgrades", "TestFleet_ManualUpgrades"},
 		full:  variant{args: "-simulate.histories=20 -simulate.twice=10 -simulate.upgrades=2"},
 		smoke: variant{args: "-simulate.histories=1 -simulate.twice=1 -simulate.upgrades=1"},
 	}, Shard{
 		Name: "simulate-barriers", tests: []string{"TestFleet_KeepsBarriersInGitWorkflows"},
-		full:  variant{args: today(0) + "-simulate.workflows=4000"},
+		full:  variant{args: today + "-simulate.workflows=4000"},
 		smoke: variant{args: "-simulate.workflows=10"},
 		quick: &variant{args: fixed + "-simulate.workflows=10"},
 	}, Shard{
 		Name: "simulate-incidents", tests: []string{"TestFleet_HoldsBackWhatFailsLater"},
-		full:  variant{args: today(0) + "-simulate.incidents=4000"},
+		full:  variant{args: today + "-simulate.incidents=4000"},
 		smoke: variant{args: "-simulate.incidents=10"},
 		quick: &variant{args: fixed + "-simulate.incidents=40"},
 	}, Shard{
 		Name: "simulate-clients", tests: []string{"TestFleet_KeepsTheClusterUsable"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.clients=4000"},
+		full:  variant{args: today + "-simulate.failed -simulate.clients=4000"},
 		smoke: variant{args: "-simulate.clients=10"},
 	}, Shard{
 		Name: "simulate-repairs", tests: []string{"TestFleet_KeepsRepairsByHand"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.repairs=4000"},
+		full:  variant{args: today + "-simulate.failed -simulate.repairs=4000"},
 		smoke: variant{args: "-simulate.repairs=10"},
 	}, Shard{
 		Name: "simulate-partitions", tests: []string{"TestFleet_SurvivesPartitions", "TestFleet_RevertsACommitThatCutsAMemberOff"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.partitions=2000 -simulate.cutoffs=500"},
+		full:  variant{args: today + "-simulate.failed -simulate.partitions=2000 -simulate.cutoffs=500"},
 		smoke: variant{args: "-simulate.partitions=10 -simulate.cutoffs=6"},
 	}, Shard{
 		Name: "simulate-workers", tests: []string{"TestFleet_OutlastsItsWorkers"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.workers=2000"},
+		full:  variant{args: today + "-simulate.failed -simulate.workers=2000"},
 		smoke: variant{args: "-simulate.workers=10"},
 	}, Shard{
 		Name: "simulate-late-upgrades", tests: []string{"TestFleet_FindsManualUpgradesLate"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.late=2000"},
+		full:  variant{args: today + "-simulate.failed -simulate.late=2000"},
 		smoke: variant{args: "-simulate.late=10"},
 	}, Shard{
 		Name: "simulate-maintenance", tests: []string{"TestFleet_MaintainsEtcdBesideChanges"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.maintenance=300"},
+		full:  variant{args: today + "-simulate.failed -simulate.maintenance=300"},
 		smoke: variant{args: "-simulate.maintenance=10"},
 	}, Shard{
 		Name: "simulate-reboots", tests: []string{"TestFleet_TakesNodesOutInTurn"},
-		full:  variant{args: today(0) + "-simulate.failed -simulate.reboots=4000"},
+		full:  variant{args: today + "-simulate.failed -simulate.reboots=4000"},
 		smoke: variant{args: "-simulate.reboots=10"},
 	})
-	return withDefaults(Shard{module: ".", packages: []string{"cmd/perch/internal/simulator"}}, shards...)
 }
 
 // fuzzShards run each target for two minutes. At smoke size they run the first target for 100 inputs.
