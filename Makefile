@@ -17,7 +17,7 @@ export GOFLAGS := $(strip $(flags) $(filter-out $(flags),$(GOFLAGS)))
 export PERCH ?= $(CURDIR)/bin/perch
 
 .DEFAULT_GOAL := help
-.PHONY: help sandbox release repositories release-check suites shard-names vulncheck build test test-product test-program test-servers test-long simulate mutants robustness race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
+.PHONY: help sandbox release repositories release-check suites shard-names comparisons test-results vulncheck build test test-product test-program test-servers test-long simulate mutants robustness race e2e e2e-fleet e2e-kubeadm e2e-package crash watcher soak scale fuzz demo bench lint fmt verify install packages packages-check clean components
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -77,7 +77,10 @@ suites: ## List the shards with their commands
 	@$(shards) -list $(selected)
 
 shard-names: # The nightly workflow runs one job for each.
-	@$(shards) -list $(selected) | sed -n 's/^\([a-z0-9-]*\)\.$(SIZE)$$/\1/p'
+	@$(shards) -list $(selected) | sed -n 's/^\([a-z0-9-]*\)\.[a-z]*$$/\1/p'
+
+comparisons: needs-e2e build ## Measure the baselines that docs/performance.md quotes, or those in SHARDS (requires root and Linux)
+	$(shards) -comparisons $(selected)
 
 race: build ## Run the unit tests of concurrent packages with the race detector (requires a C compiler)
 	$(shards) -v race

@@ -17,8 +17,7 @@ jobs:
     - id: list
       shell: bash
       run: |
-        # The baselines of upgrades by hand do not depend on perch, so they run only before a release.
-        shards=$(make --silent shard-names SKIP=fleet-clients-manual | jq --raw-input . | jq --slurp --compact-output .)
+        shards=$(make --silent shard-names | jq --raw-input . | jq --slurp --compact-output .)
         echo "shards=$shards" >> "$GITHUB_OUTPUT"
   previous-kubernetes: # Many shards need this release, which CI does not build.
     runs-on: ubuntu-24.04

@@ -14,7 +14,7 @@ func newRunner(t *testing.T, table ...Shard) Runner {
 }
 
 func scriptShard(name, command string) Shard {
-	return Shard{Name: name, kind: script, full: variant{args: command}, smoke: variant{args: command}}
+	return Shard{Name: name, kind: script, full: variant{args: command}}
 }
 
 func readFile(t *testing.T, elements ...string) string {
@@ -36,7 +36,7 @@ func TestRunner_ContinuesAndResumes(t *testing.T) {
 	}{
 		{"first", Full, "bad\ngood\n"},
 		{"first", Full, "bad\n"},
-		{"first", Smoke, "bad\ngood\n"},
+		{"first", Smoke, "bad\n"},
 		{"second", Full, "bad\ngood\n"},
 	} {
 		r.Commit = step.commit
@@ -76,6 +76,8 @@ func run(t *testing.T, names ...string) {
 
 ` + `func TestSkipped(t *testing.T) { t.Skip() }
 
+` + `func TestPartlySkipped(t *testing.T) { t.Run("a", func(t *testing.T) { t.Skip() }) }
+
 ` + `func BenchmarkStory(b *testing.B) {
 	b.Run("a", func(b *testing.B) { println("output before the result") })
 }
@@ -88,7 +90,8 @@ func TestRunner_SelectsGoTests(t *testing.T) {
 	r := newRunner(t,
 		shard("part", goTest, "TestStory/a", "TestStory/group/x"), shard("rest", goTest, "TestStory"),
 		shard("bench", benchmark, "BenchmarkStory"), shard("no-bench", benchmark, "BenchmarkStory/b"),
-		shard("no-subtest", goTest, "TestStory/gone"), shard("skipped", goTest, "TestSkipped"))
+		shard("no-subtest", goTest, "TestStory/gone"), shard("skipped", goTest, "TestSkipped"),
+		shard("skipped-subtest", goTest, "TestPartlySkipped"))
 	for name, text := range map[string]string{"go.mod": "module example\n", "example_test.go": exampleTests} {
 		if err := os.WriteFile(filepath.Join(r.Root, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
@@ -111,13 +114,25 @@ func TestRunner_SelectsGoTests(t *testing.T) {
 			}
 		}
 	})
-	for _, name := range []string{"no-bench", "no-subtest", "skipped"} {
+	for _, name := range []string{"no-bench", "no-subtest", "skipped", "skipped-subtest"} {
 		t.Run("a test that does not run fails the shard "+name, func(t *testing.T) {
 			err := r.Run(t.Context(), Selection{Size: Full, Shards: []string{name}})
 			if err == nil || !strings.Contains(err.Error(), "selected tests did not run") {
 				t.Errorf("got error %v", err)
 			}
 		})
+	}
+}
+
+func TestNewJob_ChangesOnlyCountsAtSmokeSize(t *testing.T) {
+	shard := Shard{
+		tests: []string{"TestA", "TestB"},
+		full:  variant{args: "-seed=$(date +%s) -runs=1000 -runs-per-seed=2", nodes: 2},
+		smoke: counts{"runs": 5, "kills": 1},
+	}
+	want := strings.Replace(newJob(nil, shard, Full).command("-kills=1 -runs=5"), "-runs=1000 ", "", 1)
+	if got := newJob(nil, shard, Smoke).command(""); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

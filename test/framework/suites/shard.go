@@ -1,13 +1,16 @@
 // Package suites defines the test suites that `make test` does not run, divides them into shards, and runs the shards.
 //
-// Shards are independent of each other. Each has a full size, which should take at most 20 minutes on two cores, and a
-// smoke size. Some also have a quick size, which every change has to pass. The shards are listed in the table*.go files.
+// Shards are independent of each other. Each has a full size, which should take at most 20 minutes on two cores. The
+// smoke size runs the same tests with fewer seeds and repetitions. Some shards also have a quick size, which every change
+// has to pass. The shards are listed in the table*.go files.
 package suites
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -46,14 +49,29 @@ type Shard struct {
 	// that lists "TestA" runs every subtest that no other shard lists.
 	tests []string
 
-	full, smoke variant
-	quick       *variant
+	full variant
+	// smoke is omitted if the shard has nothing to reduce. Its smoke size is then the full size, and is recorded as that.
+	smoke counts
+	quick *quickSize
 }
 
-// variant describes a shard at one size.
+// counts holds the values of integer test flags, by their names. A smoke size can change nothing else, so it omits no test.
+type counts map[string]int
+
+// fuzzInputs is the only count of a fuzzer. It replaces the fuzz time.
+const fuzzInputs = "inputs"
+
+// quickSize is like a variant, but may select tests.
+type quickSize struct {
+	tests     []string // If set, these replace the shard's tests.
+	args      string
+	nodes     int
+	exclusive bool
+}
+
+// variant describes how a shard runs.
 type variant struct {
-	tests []string // If set, these replace the shard's tests.
-	args  string   // These are the test flags, the fuzz time, or the whole command of a script.
+	args string // These are the test flags, the fuzz time, or the whole command of a script.
 
 	// nodes is the number of real nodes or servers that run at once. A variant without nodes is CPU-bound, and runs at a
 	// low priority beside the others.
@@ -75,18 +93,35 @@ type job struct {
 // newJob returns the job for a shard of the table. The shard must have the given size.
 func newJob(table []Shard, shard Shard, size Size) job {
 	j := job{Shard: shard, size: size, variant: shard.full}
-	switch size {
-	case Smoke:
-		j.variant = shard.smoke
-	case Quick:
-		j.variant = *shard.quick
-	}
-	j.run = j.variant.tests
-	if len(j.run) == 0 {
-		j.run = shard.tests
-		j.skip = subtestsOfOtherShards(table, shard)
+	j.run = shard.tests
+	j.skip = subtestsOfOtherShards(table, shard)
+	switch {
+	case size == Quick:
+		j.variant = variant{args: shard.quick.args, nodes: shard.quick.nodes, exclusive: shard.quick.exclusive}
+		if len(shard.quick.tests) > 0 {
+			j.run = shard.quick.tests
+			j.skip = nil
+		}
+	case size == Smoke && len(shard.smoke) == 0:
+		j.size = Full
+	case size == Smoke:
+		j.variant.args = shard.smokeArgs()
 	}
 	return j
+}
+
+// smokeArgs returns the arguments of the full size with the counts of the smoke size.
+func (s Shard) smokeArgs() string {
+	if s.kind == fuzzer {
+		return fmt.Sprintf("%dx", s.smoke[fuzzInputs])
+	}
+	words := strings.Fields(s.full.args)
+	for _, name := range slices.Sorted(maps.Keys(s.smoke)) {
+		prefix := "-" + name + "="
+		words = slices.DeleteFunc(words, func(word string) bool { return strings.HasPrefix(word, prefix) })
+		words = append(words, prefix+strconv.Itoa(s.smoke[name]))
+	}
+	return strings.Join(words, " ")
 }
 
 // subtestsOfOtherShards returns the subtests of a shard's tests that belong to other shards.
@@ -153,6 +188,8 @@ func pattern(names []string) string {
 	return strings.Join(alternatives, "|")
 }
 
+var skippedTest = regexp.MustCompile(`(?m)^\s*--- SKIP: (\S+)`)
+
 // checkOutput returns an error unless the output shows that every selected test ran and passed. The exit code of
 // `go test` is zero when a pattern matches nothing or a test is skipped.
 func (j job) checkOutput(output []byte) error {
@@ -173,6 +210,11 @@ func (j job) checkOutput(output []byte) error {
 	var missing []string
 	for _, name := range j.run {
 		if !regexp.MustCompile(fmt.Sprintf(format, regexp.QuoteMeta(name))).Match(output) {
+			missing = append(missing, name)
+		}
+	}
+	for _, skipped := range skippedTest.FindAllSubmatch(output, -1) {
+		if name := string(skipped[1]); !slices.Contains(missing, name) {
 			missing = append(missing, name)
 		}
 	}

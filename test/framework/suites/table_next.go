@@ -8,19 +8,17 @@ func nextShards() []Shard {
 			Name: "next-node", packages: []string{"e2e/singlenode"}, tag: "e2e,next", setup: []string{buildComponents + " minio"},
 			tests: []string{"TestUpdatesInPlace", "TestRestore_OneNode", "TestDrift_UnderTheSameUID"},
 			full:  variant{nodes: 2},
-			smoke: variant{nodes: 2, args: "-updates=1"},
+			smoke: counts{"updates": 1},
 		},
 		Shard{
 			Name: "next-upgrade", packages: []string{"e2e/kubeadm"}, tag: "e2ekubeadm,next",
 			tests: []string{"TestAnUpgradeAndAJoinAsTheyAreWritten"},
 			full:  variant{nodes: 2},
-			smoke: variant{nodes: 2},
 		},
 		Shard{
 			Name: "next-playbook", packages: []string{"e2e/multinode"}, tag: "e2efleet,next", setup: []string{buildComponents + " addons"},
 			tests: []string{"TestPlaybook_UpgradesWithPerch"},
 			full:  variant{nodes: maxNodes, exclusive: true},
-			smoke: variant{nodes: maxNodes, exclusive: true},
 		},
 	)
 }

@@ -68,6 +68,8 @@ func readSources(t *testing.T) ([]sourceTest, map[string]string) {
 	return tests, code
 }
 
+func listAllShards() []Shard { return slices.Concat(Table(), Comparisons()) }
+
 // A shard that lists a top-level test runs all subtests that no other shard lists. Requiring such a shard for every test
 // therefore covers all subtests too, including those with computed names.
 func TestTable_CoversEveryTest(t *testing.T) {
@@ -78,9 +80,9 @@ func TestTable_CoversEveryTest(t *testing.T) {
 			continue // `make test` runs it, or one of the shards unit-*.
 		}
 		checked++
-		isCovered := slices.ContainsFunc(Table(), func(shard Shard) bool {
+		isCovered := slices.ContainsFunc(listAllShards(), func(shard Shard) bool {
 			isListed := len(shard.tests) == 0 || slices.Contains(shard.tests, test.name)
-			return isListed && len(shard.full.tests) == 0 && test.isAvailableTo(t, shard)
+			return isListed && test.isAvailableTo(t, shard)
 		})
 		if !isCovered {
 			t.Errorf("%s in %s belongs to no shard: add it to a table in test/framework/suites", test.name, test.dir)
@@ -94,8 +96,8 @@ func TestTable_CoversEveryTest(t *testing.T) {
 // The runner also fails when a name matches nothing. This test detects a renamed test without running its shard.
 func TestTable_NamesExistingTests(t *testing.T) {
 	tests, code := readSources(t)
-	for _, shard := range Table() {
-		names := slices.Concat(shard.tests, shard.smoke.tests)
+	for _, shard := range listAllShards() {
+		names := slices.Clone(shard.tests)
 		if shard.quick != nil {
 			names = append(names, shard.quick.tests...)
 		}
@@ -121,9 +123,36 @@ func TestTable_NamesExistingTests(t *testing.T) {
 	}
 }
 
+// A count that named another kind of flag, such as -short, could omit tests.
+func TestTable_SmokeSizesSetOnlyIntegerFlags(t *testing.T) {
+	_, code := readSources(t)
+	for _, shard := range listAllShards() {
+		for name, count := range shard.smoke {
+			declaration := regexp.MustCompile(`flag\.(Int|Uint64)\("` + regexp.QuoteMeta(name) + `"`)
+			isDeclared := slices.ContainsFunc(shard.dirs(), func(dir string) bool { return declaration.MatchString(code[dir]) })
+			if shard.kind == fuzzer {
+				isDeclared = name == fuzzInputs
+			}
+			if !isDeclared || shard.kind == script || count < 1 {
+				t.Errorf("shard %s: -%s=%d is no positive count of its tests", shard.Name, name, count)
+			}
+		}
+	}
+}
+
+// No shard passes -short, so a test that asks for it has a part that never runs, or invites a shard to omit one.
+func TestTable_TaggedTestsIgnoreTheShortFlag(t *testing.T) {
+	tests, code := readSources(t)
+	for _, test := range tests {
+		if !test.isBuiltWith(t, "") && strings.Contains(code[test.dir], "testing.Short()") {
+			t.Fatalf("%s uses testing.Short: give it a flag for a count, and set that in the shard's smoke size", test.dir)
+		}
+	}
+}
+
 func TestTable_ShardsCanStart(t *testing.T) {
 	for _, size := range []Size{Full, Quick, Smoke} {
-		jobs, err := Selection{Size: size}.jobs(Table())
+		jobs, err := Selection{Size: size}.jobs(listAllShards())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +170,7 @@ func TestTable_ShardsCanStart(t *testing.T) {
 }
 
 func TestTable_CommandsAreValidShell(t *testing.T) {
-	table := Table()
+	table := listAllShards()
 	for _, size := range []Size{Full, Quick, Smoke} {
 		jobs, err := Selection{Size: size}.jobs(table)
 		if err != nil {

@@ -27,10 +27,14 @@ func run() error {
 	size := flag.String("size", "full", "the size of the shards: full, quick or smoke")
 	skip := flag.String("skip", "", "omit the shards that match these space-separated `patterns`")
 	list := flag.Bool("list", false, "print the shards and their commands instead of running them")
+	useComparisons := flag.Bool("comparisons", false, "select among the comparisons instead of the shards")
 	flag.StringVar(&runner.Args, "args", "", "append these `flags` to each command, and record no results")
 	flag.BoolVar(&runner.Resume, "resume", false, "omit the shards that have already passed on this commit")
 	flag.BoolVar(&runner.Verbose, "v", false, "print the log of each shard")
 	flag.Parse()
+	if *useComparisons {
+		runner.Table = suites.Comparisons()
+	}
 	selection := suites.Selection{Size: suites.Size(*size), Shards: flag.Args(), Skip: strings.Fields(*skip)}
 
 	var err error
