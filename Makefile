@@ -67,10 +67,10 @@ test-long: # The second command compares podcheck with the kubelet's file source
 
 # These targets run shards from test/framework/suites/table.go. CONTRIBUTING.md describes the variables.
 SIZE ?= full
-shards = $(GO) run -C test ./framework/suites/run -size $(SIZE) -skip '$(SKIP)' -args '$(ARGS)' $(if $(RESUME),-resume)
+shards = $(GO) run -C test ./framework/suites/run -size $(SIZE) -skip '$(SKIP)' -args '$(ARGS)' -since '$(or $(SINCE),$(if $(RESUME),HEAD))'
 selected = $(foreach pattern,$(SHARDS),'$(pattern)')
 
-release-check: needs-ci build ## Run all shards, or those in SHARDS, and record the results in .suites/ (hours; see SIZE=smoke and RESUME=1)
+release-check: needs-ci build ## Run all shards, or those in SHARDS, and record the results in .suites/ (a day; see SIZE=smoke, RESUME=1 and SINCE)
 	$(shards) $(selected)
 
 suites: ## List the shards with their commands
@@ -78,6 +78,9 @@ suites: ## List the shards with their commands
 
 shard-names: # The nightly workflow runs one job for each.
 	@$(shards) -list $(selected) | sed -n 's/^\([a-z0-9-]*\)\.[a-z]*$$/\1/p'
+
+test-results: ## Merge the results in .suites/ and in the directories FROM into docs/development/test-results.md
+	@$(shards) -merge -from '$(FROM)' -note "$$NOTE" $(selected)
 
 comparisons: needs-e2e build ## Measure the baselines that docs/performance.md quotes, or those in SHARDS (requires root and Linux)
 	$(shards) -comparisons $(selected)

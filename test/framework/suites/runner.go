@@ -30,9 +30,8 @@ const (
 type Runner struct {
 	Table   []Shard
 	Root    string // Root is the repository root.
-	Commit  string // Commit ends in "-dirty" if the working tree has changes.
 	Args    string // Args is appended to each command. The results of such a run are not recorded.
-	Resume  bool   // Resume skips the shards that have already passed on the commit at the same size.
+	Since   string // If set, Since omits the shards that have passed on that commit or on a later one in the history of HEAD.
 	Verbose bool   // Verbose prints the log of each shard when it finishes.
 	Out     io.Writer
 }
@@ -47,7 +46,15 @@ type outcome struct {
 // Run runs the selected shards, as many at once as the machine allows. It continues after a failure, and returns an
 // error that names all shards that failed.
 func (r Runner) Run(ctx context.Context, selection Selection) error {
-	pending, err := r.pendingJobs(selection)
+	pending, err := r.pendingJobs(ctx, selection)
+	if err != nil {
+		return err
+	}
+	commit, err := r.git(ctx, "rev-parse", "HEAD")
+	if err != nil {
+		return err
+	}
+	isDirty, err := r.hasChangedSince(ctx, commit)
 	if err != nil {
 		return err
 	}
@@ -79,37 +86,58 @@ func (r Runner) Run(ctx context.Context, selection Selection) error {
 		if o.err != nil {
 			failures = append(failures, fmt.Errorf("shard %s failed: %w; see %s", o.job.Name, o.err, r.logFile(o.job)))
 		}
-		failures = append(failures, r.report(o))
+		r.report(o)
+		if r.Args != "" || ctx.Err() != nil { // An interrupted shard has neither passed nor failed.
+			continue
+		}
+		// Each shard compiles the tree as it finds it, so a change during the run taints all later results.
+		hasChanged, err := r.hasChangedSince(ctx, commit)
+		isDirty = isDirty || hasChanged || err != nil
+		failures = append(failures, err, r.record(o, commit, isDirty))
 	}
 }
 
 // List prints the selected shards with their commands.
-func (r Runner) List(selection Selection) error {
-	jobs, err := r.pendingJobs(selection)
+func (r Runner) List(ctx context.Context, selection Selection) error {
+	jobs, err := r.pendingJobs(ctx, selection)
 	for _, j := range jobs {
 		r.printf("%s\n    %s\n", j.id(), strings.ReplaceAll(j.command(r.Args), "\n", "\n    "))
 	}
 	return err
 }
 
-func (r Runner) pendingJobs(selection Selection) ([]job, error) {
+func (r Runner) pendingJobs(ctx context.Context, selection Selection) ([]job, error) {
 	jobs, err := selection.jobs(r.Table)
-	if err != nil || !r.Resume {
+	if err != nil || r.Since == "" {
 		return jobs, err
 	}
-	if strings.HasSuffix(r.Commit, "-dirty") {
-		return nil, errors.New("cannot resume with uncommitted changes: earlier results may not apply to them")
-	}
-	hasPassed, err := readPassed(r.resultsFile(), r.Commit)
+	results, err := r.readResultsSince(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read results: %w", err)
+		return nil, fmt.Errorf("resume: %w", err)
 	}
 	return slices.DeleteFunc(jobs, func(j job) bool {
-		if hasPassed[j.id()] {
-			r.printf("DONE  %s has already passed on this commit\n", j.id())
+		isDone := j.isDone(results)
+		if isDone {
+			r.printf("DONE  %s has passed since %s\n", j.id(), r.Since)
 		}
-		return hasPassed[j.id()]
+		return isDone
 	}), nil
+}
+
+// readResultsSince returns the results of the page and of this clone that count for a resumed run.
+func (r Runner) readResultsSince(ctx context.Context) ([]result, error) {
+	isDirty, err := r.hasChangedSince(ctx, "HEAD")
+	if err != nil {
+		return nil, err
+	}
+	if isDirty {
+		return nil, errors.New("earlier results may not apply to the uncommitted changes")
+	}
+	commits, commitsErr := r.listCommits(ctx, r.Since)
+	p, pageErr := readPage(r.pagePath())
+	logged, logErr := r.readLoggedResults()
+	results := slices.DeleteFunc(append(p.results, logged...), func(other result) bool { return !commits[other.commit] })
+	return results, errors.Join(commitsErr, pageErr, logErr)
 }
 
 // canStart reports whether a job fits beside the running ones: up to maxNodes nodes, and one CPU-bound job.
@@ -150,26 +178,40 @@ func (r Runner) runJob(ctx context.Context, j job) error {
 	return j.checkOutput(output)
 }
 
-// report prints and records an outcome.
-func (r Runner) report(o outcome) error {
-	result := passed
+// report prints an outcome.
+func (r Runner) report(o outcome) {
+	verdict := passed
 	if o.err != nil {
-		result = failed
+		verdict = failed
 	}
 	note := ""
 	if o.duration > targetDuration {
 		note = "; consider splitting this shard"
 	}
-	r.printf("%s  %s (%s%s)\n", result, o.job.id(), o.duration.Round(time.Second), note)
+	r.printf("%s  %s (%s%s)\n", verdict, o.job.id(), o.duration.Round(time.Second), note)
 	if r.Verbose {
 		r.printLog(o.job, `cat "$1"`)
 	} else if o.err != nil {
 		r.printLog(o.job, `awk -f test/failed.awk "$1"; echo ...; tail -n 15 "$1"`)
 	}
-	if r.Args != "" {
-		return nil
+}
+
+// record appends an outcome to the results file.
+func (r Runner) record(o outcome, commit string, isDirty bool) error {
+	if isDirty {
+		commit += dirtySuffix
 	}
-	return appendResult(r.resultsFile(), r.Commit, o.job, result, o.duration)
+	if isDirty && o.job.size != Quick {
+		r.printf("DIRTY %s does not count, because the working tree has differed from the commit\n", o.job.id())
+	}
+	return appendResult(r.resultsPath(), result{
+		shard:     o.job.Name,
+		size:      o.job.size,
+		hasPassed: o.err == nil,
+		commit:    commit,
+		duration:  o.duration,
+		finished:  time.Now(),
+	})
 }
 
 // printLog prints the output of a shell script that receives the job's log file as its argument.
@@ -187,4 +229,4 @@ func (r Runner) printf(format string, args ...any) { fmt.Fprintf(r.Out, format, 
 
 func (r Runner) logFile(j job) string { return filepath.Join(r.Root, outputDir, j.id()+".log") }
 
-func (r Runner) resultsFile() string { return filepath.Join(r.Root, outputDir, "results.tsv") }
+func (r Runner) resultsPath() string { return filepath.Join(r.Root, outputDir, resultsFile) }

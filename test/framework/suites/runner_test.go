@@ -8,11 +8,6 @@ import (
 	"testing"
 )
 
-func newRunner(t *testing.T, table ...Shard) Runner {
-	t.Helper()
-	return Runner{Table: table, Root: t.TempDir(), Commit: "first", Out: t.Output()}
-}
-
 func scriptShard(name, command string) Shard {
 	return Shard{Name: name, kind: script, full: variant{args: command}}
 }
@@ -27,33 +22,27 @@ func readFile(t *testing.T, elements ...string) string {
 }
 
 func TestRunner_ContinuesAndResumes(t *testing.T) {
-	r := newRunner(t, scriptShard("bad", "echo bad >>ran; false"), scriptShard("good", "echo good >>ran"))
-	r.Resume = true
-	for _, step := range []struct {
-		commit string
-		size   Size
-		want   string
-	}{
-		{"first", Full, "bad\ngood\n"},
-		{"first", Full, "bad\n"},
-		{"first", Smoke, "bad\n"},
-		{"second", Full, "bad\ngood\n"},
-	} {
-		r.Commit = step.commit
-		if err := r.Run(t.Context(), Selection{Size: step.size}); err == nil || !strings.Contains(err.Error(), "shard bad failed") {
-			t.Errorf("%+v: got error %v", step, err)
+	r, repo := newRunner(t, scriptShard("bad", "echo bad >>.suites/ran; false"), scriptShard("good", "echo good >>.suites/ran"))
+	first := repo.Head()
+	run := func(since string, size Size, want string) {
+		t.Helper()
+		r.Since = since
+		if err := r.Run(t.Context(), Selection{Size: size}); err == nil || !strings.Contains(err.Error(), "shard bad failed") {
+			t.Errorf("got error %v", err)
 		}
-		if got := readFile(t, r.Root, "ran"); got != step.want {
-			t.Errorf("%+v: ran %q", step, got)
+		if got := readFile(t, r.Root, outputDir, "ran"); got != want {
+			t.Errorf("ran %q, want %q", got, want)
 		}
-		if err := os.Remove(filepath.Join(r.Root, "ran")); err != nil {
-			t.Fatal(err)
-		}
+		check(t, os.Remove(filepath.Join(r.Root, outputDir, "ran")))
 	}
-	if results := readFile(t, r.resultsFile()); !strings.HasPrefix(results, "first\tbad\tfull\tFAIL\t") || !strings.Contains(results, "second\tgood\tfull\tPASS\t") {
-		t.Errorf("got results:\n%s", results)
-	}
-	r.Commit = "second-dirty"
+	run("HEAD", Smoke, "bad\ngood\n")
+	run("HEAD", Full, "bad\n") // Without counts, the smoke size was the full size.
+	repo.Commit("code", "2")
+	run(first, Full, "bad\n")
+	run("HEAD", Full, "bad\ngood\n")
+	run("", Full, "bad\ngood\n")
+	repo.Write("code", "3")
+	r.Since = "HEAD"
 	if err := r.Run(t.Context(), Selection{Size: Full, Shards: []string{"good"}}); err == nil {
 		t.Error("resumed with uncommitted changes")
 	}
@@ -87,7 +76,7 @@ func TestRunner_SelectsGoTests(t *testing.T) {
 	shard := func(name string, kind kind, tests ...string) Shard {
 		return Shard{Name: name, kind: kind, module: ".", packages: []string{"."}, tests: tests}
 	}
-	r := newRunner(t,
+	r, _ := newRunner(t,
 		shard("part", goTest, "TestStory/a", "TestStory/group/x"), shard("rest", goTest, "TestStory"),
 		shard("bench", benchmark, "BenchmarkStory"), shard("no-bench", benchmark, "BenchmarkStory/b"),
 		shard("no-subtest", goTest, "TestStory/gone"), shard("skipped", goTest, "TestSkipped"),

@@ -20,10 +20,8 @@ func (s Selection) jobs(table []Shard) ([]job, error) {
 	if !slices.Contains([]Size{Full, Quick, Smoke}, s.Size) {
 		return nil, fmt.Errorf("unknown size %q: use full, quick or smoke", s.Size)
 	}
-	for _, glob := range slices.Concat(s.Shards, s.Skip) {
-		if !slices.ContainsFunc(table, func(shard Shard) bool { return matchesAny([]string{glob}, shard.Name) }) {
-			return nil, fmt.Errorf("no shard matches %q", glob)
-		}
+	if err := checkPatterns(table, slices.Concat(s.Shards, s.Skip)); err != nil {
+		return nil, err
 	}
 	var jobs []job
 	for _, shard := range table {
@@ -37,6 +35,16 @@ func (s Selection) jobs(table []Shard) ([]job, error) {
 		return nil, fmt.Errorf("no selected shard has the size %s", s.Size)
 	}
 	return jobs, nil
+}
+
+// checkPatterns returns an error for a pattern that matches no shard.
+func checkPatterns(table []Shard, globs []string) error {
+	for _, glob := range globs {
+		if !slices.ContainsFunc(table, func(shard Shard) bool { return matchesAny([]string{glob}, shard.Name) }) {
+			return fmt.Errorf("no shard matches %q", glob)
+		}
+	}
+	return nil
 }
 
 func matchesAny(globs []string, name string) bool {

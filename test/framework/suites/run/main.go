@@ -27,9 +27,12 @@ func run() error {
 	size := flag.String("size", "full", "the size of the shards: full, quick or smoke")
 	skip := flag.String("skip", "", "omit the shards that match these space-separated `patterns`")
 	list := flag.Bool("list", false, "print the shards and their commands instead of running them")
+	merge := flag.Bool("merge", false, "update the results page instead of running the shards")
+	from := flag.String("from", "", "with -merge, also read the results in these space-separated `directories`")
+	note := flag.String("note", "", "with -merge, give the named shards this `text`")
 	useComparisons := flag.Bool("comparisons", false, "select among the comparisons instead of the shards")
 	flag.StringVar(&runner.Args, "args", "", "append these `flags` to each command, and record no results")
-	flag.BoolVar(&runner.Resume, "resume", false, "omit the shards that have already passed on this commit")
+	flag.StringVar(&runner.Since, "since", "", "omit the shards that have passed on this `commit` or a later one")
 	flag.BoolVar(&runner.Verbose, "v", false, "print the log of each shard")
 	flag.Parse()
 	if *useComparisons {
@@ -41,15 +44,16 @@ func run() error {
 	if runner.Root, err = git("rev-parse", "--show-toplevel"); err != nil {
 		return err
 	}
-	if runner.Commit, err = git("describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"); err != nil {
-		return err
-	}
-	if *list {
-		return runner.List(selection)
-	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return runner.Run(ctx, selection)
+	switch {
+	case *merge:
+		return runner.Merge(ctx, suites.Merge{From: strings.Fields(*from), Note: *note, Shards: flag.Args()})
+	case *list:
+		return runner.List(ctx, selection)
+	default:
+		return runner.Run(ctx, selection)
+	}
 }
 
 func git(args ...string) (string, error) {
