@@ -105,7 +105,6 @@ esac
 // addToFleetFile merges the documented excerpt into the fleet file.
 func (u *upgraded) addToFleetFile(excerpt string) {
 	u.Helper()
-	excerpt = regexp.MustCompile(`(?m)^   `).ReplaceAllString(excerpt, "")
 	nodeNames := regexp.MustCompile(`nodeNames: \[.*\]`)
 	_, entry, _ := strings.Cut(excerpt, "\nnodes:\n")
 	u.git.Edit("perch.yaml", "nodeNames: ["+u.n.Name+"]", nodeNames.FindString(excerpt))
