@@ -3,6 +3,7 @@
 package singlenode
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -28,9 +29,25 @@ func TestDrift_UnderTheSameUID(t *testing.T) {
 		r.wantPerch(0, []string{"release"})
 		r.awaitRepairedAPIServer()
 	})
+	r.sub("perch repairs the edit under a restarted kubelet, with the override that it prints", func(r *rig) {
+		r.start()
+		r.breakAPIServerUnderItsUID()
+		r.restartKubelet()
+		r.wantPerch(0, []string{"release"})
+		var subject []string
+		r.until(2*time.Minute, "the repair is refused", func() bool {
+			_, output := r.perch("status")
+			subject = regexp.MustCompile(`kubelet for content \w+`).FindStringSubmatch(output)
+			return subject != nil
+		})
+		r.edit("perch.yaml", "overlays:\n", "overrides: [{guard: KubeletNotReady, of: "+subject[0]+"}]\noverlays:\n")
+		r.pushed("Force the repair")
+		r.awaitRepairedAPIServer()
+	})
 	r.sub("the runbook repairs an edit that was undone by hand", func(r *rig) {
 		r.start()
 		original := r.breakAPIServerUnderItsUID()
+		r.restartKubelet()
 		r.writeAPIServerManifest(original)
 		r.restartKubelet()
 		r.writeAPIServerManifest(uidLine.ReplaceAllString(original, ""))
@@ -61,7 +78,6 @@ func (r *rig) breakAPIServerUnderItsUID() (original string) {
 
 	r.wantPerch(0, []string{"hold", "--reason", "an experiment"})
 	r.writeAPIServerManifest(strings.Replace(original, "    - kube-apiserver\n", "    - kube-apiserver\n    - --no-such-flag\n", 1))
-	r.restartKubelet()
 	r.until(4*time.Minute, "the API server exits because of the flag", func() bool {
 		if r.hasRejectedAFlag("kube-apiserver") {
 			return true
@@ -71,7 +87,6 @@ func (r *rig) breakAPIServerUnderItsUID() (original string) {
 		}
 		return false
 	})
-	r.restartKubelet()
 	return original
 }
 
