@@ -13,6 +13,7 @@ import (
 )
 
 // This file makes a kept edit take effect. The kubelet ignores an edit of a manifest that has a UID, apart from new images.
+// Since 1.38, it applies such an edit when a container next starts, but only if it has reached its API server.
 
 // ActivateKeptEdits removes the UID from each kept edit whose Pod is failing, which restarts that Pod. A Pod that works must not
 // stop without the checks of a change, so its edit only causes a warning.
@@ -70,7 +71,7 @@ func (k keptEdits) uidWarnings() (warnings []state.Warning) {
 	for _, m := range scan.Pods() {
 		if isIgnoredEdit(m) {
 			warnings = append(warnings, state.NewWarnings(state.WarningEdit, lifecycle.Advice{
-				Problem: fmt.Sprintf("the kubelet ignores the edit of Pod %s, apart from new images, because its manifest has a UID", m),
+				Problem: fmt.Sprintf("the kubelet may ignore the edit of Pod %s, apart from new images, because its manifest has a UID", m),
 				Fix:     "delete metadata.uid from " + m.File + ", which restarts the Pod",
 			})...)
 		}

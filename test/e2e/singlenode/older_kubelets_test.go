@@ -85,7 +85,7 @@ func TestKeepPods_OutliveTheirKubelet(t *testing.T) {
 		}
 		r.until(time.Minute, "perch status warns", func() bool {
 			_, output := r.perch("status")
-			return strings.Contains(output, "the kubelet ignores the edit")
+			return strings.Contains(output, "the kubelet may ignore the edit")
 		})
 		if err := r.n.WriteManifest(file, []byte(pinned)); err != nil {
 			r.Fatal(err)
