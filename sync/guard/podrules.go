@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"fmt"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -8,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Node holds the properties, other than the kubelet's version, that determine which Pods a node can run.
@@ -76,6 +78,20 @@ func checkPodFields(c Change, m render.Manifest) (objections []Objection) {
 		})
 	}
 	return objections
+}
+
+// NewerKubeletWarnings returns a warning for each field that checkPodFields accepts only because the kubelet is newer than
+// perch's Kubernetes libraries.
+func NewerKubeletWarnings(set render.Manifests, kubelet podcheck.Kubelet) (warnings []lifecycle.Advice) {
+	for _, m := range set {
+		for _, field := range kubelet.FindUncertainFields(m.Content()) {
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: fmt.Sprintf("kubelet %s is newer than this perch, and may ignore %s of Pod %s", kubelet.Version, field, m),
+				Fix:     "upgrade perch, or enable the field's feature gate in the kubelet's configuration",
+			})
+		}
+	}
+	return warnings
 }
 
 // checkNodeAffinity objects to a node selector or affinity that matches only while an API server is available.

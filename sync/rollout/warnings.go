@@ -3,7 +3,9 @@ package rollout
 import (
 	"context"
 
+	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/etcd"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -15,6 +17,7 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings := r.podWarnings(ctx)
 	warnings = append(warnings, r.volumes.Warnings(next)...)
 	warnings = append(warnings, guardWarnings(next)...)
+	warnings = append(warnings, r.kubeletWarnings(ctx, next)...)
 	warnings = append(warnings, r.rehearsals.rehearsalWarnings()...)
 	warnings = append(warnings, clusterchecks.Warnings(r.store.State())...)
 	warnings = append(warnings, r.skew.skewWarnings()...)
@@ -22,6 +25,13 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, r.edits.warnings()...)
 	warnings = append(warnings, r.edits.uidWarnings()...)
 	return warnings
+}
+
+// kubeletWarnings returns the warnings that depend on the kubelet's version, which is cached. There are none if it is unknown.
+func (r *Rollout) kubeletWarnings(ctx context.Context, next state.Revision) []state.Warning {
+	version, _ := r.node.KubeletVersion(ctx)
+	kubelet := podcheck.Kubelet{Version: version, Features: r.skew.kubelet.FeatureGates}
+	return state.NewWarnings(state.WarningVersion, guard.NewerKubeletWarnings(next.Manifests, kubelet)...)
 }
 
 // podWarnings returns the warnings that depend on the installed Pods.

@@ -147,7 +147,8 @@ func warnAboutIneffectiveGuards(c *comparison) {
 		digest := set.Digest()
 		if _, isCached := byDigest[digest]; !isCached {
 			advice := slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set),
-				guard.EtcdFlagWarnings(set), guard.ForcedClusterWarnings(set))
+				guard.EtcdFlagWarnings(set), guard.ForcedClusterWarnings(set),
+				guard.NewerKubeletWarnings(set, podcheck.Kubelet{Version: c.after.options.KubeletVersion}))
 			byDigest[digest] = slices.Concat(lifecycle.FormatAdvice(advice), guard.EmulationWarnings(set))
 		}
 		for _, message := range byDigest[digest] {
