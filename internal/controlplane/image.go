@@ -8,22 +8,27 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// Version returns the version in the component's image tag, or nil if the tag is not a version.
+// Version returns the version in the component's image tag, or nil if the tag is not a version of that component.
 func (c Component) Version() *version.Version {
-	_, tag := splitImage(c.Container.Image)
-	v, err := version.ParseGeneric(tag)
-	if err != nil {
+	v, err := version.ParseGeneric(ImageTag(c.Container.Image))
+	if err != nil || c.HasForeignVersion() {
 		return nil
 	}
 	return v
+}
+
+// HasForeignVersion reports whether a client of the API server has a tag that counts the releases of another project. For
+// example, the scheduler of kubernetes-sigs/scheduler-plugins has the tag v0.32 if it is built from Kubernetes 1.32.
+func (c Component) HasForeignVersion() bool {
+	v, err := version.ParseGeneric(ImageTag(c.Container.Image))
+	return err == nil && v.Major() != 1 && IsAPIClient(c.Name)
 }
 
 // Release returns a string that identifies the component's version: the image tag if it is a version, otherwise the
 // digest that the image is pinned to. It returns "" if there is neither, as with "latest".
 func (c Component) Release() string {
 	if c.Version() != nil {
-		_, tag := splitImage(c.Container.Image)
-		return strings.TrimPrefix(tag, "v")
+		return strings.TrimPrefix(ImageTag(c.Container.Image), "v")
 	}
 	_, digest, _ := strings.Cut(c.Container.Image, "@")
 	return digest

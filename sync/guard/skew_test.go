@@ -62,7 +62,7 @@ func TestClientsAreNotNewerAndAtMostOneMinorOlder(t *testing.T) {
 			"two minors older":         {"v1.35.9", true},
 			"a minor newer":            {"v1.38.0", true},
 			"a prerelease of the next": {"v1.38.0-rc.0", true},
-			"another major":            {"v0.37.2", true},
+			"another numbering":        {"v0.37.2", false},
 			"no version":               {"latest", false},
 			"a digest alone":           {"", false},
 		} {

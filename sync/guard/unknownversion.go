@@ -19,11 +19,16 @@ func VersionWarnings(set render.Manifests) []lifecycle.Advice {
 			if component.Version() != nil {
 				continue
 			}
-			warnings = append(warnings, lifecycle.Advice{
+			advice := lifecycle.Advice{
 				Problem: fmt.Sprintf("the version of %s in Pod %s is unknown, so upgrades and downgrades to its image are not checked", component.Name, manifest),
 				Detail:  fmt.Sprintf("%q has no version tag", component.Container.Image),
 				Fix:     "use IMAGE:VERSION@sha256:DIGEST, or set newTag alongside digest in the kustomization's images",
-			})
+			}
+			if component.HasForeignVersion() {
+				advice.Detail = fmt.Sprintf("the tag of %q is not a version of Kubernetes", component.Container.Image)
+				advice.Fix = "at each upgrade, check the image's version of Kubernetes yourself, or give the image that version as its tag"
+			}
+			warnings = append(warnings, advice)
 		}
 	}
 	return warnings
