@@ -129,9 +129,10 @@ func TestAnOpenPGPKeyCountsWhileItIsValidThenAndNow(t *testing.T) {
 	subkeysExpired := g.export(withSubkey)
 	g.edit(withSubkey, "key 1", "revkey", "y", "0", "", "y", "save")
 
+	const expiredSince = "Git 2.54 accepts a key that has expired since it signed, but the signer chooses that date"
 	judgeAll(t, r, []verdict{
-		{name: "an expired key", raw: byExpired, keyrings: [][]byte{expiredNow}, want: "expired"},
-		{name: "a renewed key, as it was", raw: byRenewed, keyrings: [][]byte{beforeRenewal}, want: "expired"},
+		{name: "an expired key", raw: byExpired, keyrings: [][]byte{expiredNow}, want: "expired", stricter: expiredSince},
+		{name: "a renewed key, as it was", raw: byRenewed, keyrings: [][]byte{beforeRenewal}, want: "expired", stricter: expiredSince},
 		{name: "a renewed key", raw: byRenewed, keyrings: [][]byte{g.export(renewed)}, by: renewed},
 		{name: "a renewed key, and in another keyring as it was", raw: byRenewed, keyrings: [][]byte{g.export(renewed), beforeRenewal}, by: renewed},
 		{name: "a key that was signed with before it was made", raw: signed(join(list("-u", expired, "--ignore-time-conflict", "--ignore-valid-from"), faked("20230101"))...), keyrings: [][]byte{expiredNow}, want: "not-yet-valid"},
@@ -140,7 +141,7 @@ func TestAnOpenPGPKeyCountsWhileItIsValidThenAndNow(t *testing.T) {
 		{name: "a revoked key", raw: byRevoked, keyrings: [][]byte{g.export(revoked)}, want: "revoked"},
 		{name: "a key that is revoked in another keyring", raw: byRevoked, keyrings: [][]byte{beforeRevocation, g.export(revoked)}, want: "revoked"},
 		{name: "a signing subkey", raw: bySub, keyrings: [][]byte{subkeys}, by: withSubkey},
-		{name: "an expired subkey", raw: bySubExpired, keyrings: [][]byte{subkeysExpired}, want: "expired"},
+		{name: "an expired subkey", raw: bySubExpired, keyrings: [][]byte{subkeysExpired}, want: "expired", stricter: expiredSince},
 		{name: "a subkey beside an expired one", raw: bySub, keyrings: [][]byte{subkeysExpired}, by: withSubkey},
 		{name: "a revoked subkey", raw: bySub, keyrings: [][]byte{g.export(withSubkey)}, want: "revoked"},
 		{name: "a revoked subkey beside its key as it was", raw: bySub, keyrings: [][]byte{subkeys, g.export(withSubkey)}, want: "revoked"},

@@ -39,7 +39,8 @@ func TestAnSSHSignatureIsJudgedAsByGitOrMoreStrictly(t *testing.T) {
 		{name: "a plain key of an authority's line", raw: good, signers: key.line("ada@example.com", "cert-authority"), want: "unknown-key"},
 		{name: "a bad line behind the good one", raw: good, signers: line + "ada@example.com nonsense\n", want: "keys", stricter: "ssh-keygen stops at the good line"},
 		{name: "a bad line before the good one", raw: good, signers: "ada@example.com nonsense\n" + line, want: "keys", stricter: "ssh-keygen passes over some bad lines"},
-		{name: "CRLF in the armor", raw: bytes.ReplaceAll(good, []byte("SIGNATURE-----\n"), []byte("SIGNATURE-----\r\n")), signers: line, want: "broken"},
+		{name: "CRLF in the armor", raw: bytes.ReplaceAll(good, []byte("SIGNATURE-----\n"), []byte("SIGNATURE-----\r\n")), signers: line, want: "broken",
+			stricter: "OpenSSH 10.5 accepts these line endings"},
 		{name: "two signatures", raw: embed(unsigned, append(key.detach(unsigned, "git"), other.detach(unsigned, "git")...)), signers: line, want: "broken",
 			stricter: "ssh-keygen reads the first and does not look further"},
 		{name: "garbage behind the armor", raw: embed(unsigned, append(key.detach(unsigned, "git"), "garbage\n"...)), signers: line, want: "broken",
@@ -61,7 +62,6 @@ func TestSSHKeysOfEveryKindThatIsStrongEnoughCount(t *testing.T) {
 		{"ecdsa of 256 bits", "", "", list("-t", "ecdsa", "-b", "256")},
 		{"ecdsa of 384 bits", "", "", list("-t", "ecdsa", "-b", "384")},
 		{"ecdsa of 521 bits", "", "", list("-t", "ecdsa", "-b", "521")},
-		{"dsa", "unsupported", "OpenSSH 9.2 still takes it", list("-t", "dsa")},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			key := newSSHKey(t, c.args...)

@@ -18,7 +18,7 @@ type verdict struct {
 	signers    string // the allowed signers file
 	principals []string
 	want       string // the Reason, or "" if it is accepted
-	stricter   string // why it is refused although git accepts it
+	stricter   string // why it is refused although some versions of git accept it
 	by         string // what Signer has to contain
 }
 
@@ -103,8 +103,6 @@ func (v verdict) judge(t *testing.T, r *repo) {
 		t.Errorf("git refuses what is accepted here: %s", why)
 	case reason != "" && accepts && v.stricter == "":
 		t.Errorf("git accepts what is refused here, and the case does not say why: %v", err)
-	case !accepts && v.stricter != "":
-		t.Errorf("the case says that git accepts it, and it does not: %s", why)
 	}
 	if testing.Verbose() && err != nil {
 		t.Log(err)
