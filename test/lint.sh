@@ -40,7 +40,9 @@ done < <(git ls-files --cached --others --exclude-standard '*.sh' 'packaging/mai
 
 actionlint=$(install_linter actionlint 1.7.12 github.com/rhysd/actionlint/cmd/actionlint)
 "$actionlint" .github/workflows/*.yaml examples/ci/github-*.yaml || status=1
-(cd examples/ansible && LC_ALL=C.UTF-8 ansible-lint -q --offline ./*.yaml </dev/null 2>&1 | cat) || status=1
+# ansible-lint refuses to run unless the first Ansible on the PATH is the one that it imports.
+ansible_dir=$(dirname "$(command -v ansible-lint)")
+(cd examples/ansible && PATH=$ansible_dir:$PATH LC_ALL=C.UTF-8 ansible-lint -q --offline ./*.yaml </dev/null 2>&1 | cat) || status=1
 
 golangci_lint=$(install_linter golangci-lint 2.12.2 github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
 config=$PWD/.golangci.yaml

@@ -28,20 +28,27 @@ jobs:
       with:
         job: ${{ matrix.job }}
     - run: sudo --preserve-env=PERCH_TEST_CACHE,GOCACHE,GOMODCACHE env "PATH=$PATH" .ci/run "$JOB"
-    - name: Make the caches readable
+    # A failed job saves its caches too, or each attempt would compile Kubernetes again. They may be incomplete, so they get
+    # a key that a later job replaces. Pull requests read the caches of main, and would only use up the quota with their own.
+    - id: save
+      name: Prepare the caches
+      if: ${{ !cancelled() && github.ref == 'refs/heads/main' && steps.setup.outcome == 'success' }}
+      env:
+        KEY_SUFFIX: ${{ job.status != 'success' && format('-partial-{0}-{1}', github.run_id, github.run_attempt) || '' }}
       run: |
+        echo "key-suffix=$KEY_SUFFIX" >> "$GITHUB_OUTPUT"
         sudo rm -rf "$PERCH_TEST_CACHE"/images-* # Their files would lose their owner.
         sudo chown -R "$USER" "$PERCH_TEST_CACHE" "$RUNNER_TEMP/go"
-    - if: steps.setup.outputs.missing-components-key
+    - if: ${{ !cancelled() && steps.save.outcome == 'success' && steps.setup.outputs.missing-components-key != '' }}
       uses: actions/cache/save@v4
       with:
         path: ${{ runner.temp }}/perch-test
-        key: ${{ steps.setup.outputs.missing-components-key }}
-    - if: steps.setup.outputs.missing-go-key
+        key: ${{ steps.setup.outputs.missing-components-key }}${{ steps.save.outputs.key-suffix }}
+    - if: ${{ !cancelled() && steps.save.outcome == 'success' && steps.setup.outputs.missing-go-key != '' }}
       uses: actions/cache/save@v4
       with:
         path: ${{ runner.temp }}/go
-        key: ${{ steps.setup.outputs.missing-go-key }}
+        key: ${{ steps.setup.outputs.missing-go-key }}${{ steps.save.outputs.key-suffix }}
     - if: failure()
       uses: actions/upload-artifact@v4
       with:

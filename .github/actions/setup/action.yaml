@@ -29,6 +29,7 @@ runs:
     with:
       path: ${{ runner.temp }}/perch-test
       key: components-${{ inputs.job }}-${{ hashFiles('test/framework/components/**', 'test/lint.sh') }}
+      restore-keys: components-${{ inputs.job }}-${{ hashFiles('test/framework/components/**', 'test/lint.sh') }}-partial-
   # Nearly all compile time goes to dependencies, so the cache is renewed only when they change.
   - id: go
     uses: actions/cache/restore@v4

@@ -20,7 +20,8 @@ var (
 // documents are the pages that people read, by their paths from the root.
 func documents(t *testing.T) map[string]string {
 	t.Helper()
-	out := testutil.In(t, "../../..").Query("git", "ls-files", "*.md").Want(0)
+	// A source archive has no repository.
+	out := testutil.In(t, "../../..").Query("sh", "-c", "if [ -e .git ]; then git ls-files '*.md'; else find * -name '*.md'; fi").Want(0)
 	pages := map[string]string{}
 	for name := range strings.FieldsSeq(out) {
 		text, err := os.ReadFile(filepath.Join("../../..", name))

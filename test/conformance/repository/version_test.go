@@ -65,7 +65,7 @@ func TestRelease_IsTheOneThatUsersAreToldToInstall(t *testing.T) {
 	const root = "../../.."
 	release := strings.TrimPrefix(runScript(t, root, "cat cmd/perch/VERSION"), "v")
 	const mention = `(download/v|perch_|@v|VERSION=v|PERCH_VERSION: |perch_version: v|install-perch )[0-9]+\.[0-9]+\.[0-9]+`
-	for line := range strings.SplitSeq(runScript(t, root, "git grep -n -o -E '"+mention+"' README.md docs examples"), "\n") {
+	for line := range strings.SplitSeq(runScript(t, root, "grep -r -I -n -o -E '"+mention+"' README.md docs examples"), "\n") {
 		if !strings.HasSuffix(line, release) {
 			t.Errorf("%s: want version %s", line, release)
 		}
