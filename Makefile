@@ -5,6 +5,8 @@ COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 GO      ?= go
 PREFIX  ?= /usr
+# Releases are built with this Go, which the go command downloads. TOOLCHAIN=local selects the installed one.
+TOOLCHAIN ?= $(shell cat packaging/toolchain)
 TAGS    := e2e,e2efleet,e2ekubeadm,package,bench,crash,soak,packages,scale,vm
 GO_DIRS := cmd sync render gitsrc nodeselect internal examples packaging test
 
@@ -23,7 +25,7 @@ help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## Build the static binary bin/perch
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/perch ./cmd/perch
+	$(build_env) $(GO) build -ldflags '$(LDFLAGS)' -o bin/perch ./cmd/perch
 
 needs-%: # Check the prerequisites before compiling anything.
 	@test/needs.sh $*
@@ -70,6 +72,8 @@ SIZE ?= full
 shards = $(GO) run -C test ./framework/suites/run -size $(SIZE) -skip '$(SKIP)' -args '$(ARGS)' -since '$(or $(SINCE),$(if $(RESUME),HEAD))'
 selected = $(foreach pattern,$(SHARDS),'$(pattern)')
 
+# The shards test a binary like the released one. The quick size keeps the installed Go, to share the gate's build cache.
+release-check: build_env = $(if $(filter quick,$(SIZE)),,GOTOOLCHAIN=$(TOOLCHAIN))
 release-check: needs-ci build ## Run all shards, or those in SHARDS, and record the results in .suites/ (a day; see SIZE=smoke, RESUME=1 and SINCE)
 	$(shards) $(selected)
 
@@ -143,10 +147,14 @@ lint: needs-lint ## Run go vet, staticcheck, actionlint and ansible-lint, and go
 	$(GO) tool -modfile=test/framework/lint/go.mod staticcheck -tags man ./...
 	cd test && $(GO) vet -tags $(TAGS) ./... && $(GO) tool -modfile=framework/lint/go.mod staticcheck -tags $(TAGS) ./...
 	cd test/conformance/parity && $(GO) vet ./... && $(GO) tool -modfile=../../framework/lint/go.mod staticcheck ./...
+	cd test && $(GO) vet -tags next ./framework/node
 	test/lint.sh man,$(TAGS)
 
-vulncheck: ## Report known vulnerabilities in the code that perch calls (requires access to the Go vulnerability database)
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/perch
+vulncheck packages release packages-check: export GOTOOLCHAIN = $(TOOLCHAIN)
+
+VULNDB ?= https://vuln.go.dev
+vulncheck: ## Fail if perch calls code with a known vulnerability (requires the Go vulnerability database, or a copy in VULNDB)
+	$(GO) run test/framework/vulncheck/main.go $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' -format json ./cmd/perch
 
 fmt: ## Format all Go files
 	gofmt -w $(GO_DIRS)

@@ -55,6 +55,7 @@ EOF
 for arch in ${ARCHES:-amd64 arm64}; do
   cp -r "$common" "$stage/$arch"
   GOOS=linux GOARCH=$arch go build -ldflags "$ldflags" -o "$stage/$arch/perch" ./cmd/perch
+  GOOS=linux GOARCH=$arch packaging/notices.sh >"$stage/$arch/THIRD-PARTY-NOTICES"
   cd "$stage/$arch"
   "$sbom" bin -json -noserial -notimestamp -version "$described" -output sbom.cdx.json perch
   for kind in deb rpm; do

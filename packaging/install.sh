@@ -17,6 +17,7 @@ pages=$(mktemp -d)
 trap 'rm -rf "$pages"' EXIT
 CGO_ENABLED=0 go build -trimpath -tags man -ldflags "$3" -o "$pages/writer" ./cmd/perch
 "$pages/writer" man "$pages" --date "$(git log -1 --format=%ct 2>/dev/null || date +%s)"
+packaging/notices.sh >"$pages/THIRD-PARTY-NOTICES"
 
 install -D -m 0755 bin/perch "$dest$prefix/bin/perch"
 install -D -m 0644 -t "$dest$prefix/lib/systemd/system" packaging/*.service packaging/*.timer
@@ -27,6 +28,7 @@ if [ "$prefix" = /usr ] && [ ! -e "$dest/etc/perch/perch.yaml" ]; then
   install -D -m 0644 packaging/perch.yaml "$dest/etc/perch/perch.yaml"
 fi
 find README.md SECURITY.md docs examples -type f -not -path 'examples/testdata/*' -not -name '*.go' -exec install -D -m 0644 {} "$share/doc/perch/{}" \;
+install -m 0644 LICENSE "$pages/THIRD-PARTY-NOTICES" "$share/doc/perch"
 install -D -m 0644 -t "$share/perch/schemas" packaging/schemas/*.json
 install -d "$share/man/man1" "$share/man/man5"
 install -m 0644 "$pages"/*.1 "$share/man/man1"

@@ -67,6 +67,7 @@ contents:
 - {src: sbom.cdx.json, dst: /usr/share/doc/perch/sbom.cdx.json, packager: deb, file_info: {mode: 0644}}
 - {src: README.md, dst: /usr/share/doc/perch/README.md, packager: deb, file_info: {mode: 0644}}
 - {src: copyright, dst: /usr/share/doc/perch/copyright, packager: deb, file_info: {mode: 0644}}
+- {src: THIRD-PARTY-NOTICES, dst: /usr/share/doc/perch/THIRD-PARTY-NOTICES, packager: deb, file_info: {mode: 0644}}
 - {src: CHANGELOG.md.gz, dst: /usr/share/doc/perch/changelog.gz, packager: deb, file_info: {mode: 0644}}
 - {src: lintian-overrides, dst: /usr/share/lintian/overrides/perch, packager: deb, file_info: {mode: 0644}}
 
@@ -77,3 +78,4 @@ contents:
 - {src: CHANGELOG.md, dst: /usr/share/doc/perch/CHANGELOG.md, type: doc, packager: rpm, file_info: {mode: 0644}}
 - {dst: /usr/share/licenses/perch, type: dir, packager: rpm, file_info: {mode: 0755}}
 - {src: LICENSE, dst: /usr/share/licenses/perch/LICENSE, type: license, packager: rpm, file_info: {mode: 0644}}
+- {src: THIRD-PARTY-NOTICES, dst: /usr/share/licenses/perch/THIRD-PARTY-NOTICES, type: license, packager: rpm, file_info: {mode: 0644}}

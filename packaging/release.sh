@@ -38,5 +38,6 @@ mkdir -p "$stage/packages/darwin_arm64/bin"
 CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 GOFLAGS='-trimpath -gcflags=all=-dwarf=false -buildvcs=false -mod=readonly' \
   go build -ldflags "-s -w -X main.version=$version -X main.commit=$commit" -o "$stage/packages/darwin_arm64/bin/perch" ./cmd/perch
 install -D -m 0644 -t "$stage/packages/darwin_arm64/share/doc/perch" LICENSE README.md
+GOOS=darwin GOARCH=arm64 packaging/notices.sh >"$stage/packages/darwin_arm64/share/doc/perch/THIRD-PARTY-NOTICES"
 packaging/assemble.sh "$version" "$stage/packages" "$dist"
 cat "$dist/SHA256SUMS"

@@ -1,7 +1,7 @@
 name: Vulnerabilities
 on:
   pull_request:
-    paths: [go.mod, go.sum]
+    paths: [go.mod, go.sum, packaging/toolchain]
   schedule:
   - cron: 43 5 * * *
   workflow_dispatch:

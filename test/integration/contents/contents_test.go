@@ -34,18 +34,20 @@ var (
 		"deb": {
 			"/usr/share/perch/perch.yaml":              0o644,
 			"/usr/share/doc/perch/copyright":           0o644,
+			documentation + noticesFile:                0o644,
 			"/usr/share/doc/perch/changelog.gz":        0o644,
 			"/usr/share/doc/perch/changelog.Debian.gz": 0o644,
 			"/usr/share/lintian/overrides/perch":       0o644,
 			"/usr/share/zsh/vendor-completions/_perch": 0o644,
 		},
 		"rpm": {
-			"/etc/perch/perch.yaml":                0o644,
-			"/usr/share/doc/perch":                 0o755 | fs.ModeDir,
-			"/usr/share/doc/perch/CHANGELOG.md":    0o644,
-			"/usr/share/licenses/perch":            0o755 | fs.ModeDir,
-			"/usr/share/licenses/perch/LICENSE":    0o644,
-			"/usr/share/zsh/site-functions/_perch": 0o644,
+			"/etc/perch/perch.yaml":                    0o644,
+			"/usr/share/doc/perch":                     0o755 | fs.ModeDir,
+			"/usr/share/doc/perch/CHANGELOG.md":        0o644,
+			"/usr/share/licenses/perch":                0o755 | fs.ModeDir,
+			"/usr/share/licenses/perch/LICENSE":        0o644,
+			"/usr/share/licenses/perch/" + noticesFile: 0o644,
+			"/usr/share/zsh/site-functions/_perch":     0o644,
 		},
 	}
 )

@@ -70,6 +70,21 @@ func TestMakeRelease(t *testing.T) {
 			wantBuildSetting(t, filepath.Join(dir, "bin/perch"), "GOARCH", arch)
 		}
 	})
+	t.Run("every format has the notices, and was built with the toolchain of releases", func(t *testing.T) {
+		toolchain := run(t, checkout, "cat packaging/toolchain")
+		for file, unpack := range map[string]string{
+			"linux_amd64.deb": "dpkg-deb -x FILE .", "linux_arm64.tar.gz": "tar -xzf FILE",
+			"linux_arm64.raw": "unsquashfs -q -n FILE", "darwin_arm64.tar.gz": "tar -xzf FILE",
+		} {
+			dir := t.TempDir()
+			run(t, dir, strings.Replace(unpack, "FILE", filepath.Join(dist, prefix+file), 1))
+			run(t, dir, `grep -qx 'Go `+toolchain+`: LICENSE' "$(find . -name THIRD-PARTY-NOTICES)"`)
+			if got := run(t, dir, "go version $(find . -path '*/bin/perch')"); !strings.HasSuffix(got, ": "+toolchain) {
+				t.Errorf("%s: got %q, want %s", file, got, toolchain)
+			}
+		}
+		run(t, dist, "rpm -qL -p "+prefix+"linux_amd64.rpm | grep THIRD-PARTY-NOTICES")
+	})
 	t.Run("the macOS archive contains a Mach-O binary", func(t *testing.T) {
 		dir := t.TempDir()
 		run(t, dir, "tar -xzf "+filepath.Join(dist, prefix+"darwin_arm64.tar.gz"))
@@ -118,7 +133,7 @@ func TestMakeInstall_HonorsPrefix(t *testing.T) {
 	if commands != "/opt/perch/bin/perch" {
 		t.Errorf("the units run %q, want /opt/perch/bin/perch", commands)
 	}
-	run(t, root, "opt/perch/bin/perch version; test -s opt/perch/share/man/man1/perch.1")
+	run(t, root, "opt/perch/bin/perch version; test -s opt/perch/share/man/man1/perch.1; test -s opt/perch/share/doc/perch/THIRD-PARTY-NOTICES")
 }
 
 func TestGoInstall_RunsTheFirstSteps(t *testing.T) {
