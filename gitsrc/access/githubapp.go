@@ -92,8 +92,9 @@ func (a *Access) requestInstallationToken(ctx context.Context, t *transports, ke
 	if err != nil {
 		return installationToken{}, err
 	}
+	// The request names no API version, because GitHub responds with 410 once the support for a named version has ended
+	// (https://docs.github.com/rest/about-the-rest-api/api-versions).
 	req.Header.Set("Accept", "application/vnd.github+json")
-	req.Header.Set("X-GitHub-Api-Version", "2022-11-28")
 	req.Header.Set("User-Agent", "perch")
 	api := &authTransport{origin: originFromURL(req.URL), transports: t, header: "Bearer " + jwt}
 	if api.origin != a.origin {

@@ -63,6 +63,9 @@ func (h *hub) handOut(w http.ResponseWriter, req *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 		fmt.Fprintf(w, `{"message": "A JSON web token could not be decoded: %v, it was %s"}`, err, req.Header.Get("Authorization"))
 		return
+	case req.Header.Get("X-GitHub-Api-Version") != "": // Every version ends, and a node may run for years.
+		http.Error(w, `{"message": "Gone"}`, http.StatusGone)
+		return
 	case req.PathValue("id") != fmt.Sprint(installationID):
 		http.Error(w, `{"message": "Not Found"}`, http.StatusNotFound)
 		return
