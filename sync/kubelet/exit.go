@@ -1,6 +1,7 @@
 package kubelet
 
 import (
+	"encoding/json"
 	"bytes"
 	"context"
 	"fmt"
@@ -67,12 +68,21 @@ func readLog(path string) string {
 }
 
 // decodeLog decodes the CRI log format, in which each line is "TIME STREAM TAG TEXT". The tag P marks a line that the
-// next one continues (k8s.io/cri-client, pkg/logs/logs.go, parseCRILog).
+// next one continues (k8s.io/cri-client, pkg/logs/logs.go, parseCRILog). Like the kubelet, it also decodes Docker's format,
+// which cri-dockerd uses. Each line is then a JSON object, whose text includes any line break (parseDockerJSONLog).
 func decodeLog(data string) string {
 	var text strings.Builder
 	for line := range strings.Lines(data) {
+		var entry struct {
+			Log string `json:"log"`
+		}
+		if json.Unmarshal([]byte(line), &entry) == nil {
+			text.WriteString(entry.Log)
+			continue
+		}
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), " ", 4)
-		if len(fields) < 4 {
+		isTornEntry := strings.HasPrefix(line, "{")
+		if len(fields) < 4 || isTornEntry {
 			continue
 		}
 		text.WriteString(fields[3])
