@@ -30,8 +30,9 @@ const (
 	// maxAttempts limits the attempts of one request. The schedule retries a failed copy later.
 	maxAttempts = 3
 	// maxEntries bounds the memory of a list.
-	maxEntries      = 100_000
-	maxMessageBytes = 300
+	maxEntries = 100_000
+	// maxMessageBytes leaves room for a denial by AWS, which names a user, an action, a resource and a policy.
+	maxMessageBytes = 600
 )
 
 // S3 is a Store in an S3-compatible bucket. It is a part of the agent configuration. Its files are read on each use.
@@ -175,7 +176,7 @@ func (s S3) Put(ctx context.Context, name string, source Source) error {
 	info, err := b.client.PutObject(ctx, b.name, b.prefix+name, content, source.SizeBytes,
 		base64.StdEncoding.EncodeToString(source.MD5), hex.EncodeToString(source.SHA256), options)
 	if err != nil {
-		return simplifyBucketError(err)
+		return simplifyBucketError(err, name)
 	}
 	// The ETag of an object that the store encrypts need not be its MD5.
 	if !strings.EqualFold(info.ETag, hex.EncodeToString(source.MD5)) && !b.transport.isEncryptedAtRest.Load() {
@@ -192,7 +193,7 @@ func (s S3) List(ctx context.Context) (entries []Entry, err error) {
 	}
 	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
 		if object.Err != nil {
-			return nil, simplifyBucketError(object.Err)
+			return nil, simplifyBucketError(object.Err, "")
 		}
 		if len(entries) == maxEntries {
 			return nil, fmt.Errorf("it has more than %d objects; give the backups a prefix of their own", maxEntries)
@@ -209,7 +210,7 @@ func (s S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	content, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return content, simplifyError(err)
+	return content, simplifyError(err, name)
 }
 
 // Remove implements Store. It never removes a version, because versioning is the operator's protection against a deletion.
@@ -219,7 +220,7 @@ func (s S3) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	if err := b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}); err != nil {
-		return simplifyError(err)
+		return simplifyError(err, name)
 	}
 	if b.transport.hasKeptVersion.Load() && !b.expiresVersions(ctx, b.prefix+name) {
 		return ErrVersionKept
@@ -242,26 +243,33 @@ func (b *bucket) expiresVersions(ctx context.Context, key string) bool {
 
 // simplifyBucketError is like simplifyError for a request that needs no existing object. If the store misses one nonetheless,
 // it has taken the bucket from the host name, and the name of the bucket for that of an object.
-func simplifyBucketError(err error) error {
+func simplifyBucketError(err error, name string) error {
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok && response.Code == minio.NoSuchKey {
 		return errors.New("the host name seems to include the bucket; write s3.url as https://HOST/BUCKET/PREFIX, with only the S3 endpoint as the host")
 	}
-	return simplifyError(err)
+	return simplifyError(err, name)
 }
 
 // simplifyError removes the name of the object from an error, so that a lasting failure keeps its message. It also makes
 // the store's text safe to display.
-func simplifyError(err error) error {
+func simplifyError(err error, name string) error {
 	if urlErr, ok := errors.AsType[*url.Error](err); ok {
 		return urlErr.Err
 	}
 	response, ok := errors.AsType[minio.ErrorResponse](err)
-	switch {
-	case !ok:
+	if !ok {
 		return err
-	case response.Code == minio.AccessDenied && response.StatusCode == http.StatusForbidden:
+	}
+	if name != "" {
+		response.Message = strings.ReplaceAll(response.Message, name, "*")
+	}
+	reason := sanitize.Message(response.Message, maxMessageBytes)
+	switch {
+	case response.Code != minio.AccessDenied || response.StatusCode != http.StatusForbidden:
+		return errors.New(sanitize.Text(response.Code+": "+reason, maxMessageBytes))
+	case strings.HasPrefix("Access Denied.", reason): // Most stores only repeat the code.
 		return ErrDenied
 	default:
-		return errors.New(sanitize.Text(response.Code+": "+response.Message, maxMessageBytes))
+		return fmt.Errorf("%w: %s", ErrDenied, reason)
 	}
 }

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"fmt"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -53,5 +55,37 @@ func TestS3_ExplainsABucketInAnUnknownHostName(t *testing.T) {
 	defer server.Close()
 	if _, err := newS3(t, server.URL+"/prod").List(t.Context()); err == nil || !strings.Contains(err.Error(), "https://HOST/BUCKET") {
 		t.Errorf("List() = %v, want advice on the URL", err)
+	}
+}
+
+func TestS3_KeepsTheReasonOfADenial(t *testing.T) {
+	// The text follows https://docs.aws.amazon.com/AmazonS3/latest/userguide/troubleshoot-403-errors.html.
+	const denial = `User: arn:aws:iam::123456789012:user/perch is not authorized to perform: s3:GetObject on resource: ` +
+		`"arn:aws:s3:::mine/%s" because no identity-based policy allows the s3:GetObject action`
+	const name = "cp-1-20260102T030405Z.tar.zst.age"
+	for title, test := range map[string]struct{ message, want string }{
+		"a reason, without the name that changes with each backup": {
+			message: fmt.Sprintf(denial, name),
+			want:    "access denied: " + fmt.Sprintf(denial, "*"),
+		},
+		"no reason from AWS":   {message: "Access Denied", want: "access denied"},
+		"no reason from MinIO": {message: "Access Denied.", want: "access denied"},
+		"several lines":        {message: "the key\nis disabled\u202e", want: "access denied: the key is disabled"},
+	} {
+		t.Run(title, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(http.StatusForbidden)
+				_, _ = io.WriteString(w, "<Error><Code>AccessDenied</Code><Message>"+test.message+"</Message></Error>")
+			}))
+			defer server.Close()
+			s := newS3(t, server.URL+"/mine")
+			_, openErr := s.Open(t.Context(), name)
+			putErr := s.Put(t.Context(), name, Source{})
+			for _, err := range []error{openErr, putErr, s.Remove(t.Context(), name)} {
+				if !errors.Is(err, ErrDenied) || err.Error() != test.want {
+					t.Errorf("got %v, want %s", err, test.want)
+				}
+			}
+		})
 	}
 }
