@@ -231,6 +231,12 @@ var secretMetadata = []struct{ name, value *regexp.Regexp }{
 		regexp.MustCompile(`(?i)^checksum/|checksum$`),
 		regexp.MustCompile(`^(sha256:)?[0-9a-f]{64}$`),
 	},
+	{
+		// These are URL paths, as in --authorization-always-allow-paths. Each segment must be a lowercase word or an API
+		// version, because the path of a webhook can contain a token.
+		regexp.MustCompile(`(?i)(paths|routes|endpoints|urls)$`),
+		regexp.MustCompile(`^(,?/([a-z._*-]{0,24}|v\d((alpha|beta)\d)?))+$`),
+	},
 }
 
 // isSecretMetadata reports whether a setting only describes a secret, for example its version.

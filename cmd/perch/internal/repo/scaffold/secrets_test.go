@@ -110,3 +110,33 @@ func TestSecrets_AllowsHarmlessValuesExplicitly(t *testing.T) {
 		t.Errorf("the flag that earlier releases required is refused: %v", err)
 	}
 }
+
+func TestCheckSecrets_TellsURLPathsFromSecrets(t *testing.T) {
+	const location = "a.yaml:spec.containers[0].args[0]"
+	for name, test := range map[string]struct {
+		arg      string
+		isSecret bool
+	}{
+		"a list of paths":            {arg: "--authorization-always-allow-paths=/healthz,/readyz,/livez,/metrics"},
+		"one path":                   {arg: "--authorization-always-allow-paths=/healthz"},
+		"wildcards and versions":     {arg: "--token-exempt-routes=/,/healthz/*,/apis/v1beta1,/.well-known/openid-configuration"},
+		"paths in a script":          {arg: "exec a --authorization-always-allow-paths '/healthz,/metrics' --v=2"},
+		"a token in a path":          {arg: "--secret-paths=/healthz,/hook/9f8b1c7d2e6a4053", isSecret: true},
+		"base64 with a slash first":  {arg: "--token-urls=/vQzkmPqRw/TbXe", isSecret: true},
+		"a long run of letters":      {arg: "--secret-paths=/qhzkvmwpxrtbnjdlgfcsyeaoui", isSecret: true},
+		"a password among the paths": {arg: "--authorization-paths=/healthz,hunter", isSecret: true},
+		"a password like a list":     {arg: "--password=/correct,/horse", isSecret: true},
+		"a secret after the paths":   {arg: "exec a --authorization-always-allow-paths=/healthz --token=abcdef", isSecret: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith(`    args: ["` + test.arg + `"]`)})
+			if err := CheckSecrets(dir, manifests, nil); (err != nil) != test.isSecret {
+				t.Errorf("CheckSecrets() = %v, want a secret: %t", err, test.isSecret)
+			}
+			// Earlier releases required the flag for each of these values.
+			if err := CheckSecrets(dir, manifests, []string{location}); err != nil {
+				t.Errorf("--allow-secrets is rejected: %v", err)
+			}
+		})
+	}
+}
