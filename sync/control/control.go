@@ -191,7 +191,11 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		h.Node = &hold
 	}, message)
 	result.Target = &target
-	if commits := stored.Facts.Revision(target.Digest).Commits; len(commits) > 0 && commits[len(commits)-1] != target.Commit {
+	namesOtherCommit := !strings.HasPrefix(target.Digest, to) && !strings.HasPrefix(target.Commit, to)
+	switch commits := stored.Facts.Revision(target.Digest).Commits; {
+	case namesOtherCommit:
+		result.Message += fmt.Sprintf("; commit %.12s has the same Pods", to)
+	case len(commits) > 0 && commits[len(commits)-1] != target.Commit:
 		result.Message += fmt.Sprintf("; the later commit %.12s has the same Pods", commits[len(commits)-1])
 	}
 	if regression := n.findRegression(stored); regression != nil && regression.Digest != target.Digest {

@@ -47,6 +47,9 @@ type RevisionFacts struct {
 	Digest string `json:"digest"`
 	// Commits lists the commits that rendered to this revision, the newest last.
 	Commits []string `json:"commits,omitempty"`
+	// Aliases lists other commits that were confirmed with this revision and changed nothing, the newest last. They are not
+	// in Commits, which tells every release what barriers the node has passed. Older releases drop them.
+	Aliases []string `json:"aliases,omitempty"`
 	// Previous is the digest that the node ran before it last reached this revision. It is empty if there is none to
 	// return to.
 	Previous string `json:"previous,omitempty"`
@@ -131,7 +134,7 @@ func (f *Facts) applyChange(record Record) {
 	to := f.Revision(record.Digest)
 	now := f.nextTick()
 	to.LastChange = Change{Tick: now, Commit: record.Commit, CommitTime: record.Time, Outcome: record.Outcome, Started: record.Started, Ended: record.Ended}
-	to.addCommit(record.Commit)
+	to.Commits = appendCommit(to.Commits, record.Commit)
 	f.addEvent(now, record)
 	switch {
 	case record.isReached():
@@ -184,11 +187,21 @@ func (f *Facts) trimRevisions(confirmed *Origin, limit int) {
 	f.Revisions = remaining
 }
 
-func (r *RevisionFacts) addCommit(commit string) {
-	if commit == "" {
-		return
+// addAlias records the commit of a confirmed revision, unless a change has recorded it.
+func (f *Facts) addAlias(confirmed Origin) {
+	f.Revisions = slices.Clone(f.Revisions)
+	for i, revision := range f.Revisions {
+		if revision.Digest == confirmed.Digest && !slices.Contains(revision.Commits, confirmed.Commit) {
+			f.Revisions[i].Aliases = appendCommit(revision.Aliases, confirmed.Commit)
+		}
 	}
-	commits := slices.DeleteFunc(slices.Clone(r.Commits), func(c string) bool { return c == commit })
-	commits = append(commits, commit)
-	r.Commits = commits[max(0, len(commits)-maxCommitsPerRevision):]
+}
+
+// appendCommit returns a bounded copy of commits that ends with commit, unless that is empty.
+func appendCommit(commits []string, commit string) []string {
+	if commit == "" {
+		return commits
+	}
+	others := slices.DeleteFunc(slices.Clone(commits), func(c string) bool { return c == commit })
+	return keepLast(append(others, commit), maxCommitsPerRevision)
 }

@@ -95,3 +95,32 @@ func TestFacts_AreNotSharedWithTheStore(t *testing.T) {
 		t.Errorf("an unsaved state has changed the store's facts to\n%s\nfrom\n%s", got, want)
 	}
 }
+
+func TestStore_KeepsCommitsWithoutAChangeApart(t *testing.T) {
+	store := open(t, t.TempDir())
+	stored := store.State()
+	stored.AddRecord(state.Record{Origin: state.Origin{Digest: "d1", Commit: "change"}, Outcome: lifecycle.Confirmed})
+	stored.Confirmed = &state.Origin{Digest: "d1", Commit: "confirmed by an older release"}
+	if err := store.Save(stored); err != nil {
+		t.Fatal(err)
+	}
+	confirm := func(commit string) state.RevisionFacts {
+		stored := store.State()
+		stored.Confirmed = &state.Origin{Digest: "d1", Commit: commit}
+		if err := store.Confirm(stored, state.Ownership{}); err != nil {
+			t.Fatal(err)
+		}
+		return store.State().Facts.Revision("d1")
+	}
+	facts := confirm("first")
+	if fmt.Sprint(facts.Aliases) != "[confirmed by an older release]" {
+		t.Errorf("the aliases are %q", facts.Aliases)
+	}
+	for i := range 51 {
+		facts = confirm(fmt.Sprint(i))
+	}
+	// Commits decides which barriers the node has passed.
+	if fmt.Sprint(facts.Commits) != "[change]" || len(facts.Aliases) != 50 || facts.Aliases[49] != "49" {
+		t.Errorf("the commits are %q, and the aliases %q", facts.Commits, facts.Aliases)
+	}
+}

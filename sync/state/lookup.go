@@ -49,7 +49,7 @@ func FindRevision(dir, prefix string) (Origin, error) {
 	}
 	aliases := slices.Clone(stored) // A stored revision records only the first commit that produced it.
 	for _, revision := range state.Facts.Revisions {
-		for _, commit := range revision.Commits {
+		for _, commit := range slices.Concat(revision.Commits, revision.Aliases) {
 			aliases = append(aliases, Origin{Digest: revision.Digest, Commit: commit})
 		}
 	}

@@ -47,6 +47,8 @@ func (s *Store) Confirm(state State, ownership Ownership) error {
 	next := map[string]Ownership{}
 	if previous := s.state.Confirmed; previous != nil {
 		next[previous.Digest] = s.Ownership()
+		// The commit is recorded when it is replaced, because an older release may have confirmed it.
+		state.Facts.addAlias(*previous)
 	}
 	next[state.Confirmed.Digest] = ownership
 	if known, ok := s.ownership[state.Confirmed.Digest]; !ok || !reflect.DeepEqual(known, ownership) {
