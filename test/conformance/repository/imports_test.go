@@ -32,6 +32,7 @@ var floor = map[string]int{
 	"cmd/perch/internal/daemon/assembly":     12,
 	"cmd/perch/internal/cli":                 11,
 	"cmd/perch/internal/config":              10,
+	"cmd/perch/internal/shell":               -1,
 	"cmd/perch/internal/humanize":            -1,
 	"cmd/perch/internal/pitfalls":            3,
 	"cmd/perch/internal/explain":             3,

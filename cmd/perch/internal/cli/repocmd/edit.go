@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 )
@@ -85,23 +86,13 @@ func formatGitCommand(dir string, args []string, files ...string) string {
 		words = append(words, "--")
 	}
 	for _, file := range files {
-		if plainShellWordPattern.MatchString(file) {
+		if plainPathPattern.MatchString(file) {
 			words = append(words, file)
 		} else {
 			words = append(words, ":(literal)"+file) // Git would expand wildcards even in a quoted name.
 		}
 	}
-	for i, word := range words {
-		words[i] = quoteShellWord(word)
-	}
-	return strings.Join(words, " ")
+	return shell.Join(words)
 }
 
-var plainShellWordPattern = regexp.MustCompile(`^[\w./-]+$`)
-
-func quoteShellWord(word string) string {
-	if plainShellWordPattern.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+var plainPathPattern = regexp.MustCompile(`^[\w./-]+$`)

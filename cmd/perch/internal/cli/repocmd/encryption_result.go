@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/encryption"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
@@ -82,14 +83,14 @@ func formatResourceList(resources []string) string {
 			patterns = append(patterns, "[^.]*"+regexp.QuoteMeta("."+group))
 		}
 	}
-	return `"$(kubectl api-resources --verbs=list,patch -o name | grep -xE ` + quoteShellWord(strings.Join(patterns, "|")) + ` | paste -sd, -)"`
+	return `"$(kubectl api-resources --verbs=list,patch -o name | grep -xE ` + shell.Quote(strings.Join(patterns, "|")) + ` | paste -sd, -)"`
 }
 
 func formatWaitCommand(dir string) string {
 	if dir == "." {
 		return "perch fleet wait"
 	}
-	return "(cd -- " + quoteShellWord(dir) + " && perch fleet wait)"
+	return "(cd -- " + shell.Quote(dir) + " && perch fleet wait)"
 }
 
 func (r EncryptionResult) printText(out io.Writer) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -149,7 +150,7 @@ func (r InitResult) printNextSteps(w *terminal.Writer, added, updated []string) 
 	if len(added) > 0 {
 		w.Printf("\nThen, as root on %s:\n\n  perch setup --url URL", strings.Join(added, ", "))
 		if r.Path != "" {
-			w.Printf(" --path %s", quoteShellWord(r.Path))
+			w.Printf(" --path %s", shell.Quote(r.Path))
 		}
 		for _, key := range slices.Sorted(maps.Keys(r.labels)) {
 			w.Printf(" --label %s=%s", key, r.labels[key])

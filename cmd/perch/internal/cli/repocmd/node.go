@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -157,7 +158,7 @@ func (r NodeResult) printText(out io.Writer) error {
 	if removed != "" {
 		command := "kubectl delete node " + removed
 		if r.edit.IsEtcdHost {
-			member := quoteShellWord(sanitizeLine(cmp.Or(r.edit.RemovedMember.Get("name"), removed)))
+			member := shell.Quote(sanitizeLine(cmp.Or(r.edit.RemovedMember.Get("name"), removed)))
 			command = r.edit.Survivor + "# perch etcd remove-member " + member + "\n  " + command + " --ignore-not-found"
 		} else if r.edit.RemovedMember.Name != "" {
 			command = r.edit.Survivor + "# perch etcd remove-member " + removed + " --delete-node"
@@ -198,7 +199,7 @@ func (r NodeResult) printEtcdHostSteps(w *terminal.Writer) {
 			PeerURLs: r.edit.AddedMember.List("initial-advertise-peer-urls"),
 		})
 		if len(r.edit.NewEndpoints) > 0 {
-			w.Printf("\nOnce the member is promoted, let the API servers use it:\n\n  perch node add %s %s --ip %s --joined\n", added, quoteShellWord(r.dir), r.change.Address)
+			w.Printf("\nOnce the member is promoted, let the API servers use it:\n\n  perch node add %s %s --ip %s --joined\n", added, shell.Quote(r.dir), r.change.Address)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -255,7 +256,7 @@ func (p JoinPreparation) printText(out io.Writer) error {
 	for _, action := range p.Actions {
 		w.Printf("%s\n", action)
 	}
-	flags := "--patches " + quoteShellWord(p.Patches) + " --node-name " + p.Node
+	flags := "--patches " + shell.Quote(p.Patches) + " --node-name " + p.Node
 	if p.address != "" { // kubeadm issues the certificates for this address, and would take that of the default route.
 		flags += " --apiserver-advertise-address " + p.address
 	}

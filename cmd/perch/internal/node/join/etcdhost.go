@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/url"
 	"strings"
+
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 )
 
 // EtcdCAKeyCaution applies to every etcd host that leaves. kubeadm's guide keeps the key on the first host only.
@@ -44,8 +46,8 @@ Add the member as a learner, which cannot cost the quorum. If the copied configu
   %[1]s# until etcdctl member promote ID; do sleep 5; done
 
 "member add" prints ID. Run the last command without waiting for perch setup, because perch confirms only a promoted member.`,
-		quote(s.Survivor), quote(s.Node), "/etc/kubernetes/pki/etcd", quote(config),
-		quote(cmp.Or(s.Endpoint, "CLIENT_URL")), quote(cmp.Or(strings.Join(s.PeerURLs, ","), "PEER_URL")))
+		shell.Quote(s.Survivor), shell.Quote(s.Node), "/etc/kubernetes/pki/etcd", shell.Quote(config),
+		shell.Quote(cmp.Or(s.Endpoint, "CLIENT_URL")), shell.Quote(cmp.Or(strings.Join(s.PeerURLs, ","), "PEER_URL")))
 }
 
 // findAddress returns the new host's IP address, or a placeholder if its peer URLs have none.
@@ -69,5 +71,5 @@ Give %[1]s --initial-cluster-state=existing, and the present members and itself 
 
   perch node add %[1]s --ip %[2]s --replaces %[1]s
 
-%[3]s`, quote(r.Node), steps.findAddress(), steps)
+%[3]s`, shell.Quote(r.Node), steps.findAddress(), steps)
 }

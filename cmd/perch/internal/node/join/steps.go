@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"mvdan.cc/sh/v3/syntax"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 )
 
 // DefaultPatchDir is where perch prepare-join writes its patches for kubeadm.
@@ -37,10 +37,10 @@ type Steps struct {
 
 // String returns each command after the name of the node that runs it. The commands need root.
 func (s Steps) String() string {
-	node := quote(s.Node)
+	node := shell.Quote(s.Node)
 	prepare := "perch prepare-join --node " + node + " --commit " + s.Commit
 	if len(s.Members) > 0 {
-		prepare += " --members " + quote(strings.Join(s.Members, ","))
+		prepare += " --members " + shell.Quote(strings.Join(s.Members, ","))
 	}
 	upload := "kubeadm init phase upload-certs --upload-certs"
 	legend := "The first of these prints KEY, and the second prints the start of the join command."
@@ -48,13 +48,13 @@ func (s Steps) String() string {
 		// Without the configuration, kubeadm assumes a local etcd, and omits the client certificate for the external one
 		// (cmd/kubeadm/app/phases/copycerts, certsToTransfer).
 		upload = "kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system get configmap kubeadm-config -o jsonpath='{.data.ClusterConfiguration}' > cluster-configuration.yaml\n" +
-			"  " + quote(s.Survivor) + "# " + upload + " --config cluster-configuration.yaml"
+			"  " + shell.Quote(s.Survivor) + "# " + upload + " --config cluster-configuration.yaml"
 		legend = "The second of these prints KEY, and the third prints the start of the join command."
 	}
 	discoverySteps := "kubeadm token create --print-join-command --certificate-key KEY"
 	joinFlags := "…"
 	if s.NeedsDiscoveryFile {
-		discoverySteps = fmt.Sprintf(discoveryFileSteps, quote(s.Survivor), node)
+		discoverySteps = fmt.Sprintf(discoveryFileSteps, shell.Quote(s.Survivor), node)
 		joinFlags = "--discovery-file /root/discovery.conf --control-plane --certificate-key KEY"
 		legend = "The join uses a discovery file, because the API servers may deny anonymous requests. Add the flags that prepare-join prints.\nThe upload prints KEY."
 	}
@@ -66,14 +66,5 @@ func (s Steps) String() string {
   %[2]s# perch setup --start
 
 %[6]s
-KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend, discoverySteps, joinFlags)
-}
-
-// quote makes one shell word of a text. etcd does not restrict the names of its members.
-func quote(text string) string {
-	word, err := syntax.Quote(text, syntax.LangBash)
-	if err != nil {
-		return "''"
-	}
-	return word
+KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, shell.Quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend, discoverySteps, joinFlags)
 }

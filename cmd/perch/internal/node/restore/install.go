@@ -15,6 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
@@ -129,7 +130,7 @@ func (r *Runner) askForPaths(paths []string) error {
 	for _, path := range paths {
 		words = append(words, "--allow-path", path)
 	}
-	r.Operator.Reportf("\nThe backup chose these paths, and root would write there. If they belong to this node's Pods or kubelet, run:\n\n  %s\n", quoteCommand(words))
+	r.Operator.Reportf("\nThe backup chose these paths, and root would write there. If they belong to this node's Pods or kubelet, run:\n\n  %s\n", shell.Join(words))
 	return operator.Refuse("the backup's Pods or kubelet need files outside this node's own directories; nothing was written; " +
 		"run the command above, or put those files in place yourself")
 }

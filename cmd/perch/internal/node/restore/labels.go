@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/selinux"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
@@ -63,7 +64,7 @@ func (r *Runner) adviseOnLabels(plan installation, description archive.Descripti
 	}
 	if description.SELinux == nil && len(paths) > 0 {
 		r.Operator.Reportf("This backup has no SELinux labels. If the container runtime confines these Pods, run:\n\n  %s\n",
-			quoteCommand(slices.Concat([]string{"chcon", "-R", "-t", selinux.ContainerType}, paths)))
+			shell.Join(slices.Concat([]string{"chcon", "-R", "-t", selinux.ContainerType}, paths)))
 	}
 }
 

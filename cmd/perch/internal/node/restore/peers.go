@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -81,7 +82,7 @@ func (r *Runner) checkJournalHasQuorum(ctx context.Context) error {
 			database = filepath.Join(j.DataDir, kept, memberDir, "snap", "db")
 		}
 		return operator.Refuse("the cluster has no quorum without %s; to restore this node's copy of its data, run `%s`", strings.Join(off, " and "),
-			quoteCommand([]string{"perch", "etcd", "restore", database, "--members", joinOthers(members, off), "--confirm-off", strings.Join(off, ",")}))
+			shell.Join([]string{"perch", "etcd", "restore", database, "--members", joinOthers(members, off), "--confirm-off", strings.Join(off, ",")}))
 	}
 	return checkQuorum(members, off)
 }

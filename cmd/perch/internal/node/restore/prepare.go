@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup"
@@ -95,7 +96,7 @@ func (r *Runner) checkKubelet(ctx context.Context, p *plan) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	advice := "start it with `" + quoteCommand(r.machine.Config.Kubelet.Restart) + "`"
+	advice := "start it with `" + shell.Join(r.machine.Config.Kubelet.Restart) + "`"
 	if p.data.IsEmpty() && exists(filepath.Join(r.dir.Path(), p.member.File)) {
 		advice = "first put etcd's data back, or it will start empty, and then " + advice
 	}

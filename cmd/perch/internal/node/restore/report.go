@@ -7,10 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"mvdan.cc/sh/v3/syntax"
-
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -83,12 +82,12 @@ func (r *Runner) printCommandForOthers() {
 	}
 	if request.Undo {
 		if j.IsUndo && j.WasServed {
-			r.Operator.Reportf("\nRun this command on all other members now, if it does not run there yet.\n\n  %s\n", quoteCommand(r.appendOptions("perch", "etcd", "restore", "--undo")))
+			r.Operator.Reportf("\nRun this command on all other members now, if it does not run there yet.\n\n  %s\n", shell.Join(r.appendOptions("perch", "etcd", "restore", "--undo")))
 		}
 		return
 	}
 	words := []string{"perch", "etcd", "restore", request.Backup, "--join", j.ID, "--members", formatMembers(etcd.ToMembers(j.Members))}
-	r.Operator.Reportf("\nRun this command on all other members now, at the same time. Copy any file that it needs there first.\n\n  %s\n", quoteCommand(r.appendOptions(words...)))
+	r.Operator.Reportf("\nRun this command on all other members now, at the same time. Copy any file that it needs there first.\n\n  %s\n", shell.Join(r.appendOptions(words...)))
 }
 
 // appendOptions adds the flags of the request that the other nodes need too.
@@ -106,17 +105,6 @@ func (r *Runner) appendOptions(words ...string) []string {
 		words = append(words, "--ignore-drill")
 	}
 	return words
-}
-
-func quoteCommand(words []string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		var err error
-		if quoted[i], err = syntax.Quote(word, syntax.LangBash); err != nil { // The word has a null byte, which no shell can pass on.
-			quoted[i] = "''"
-		}
-	}
-	return strings.Join(quoted, " ")
 }
 
 func (r *Runner) printNextSteps(steps []string) {

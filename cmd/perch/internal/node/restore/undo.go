@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -181,7 +182,7 @@ func (r *Runner) undoWithHigherRevision(ctx context.Context, p *plan, next state
 
 // checkKeptCluster refuses an undo whose cluster could not form or could not be restored. It sets the members of next.
 func (r *Runner) checkKeptCluster(ctx context.Context, p *plan, next *state.Restore) (err error) {
-	fallback := quoteCommand([]string{"perch", "etcd", "restore", p.source.Location, "--members", joinNames(next.Members, ",")})
+	fallback := shell.Join([]string{"perch", "etcd", "restore", p.source.Location, "--members", joinNames(next.Members, ",")})
 	if p.members, err = selectMembers(listMemberEntries(p.source.Members), p.known, p.name); err != nil {
 		return operator.Refuse("the data from before the restore has other members or addresses (%s); to restore this node's copy on the current members, run `%s`",
 			formatMembers(p.source.Members), fallback)

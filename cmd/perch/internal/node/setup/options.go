@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/gitsrc/signature"
 	"github.com/perch-gitops/perch/nodeselect"
 )
@@ -253,15 +254,7 @@ func resolveFile(name string, unit *systemd.Unit) (string, error) {
 	if unit != nil && !unit.CanRead(path) {
 		copied := filepath.Join(filepath.Dir(config.DefaultPath), filepath.Base(path))
 		return "", fmt.Errorf("the perch service cannot read files in home or temporary directories; run `install -m 600 %s %s`, and pass that path",
-			quoteForShell(path), quoteForShell(copied))
+			shell.Quote(path), shell.Quote(copied))
 	}
 	return path, nil
-}
-
-// quoteForShell quotes a word if a POSIX shell would otherwise interpret it.
-func quoteForShell(word string) string {
-	if plainScalarPattern.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

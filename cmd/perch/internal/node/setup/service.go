@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
+	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
@@ -37,7 +38,7 @@ func (r *runner) startAgent(ctx context.Context) error {
 		r.finish(Running, "The agent is running.")
 		return nil
 	case errors.Is(r.unitErr, systemd.ErrOtherConfig):
-		r.finish(Configured, fmt.Sprintf("The agent is not started, because %v. Start it with `perch run --config %s`.", r.unitErr, quoteForShell(r.ConfigPath)))
+		r.finish(Configured, fmt.Sprintf("The agent is not started, because %v. Start it with `perch run --config %s`.", r.unitErr, shell.Quote(r.ConfigPath)))
 		return nil
 	case r.unitErr != nil:
 		r.finish(Failed, fmt.Sprintf("The agent is not started: %v. Install the perch package, or start `perch run` with your own service manager.", r.unitErr))
