@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +15,9 @@ import (
 
 // syncCommands lists the commands whose effect `perch plan` previews.
 var syncCommands = []string{"perch once", "perch run", "perch sync", "perch release"}
+
+// localCommandPattern matches the commands that take no argument, and work only on the node on which they run.
+var localCommandPattern = regexp.MustCompile(`^perch (hold|release|sync|plan|check|once|setup|renew-certificates|reset-state|etcd .+)$`)
 
 // NewCommandGroup configures cmd as a parent of subcommands and returns it. An unknown subcommand is an error that
 // suggests similar names.
@@ -79,13 +83,25 @@ func findUsageHint(cmd *cobra.Command, args []string, err error) string {
 	if err.Error() == "unknown flag: --dry-run" && slices.Contains(syncCommands, cmd.CommandPath()) {
 		return "; use `perch plan` to preview changes"
 	}
-	if cmd.Flags().Lookup("reason") != nil && strings.HasPrefix(err.Error(), "unknown command") {
-		return "; use --reason to give a reason"
+	if strings.HasPrefix(err.Error(), "unknown command") {
+		return explainArgument(cmd)
 	}
 	if strings.HasPrefix(err.Error(), "accepts") && strings.Contains(cmd.Use, " DIR") {
 		return `; DIR is the repository directory, for example "."`
 	}
 	return ""
+}
+
+// explainArgument returns the hints for an argument of a command that takes none.
+func explainArgument(cmd *cobra.Command) (hint string) {
+	mayBeNode := !strings.Contains(cmd.Flags().Arg(0), " ")
+	if mayBeNode && localCommandPattern.MatchString(cmd.CommandPath()) {
+		hint = "; it takes no node, so run it on the node itself"
+	}
+	if cmd.Flags().Lookup("reason") != nil {
+		hint += "; use --reason to give a reason"
+	}
+	return hint
 }
 
 // WithSudoHint appends a suggestion to use sudo if err is a permission error and the user is not root.

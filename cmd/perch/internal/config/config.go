@@ -257,7 +257,11 @@ func (c *AgentConfiguration) complete() strictyaml.Problems {
 func load(path string, checkHost func(*AgentConfiguration) strictyaml.Problems) (AgentConfiguration, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("read agent configuration: %w; create the file, or specify another with --config", err)
+		advice := "create the file"
+		if path == DefaultPath {
+			advice = "run this command on a node; if this machine is one, create the file"
+		}
+		err = fmt.Errorf("read agent configuration: %w; %s, or specify another with --config", err, advice)
 	}
 	if err != nil {
 		return AgentConfiguration{}, err

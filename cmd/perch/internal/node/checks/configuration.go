@@ -17,7 +17,7 @@ func checkConfiguration(_ context.Context, n *Node) Result {
 	case errors.Is(n.ConfigErr, fs.ErrPermission):
 		return failWithError(n.ConfigErr, "run this command as root")
 	case n.ConfigErr != nil && config.CheckSourceSet(path) != nil:
-		return fail("this node is not set up: "+path+" does not specify a repository", "run `perch setup --url URL`")
+		return fail("this node is not set up: "+path+" does not specify a repository", "run `perch setup --url URL`; if this machine is not a node, run the check on one")
 	case n.ConfigErr != nil:
 		return failWithError(n.ConfigErr, editFix)
 	}
