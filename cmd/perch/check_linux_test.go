@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,29 +10,14 @@ import (
 
 func TestCheck_UsesTheProxyOfTheService(t *testing.T) {
 	const serviceProxy, shellProxy = "http://user:secret@127.0.0.1:1", "http://127.0.0.1:2"
-	service := exec.CommandContext(t.Context(), "sh", "-c", "echo; read -r line")
-	service.Env = []string{"HTTPS_PROXY=" + serviceProxy}
-	if _, err := service.StdinPipe(); err != nil {
-		t.Fatal(err)
-	}
-	started, err := service.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := service.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = service.Wait() })
-	if _, err := started.Read(make([]byte, 1)); err != nil {
-		t.Fatal(err)
-	}
+	pid := startProcess(t, "HTTPS_PROXY="+serviceProxy)
 	for name, c := range map[string]struct {
 		pid                            int
 		config, wantProxy, wantNoProxy string
 	}{
-		"the service runs":      {service.Process.Pid, "perch.yaml", serviceProxy, ""},
+		"the service runs":      {pid, "perch.yaml", serviceProxy, ""},
 		"it is stopped":         {0, "perch.yaml", shellProxy, "*"},
-		"another configuration": {service.Process.Pid, "other.yaml", shellProxy, "*"},
+		"another configuration": {pid, "other.yaml", shellProxy, "*"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -10,9 +10,11 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/net/http/httpproxy"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/configcmd"
@@ -22,6 +24,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/repocmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/setupcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
+	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -108,6 +112,15 @@ Exit codes:
 		Version:       cli.Version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
+		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
+			// systemd is asked only once a command needs Git or S3, so that it cannot delay a hold or a rollback.
+			access.SetFallbackProxies(sync.OnceValue(func() httpproxy.Config {
+				if o.Daemon {
+					return httpproxy.Config{}
+				}
+				return systemd.ReadProxies(cmd.Context(), o.ConfigPath)
+			}))
+		},
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&o.ConfigPath, "config", config.DefaultPath, "path to the agent configuration `file`")

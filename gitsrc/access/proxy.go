@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/net/http/httpproxy"
 )
@@ -15,25 +16,44 @@ import (
 // ProxyFromEnvironment returns a function that selects the proxy for a URL based on the current environment. Errors
 // never contain a password.
 func ProxyFromEnvironment() (func(*url.URL) (*url.URL, error), error) {
-	c, err := loadProxyConfig()
-	if err != nil {
+	c := httpproxy.FromEnvironment()
+	if err := validateProxies(*c); err != nil {
 		return nil, err
 	}
 	return c.ProxyFunc(), nil
 }
 
-// loadProxyConfig reads the proxy settings from the environment. http.ProxyFromEnvironment is not used because it reads
-// them only once per process and ignores an invalid URL, which would make the node silently bypass the proxy.
-func loadProxyConfig() (httpproxy.Config, error) {
+// fallbackProxies belongs to the process, like the environment that it complements.
+var fallbackProxies atomic.Pointer[func() httpproxy.Config]
+
+// SetFallbackProxies sets the source of the settings that Proxies returns if the environment names no proxy. They are kept
+// out of the environment, where they would also reroute the requests to the cluster, and those of child processes.
+func SetFallbackProxies(read func() httpproxy.Config) { fallbackProxies.Store(&read) }
+
+// Proxies returns the proxy settings for Git and S3. The environment's NO_PROXY also applies to the fallback, so that a
+// user can bypass a proxy that is down.
+func Proxies() httpproxy.Config {
 	c := *httpproxy.FromEnvironment()
+	read := fallbackProxies.Load()
+	if read == nil || c.HTTPProxy != "" || c.HTTPSProxy != "" {
+		return c
+	}
+	fallback := (*read)()
+	fallback.NoProxy += "," + c.NoProxy
+	return fallback
+}
+
+// validateProxies rejects an invalid proxy URL. http.ProxyFromEnvironment is not used because it reads the settings only
+// once per process and ignores such a URL, which would make the node silently bypass the proxy.
+func validateProxies(c httpproxy.Config) error {
 	for _, p := range []fileField{{"HTTP_PROXY", c.HTTPProxy}, {"HTTPS_PROXY", c.HTTPSProxy}} {
 		if p.name != "" && parseProxy(p.name) == nil {
 			// The value may contain a password, so it is not included in the error.
-			return c, fmt.Errorf("environment variable %s is not a valid proxy URL; "+
+			return fmt.Errorf("environment variable %s is not a valid proxy URL; "+
 				"use a URL such as http://proxy.example.com:3128", p.field)
 		}
 	}
-	return c, nil
+	return nil
 }
 
 // parseProxy parses a proxy address in the same way as httpproxy. It returns nil if net/http cannot use the address.
@@ -55,7 +75,7 @@ func parseProxy(value string) *url.URL {
 // proxySecrets returns every encoding in which the proxy passwords might appear in text.
 func proxySecrets() []string {
 	var all []string
-	c := httpproxy.FromEnvironment()
+	c := Proxies()
 	for _, value := range []string{c.HTTPProxy, c.HTTPSProxy} {
 		u := parseProxy(value)
 		if u == nil {

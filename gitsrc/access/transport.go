@@ -27,7 +27,8 @@ type transportConfig struct {
 // loadTransportConfig reads the TLS files and the proxy settings. Doing so on every request is cheap because the files
 // are small and in the page cache.
 func (c Config) loadTransportConfig() (cfg transportConfig, err error) {
-	if cfg.proxies, err = loadProxyConfig(); err != nil {
+	cfg.proxies = Proxies()
+	if err := validateProxies(cfg.proxies); err != nil {
 		return cfg, err
 	}
 	readFile := func(f fileField, read func(string) ([]byte, error)) (content string) {

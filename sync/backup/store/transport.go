@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/net/http/httpproxy"
+	"github.com/perch-gitops/perch/gitsrc/access"
 )
 
 const (
@@ -28,7 +28,7 @@ type transport struct {
 }
 
 func newTransport(tlsConfig *tls.Config) *transport {
-	proxy := httpproxy.FromEnvironment().ProxyFunc()
+	proxy := new(access.Proxies()).ProxyFunc()
 	return &transport{base: &http.Transport{
 		Proxy: func(request *http.Request) (*url.URL, error) { return proxy(request.URL) },
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {

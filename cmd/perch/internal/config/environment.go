@@ -72,9 +72,9 @@ func unescapeChar(c string, quoted bool) string {
 	}
 }
 
-// splitWords splits the value of a $VARIABLE in an ExecStart= line as systemd does: it splits at unquoted whitespace and
+// SplitWords splits the value of a $VARIABLE in an ExecStart= line as systemd does: it splits at unquoted whitespace and
 // removes the quotes (systemd.service(5), "Command lines").
-func splitWords(value string) []string {
+func SplitWords(value string) []string {
 	var words []string
 	var word strings.Builder
 	var inWord bool

@@ -48,9 +48,9 @@ func readFlags(paths []string) (kubeletFlags, error) {
 			extraArgs = variable.value
 			continue
 		}
-		flags.parse(splitWords(variable.value))
+		flags.parse(SplitWords(variable.value))
 	}
-	flags.parse(splitWords(extraArgs))
+	flags.parse(SplitWords(extraArgs))
 	return flags, errors.Join(errs...)
 }
 

@@ -74,11 +74,11 @@ Exit codes:
 	})
 }
 
-// useServiceProxy replaces the proxy variables of this process with those of the service, if they are known.
+// useServiceProxy replaces the proxy variables of this process with those of the service, if it is running.
 func useServiceProxy(cmd *cobra.Command, configPath string) error {
-	service, isKnown := systemd.ReadEnvironment(cmd.Context(), configPath)
+	service, isRunning := systemd.ReadEnvironment(cmd.Context(), configPath)
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "NO_PROXY", "no_proxy"} {
-		if !isKnown || service[name] == os.Getenv(name) {
+		if !isRunning || service[name] == os.Getenv(name) {
 			continue
 		}
 		// The values can contain a password.

@@ -2,6 +2,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/net/http/httpproxy"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -31,6 +34,8 @@ type Unit struct {
 	hidesHome bool
 	// mainPID is "0" unless the agent is running.
 	mainPID string
+	// environment is the setting Environment=.
+	environment string
 }
 
 // configFlagPattern matches the --config flag in the ExecStart property.
@@ -39,7 +44,8 @@ var configFlagPattern = regexp.MustCompile(` --config[= ](\S+)`)
 // Find returns the unit that runs the agent with the configuration at configPath. It returns ErrOtherConfig for a
 // custom path that the unit does not use, so that an experiment cannot start or stop the node's real agent.
 func Find(ctx context.Context, configPath string) (*Unit, error) {
-	output, err := runSystemctl(ctx, "show", unitName, "--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectHome,MainPID")
+	output, err := runSystemctl(ctx, "show", unitName,
+		"--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectHome,MainPID,Environment")
 	properties := parseProperties(output)
 	unitConfig := config.DefaultPath
 	if match := configFlagPattern.FindStringSubmatch(properties["ExecStart"]); match != nil {
@@ -54,22 +60,34 @@ func Find(ctx context.Context, configPath string) (*Unit, error) {
 		return nil, fmt.Errorf("%s is not available (%s)", unitName, properties["LoadState"])
 	}
 	return &Unit{
-		IsActive:  slices.Contains([]string{"active", "activating", "reloading"}, properties["ActiveState"]),
-		IsEnabled: properties["UnitFileState"] == "enabled",
-		hidesHome: properties["ProtectHome"] == "yes",
-		mainPID:   properties["MainPID"],
+		IsActive:    slices.Contains([]string{"active", "activating", "reloading"}, properties["ActiveState"]),
+		IsEnabled:   properties["UnitFileState"] == "enabled",
+		hidesHome:   properties["ProtectHome"] == "yes",
+		mainPID:     properties["MainPID"],
+		environment: properties["Environment"],
 	}, nil
 }
 
-// ReadEnvironment returns the variables of the running service that uses the configuration at configPath. They come from
-// its process, because the unit shows neither the content of EnvironmentFile= nor whether an edit has taken effect.
-func ReadEnvironment(ctx context.Context, configPath string) (variables map[string]string, isKnown bool) {
+// ReadEnvironment returns the variables of the service that uses the configuration at configPath. While it runs, they come
+// from its process, because the unit shows neither the content of EnvironmentFile= nor whether an edit has taken effect.
+// Otherwise they come from Environment=, which systemctl shows as quoted words.
+func ReadEnvironment(ctx context.Context, configPath string) (variables map[string]string, isRunning bool) {
 	unit, err := Find(ctx, configPath)
 	if err != nil {
 		return nil, false
 	}
 	data, err := os.ReadFile("/proc/" + unit.mainPID + "/environ")
-	return parseProperties(strings.ReplaceAll(string(data), "\x00", "\n")), err == nil
+	if err != nil {
+		return parseProperties(strings.Join(config.SplitWords(unit.environment), "\n")), false
+	}
+	return parseProperties(strings.ReplaceAll(string(data), "\x00", "\n")), true
+}
+
+// ReadProxies returns the proxy settings among the variables of ReadEnvironment.
+func ReadProxies(ctx context.Context, configPath string) httpproxy.Config {
+	variables, _ := ReadEnvironment(ctx, configPath)
+	get := func(name string) string { return cmp.Or(variables[name], variables[strings.ToLower(name)]) }
+	return httpproxy.Config{HTTPProxy: get("HTTP_PROXY"), HTTPSProxy: get("HTTPS_PROXY"), NoProxy: get("NO_PROXY")}
 }
 
 // resolvePath returns the canonical form of a path, as far as it exists.
