@@ -5,7 +5,6 @@ import (
 	"context"
 	_ "embed"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -73,7 +72,7 @@ func Main(args []string, stdout, stderr io.Writer) int {
 		exitErr = &cli.ExitError{Code: cli.ExitUsage, Err: cli.WithUsageHint(cmd, args, err)}
 	}
 	if exitErr.Err != nil {
-		fmt.Fprintln(stderr, "perch:", cli.WithSudoHint(exitErr.Err))
+		cmd.PrintErrln("perch:", cli.WithSudoHint(exitErr.Err))
 	}
 	return exitErr.Code
 }
@@ -113,6 +112,7 @@ Exit codes:
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
+			o.KeepClusterInAdvice(cmd)
 			// systemd is asked only once a command needs Git or S3, so that it cannot delay a hold or a rollback.
 			access.SetFallbackProxies(sync.OnceValue(func() httpproxy.Config {
 				if o.Daemon {

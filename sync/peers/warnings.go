@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-const coordinationAdvice = "set kubernetes.identity: kubelet in the agent configuration and run perch fleet enroll to use rollout slots, or set kubernetes.coordination: none to apply changes without waiting for other nodes"
+const coordinationAdvice = "set kubernetes.identity: kubelet in the agent configuration and run `perch fleet enroll` to use rollout slots, or set kubernetes.coordination: none to apply changes without waiting for other nodes"
 
 // Warnings returns warnings for a control-plane node that does not use rollout slots, and for peers that have exceeded
 // UnreadyTimeout. It calls Observe first.

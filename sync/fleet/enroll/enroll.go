@@ -104,7 +104,7 @@ func (o Options) Validate() error {
 	}
 	for _, node := range o.Nodes {
 		if len(validation.IsDNS1123Subdomain(node)) > 0 {
-			return fmt.Errorf("invalid node name %q: must consist of lowercase letters, digits, hyphens and dots, as shown by kubectl get nodes", node)
+			return fmt.Errorf("invalid node name %q: must consist of lowercase letters, digits, hyphens and dots, as shown by `kubectl get nodes`", node)
 		}
 	}
 	selector, err := labels.Parse(o.Selector)
@@ -182,7 +182,7 @@ func (e *enroller) selectNodes(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 		if len(nodes) == 0 {
-			return nil, newRefusal("no Node matches the selector %q; nothing was changed; check kubectl get nodes --show-labels", selector)
+			return nil, newRefusal("no Node matches the selector %q; nothing was changed; check `kubectl get nodes --show-labels`", selector)
 		}
 	}
 	for _, name := range e.options.Nodes {

@@ -74,7 +74,7 @@ func TestEnroll_Unattended(t *testing.T) {
 		send(t, http.MethodDelete, nodes+"/w", nil)
 		runTimer(t, 0, "")
 		addWorker(t, "w")
-		runTimer(t, 0, "run `perch fleet enroll w`")
+		runTimer(t, 0, "run `perch fleet enroll w --kubeconfig "+kubeconfig+"`")
 		s.waitForAccess(t, "w", apiclient.ErrNotEnrolled)
 		s.enroll(t, 0, "enrolled w", "w")
 		s.waitForAccess(t, "w", nil)

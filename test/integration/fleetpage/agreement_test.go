@@ -129,7 +129,7 @@ func (p printedFleet) differs(name string, shown shownNode) (differences []strin
 		// The command prints the cause of a block only once, and the page in the panel of each node.
 		// It also writes NODE in advice that nodes may share.
 		isMissing := func(part string) bool {
-			shared := strings.ReplaceAll(part, "`perch status "+name+"`", "`perch status NODE`")
+			shared := strings.ReplaceAll(part, "`perch status "+name+" ", "`perch status NODE ")
 			return !strings.Contains(p.text, part) && !strings.Contains(p.text, shared)
 		}
 		if slices.ContainsFunc(causeSeparator.Split(oneLine(said), 2), isMissing) {

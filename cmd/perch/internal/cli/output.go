@@ -36,9 +36,9 @@ func (o *Options) Print(out io.Writer, data any, printText func(io.Writer) error
 		encoder := json.NewEncoder(out)
 		encoder.SetEscapeHTML(false)
 		encoder.SetIndent("", "  ")
-		return encoder.Encode(data)
+		return encoder.Encode(o.QualifyData(data))
 	case "yaml":
-		encoded, err := yaml.Marshal(data)
+		encoded, err := yaml.Marshal(o.QualifyData(data))
 		if err != nil {
 			return err
 		}
@@ -49,6 +49,6 @@ func (o *Options) Print(out io.Writer, data any, printText func(io.Writer) error
 		_, err = out.Write(encoded)
 		return err
 	default:
-		return printText(out)
+		return printText(o.filterAdvice(out))
 	}
 }

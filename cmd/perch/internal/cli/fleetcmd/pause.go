@@ -74,9 +74,9 @@ func Pause(ctx context.Context, c fleet.Config, group, reason string) (Result, e
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)
 	}
-	result := Result{Message: "all groups are paused: no node will start a change until perch fleet resume", Mark: &mark, Previous: previous}
+	result := Result{Message: "all groups are paused: no node will start a change until `perch fleet resume`", Mark: &mark, Previous: previous}
 	if group != "" {
-		result.Message = "group " + group + " is paused: none of its nodes will start a change until perch fleet resume --group " + group
+		result.Message = "group " + group + " is paused: none of its nodes will start a change until `perch fleet resume --group " + group + "`"
 	}
 	if previous != nil {
 		result.Notes = []string{"It was already paused " + previous.String()}

@@ -45,7 +45,7 @@ While the API server is down, the page shows the last known state and its age.
 			}
 			server, err := fleetpage.Listen(address, func(ctx context.Context) (any, error) {
 				f, err := fleet.InspectHealth(ctx, c)
-				return fleetview.NewReport(f), err
+				return o.QualifyData(qualifyCommands(o, fleetview.NewReport(f))), err
 			})
 			if err != nil {
 				return cli.WithExitCode(cli.ExitUsage, err)

@@ -72,7 +72,7 @@ it reads the leaders' Leases, and nothing else, with that node's admin.conf.`,
 			if err != nil {
 				return wrapClusterError(c, err)
 			}
-			status := newStatus(cmd.Context(), f)
+			status := Status{qualifyCommands(o, newStatus(cmd.Context(), f).Report)}
 			return cli.WrapFailure(o.Print(cmd.OutOrStdout(), status, terminal.WithWidth(func(width int, out io.Writer) error {
 				return status.printText(out, terminal.NewColorizer(out), width)
 			})))
@@ -80,6 +80,16 @@ it reads the leaders' Leases, and nothing else, with that node's admin.conf.`,
 	})
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status every few seconds, until interrupted")
 	return cmd
+}
+
+// qualifyCommands adds the user's cluster flags to the fields of a report that hold a command.
+func qualifyCommands(o *cli.Options, r fleetview.Report) fleetview.Report {
+	r.Verdict.Command = o.QualifyCommand(r.Verdict.Command)
+	r.Verdict.RemoteCommand = o.QualifyCommand(r.Verdict.RemoteCommand)
+	for i, node := range r.Unenrolled {
+		r.Unenrolled[i].Command = o.QualifyCommand(node.Command)
+	}
+	return r
 }
 
 // watchFleet prints the status periodically. After the first successful request it tolerates errors, because the API
@@ -117,19 +127,19 @@ func renderFrame(ctx context.Context, o *cli.Options, c fleet.Config, out io.Wri
 	if err != nil {
 		return "", err
 	}
-	status := newStatus(ctx, f)
+	status := Status{qualifyCommands(o, newStatus(ctx, f).Report)}
 	var frame strings.Builder
 	width, height := terminal.GetSize(out)
 	err = o.Print(&frame, status, func(w io.Writer) error { return status.printText(w, terminal.NewColorizer(out), width) })
 	if o.Output != "text" {
 		return frame.String(), err
 	}
-	return terminal.TruncateToScreen(frame.String(), width, height, "perch fleet status"), err
+	return terminal.TruncateToScreen(frame.String(), width, height, o.QualifyCommand("perch fleet status")), err
 }
 
 // printText prints the verdict, the rollout progress, pauses, blocked commits, problems, nodes and wait reasons.
 func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) error {
-	w := terminal.NewFieldWriter(out, width, "perch fleet status -o json")
+	w := terminal.NewFieldWriter(out, width, "`perch fleet status -o json`")
 	printField := func(label, value string, color terminal.ColorFunc) {
 		w.PrintColoredField(label, sanitize.Message(value, maxMessageBytes), color)
 	}

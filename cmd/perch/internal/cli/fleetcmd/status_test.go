@@ -162,7 +162,7 @@ func TestALongReasonKeepsItsAdvice(t *testing.T) {
 	}
 	_, why, _ := strings.Cut(out.String(), "cp-3 and 2 more: commit")
 	if text := strings.Join(strings.Fields(why), " "); !strings.Contains(text, "push a fix or, if the commit was not the cause, run `perch retry --fleet --commit b0b0b0b0b0b0") || strings.Contains(text, "not known") ||
-		!strings.Contains(out.String(), "more lines: perch fleet status -o json") {
+		!strings.Contains(out.String(), "more lines: `perch fleet status -o json`") {
 		t.Errorf("%s", out.String())
 	}
 }

@@ -88,7 +88,8 @@ func (r *remoteReader) show(node string, snapshot status.Snapshot, cluster fleet
 	header := terminal.NewFieldWriter(r.cmd.OutOrStdout(), 0, "")
 	if r.options.Output == "text" {
 		header.PrintField("Cluster", cluster.Summarize())
-		header.PrintField("As of", duration.HumanDuration(max(0, snapshot.Age))+" ago; the commands below are meant for "+node)
+		age := duration.HumanDuration(max(0, snapshot.Age))
+		header.PrintField("As of", age+" ago; run the commands below on "+node+", and those for the fleet here")
 	}
 	snapshot.Status.ObservedAt = snapshot.Time
 	snapshot.History.ObservedAt = snapshot.Time

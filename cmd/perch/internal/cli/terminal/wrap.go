@@ -20,17 +20,14 @@ var (
 // IsVerbatim reports whether users need to copy line as a whole, in which case it is never wrapped.
 func IsVerbatim(line string) bool { return overridePattern.MatchString(line) }
 
-// Wrap breaks line at spaces into lines of at most width characters. It does not split words, or commands in backticks
-// that fit on one line. A width of zero or less disables wrapping.
+// Wrap breaks line at spaces into lines of at most width characters. It does not split words, or commands in backticks,
+// whose first part alone could have another effect. A width of zero or less disables wrapping.
 func Wrap(line string, width int) []string {
 	if width <= 0 || IsVerbatim(line) {
 		return []string{line}
 	}
 	const noBreakSpace = "\u00a0"
 	line = commandPattern.ReplaceAllStringFunc(line, func(command string) string {
-		if utf8.RuneCountInString(command) > width {
-			return command
-		}
 		return strings.ReplaceAll(command, " ", noBreakSpace)
 	})
 	lines := breakAtSpaces(line, width)

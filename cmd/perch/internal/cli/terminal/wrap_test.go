@@ -39,6 +39,7 @@ func TestLinesAreBrokenAtBlanks(t *testing.T) {
 		"onetwothree four":                  "onetwothree|four",
 		"  onetwothree":                     "  onetwothree",
 		"é é é é é é":                       "é é é é|é é",
+		"run `a b c d e` now":               "run|`a b c d e`|now",
 		"run `a b` now":                     "run|`a b`|now",
 		"\xfc\xfc\xfc.yaml is a file":       "\xfc\xfc\xfc.yaml|is a|file",
 		strings.Repeat("\xfc", 6) + " a bc": strings.Repeat("\xfc", 6) + " a|bc",

@@ -28,15 +28,37 @@ func (w *Writer) Printf(format string, args ...any) {
 	}
 }
 
+// Filter rewrites the text of each write. It counts as a terminal if Out does.
+type Filter struct {
+	Out     io.Writer
+	Rewrite func(text string) string
+}
+
+func (f Filter) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(f.Out, f.Rewrite(string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// findFile returns the file to which out writes, if there is one.
+func findFile(out io.Writer) (*os.File, bool) {
+	if filter, ok := out.(Filter); ok {
+		return findFile(filter.Out)
+	}
+	file, ok := out.(*os.File)
+	return file, ok
+}
+
 // IsTerminal reports whether out is a terminal.
 func IsTerminal(out io.Writer) bool {
-	file, ok := out.(*os.File)
+	file, ok := findFile(out)
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
 // GetSize returns the size of the terminal. It returns zeros if out is not a terminal or is too narrow for wrapping.
 func GetSize(out io.Writer) (width, height int) {
-	if file, ok := out.(*os.File); ok {
+	if file, ok := findFile(out); ok {
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width >= minWidth {
 			return width, height
 		}
