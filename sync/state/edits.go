@@ -59,11 +59,8 @@ type SavedEdit struct {
 }
 
 // ReadEdits returns the stored facts. Without them, every edit is repaired, and put back if its repair fails.
-func ReadEdits(dir string) (edits Edits) {
-	if readJSON(filepath.Join(dir, editsFile), &edits) != nil {
-		return Edits{}
-	}
-	return edits
+func ReadEdits(dir string) Edits {
+	return readOrZero[Edits](dir, editsFile)
 }
 
 // SaveEdits stores the facts durably, because a node that is being repaired is often rebooted.

@@ -43,11 +43,7 @@ type EtcdObservation struct {
 
 // ReadEtcdObservation returns the last observation, or nil.
 func ReadEtcdObservation(dir string) *EtcdObservation {
-	observation := &EtcdObservation{}
-	if readJSON(filepath.Join(dir, etcdObservationFile), observation) != nil {
-		return nil
-	}
-	return observation
+	return readOrZero[*EtcdObservation](dir, etcdObservationFile)
 }
 
 // SaveEtcdObservation records an observation, or that there is no member if it is nil. The file is advisory.
@@ -71,11 +67,7 @@ type Defragmentation struct {
 
 // ReadDefragmentation returns the last such restart, or nil.
 func ReadDefragmentation(dir string) *Defragmentation {
-	last := &Defragmentation{}
-	if readJSON(filepath.Join(dir, defragmentationFile), last) != nil {
-		return nil
-	}
-	return last
+	return readOrZero[*Defragmentation](dir, defragmentationFile)
 }
 
 // SaveDefragmentation records a restart durably.

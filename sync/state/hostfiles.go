@@ -9,11 +9,8 @@ import (
 const hostFilesFile = "host-files.json"
 
 // ReadHostFiles returns the host paths that Pods have needed, and that the agent has seen to exist.
-func ReadHostFiles(dir string) (paths []string) {
-	if readJSON(filepath.Join(dir, hostFilesFile), &paths) != nil {
-		return nil
-	}
-	return paths
+func ReadHostFiles(dir string) []string {
+	return readOrZero[[]string](dir, hostFilesFile)
 }
 
 // SaveHostFiles records those paths. The file is advisory.

@@ -19,11 +19,8 @@ type Placement struct {
 }
 
 // ReadPlacement returns nil if no placement is stored, or if it cannot be decoded.
-func ReadPlacement(dir string) (placement *Placement) {
-	if readJSON(filepath.Join(dir, placementFile), &placement) != nil {
-		return nil
-	}
-	return placement
+func ReadPlacement(dir string) *Placement {
+	return readOrZero[*Placement](dir, placementFile)
 }
 
 // SavePlacement stores the placement of a revision, unless it is stored already.

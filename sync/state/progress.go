@@ -32,9 +32,5 @@ func (s *Store) SaveProgress(progress Progress) error {
 
 // ReadProgress returns the stored progress, or nil if no step is in progress.
 func ReadProgress(dir string) *Progress {
-	progress := &Progress{}
-	if readJSON(filepath.Join(dir, progressFile), progress) != nil {
-		return nil
-	}
-	return progress
+	return readOrZero[*Progress](dir, progressFile)
 }

@@ -111,9 +111,5 @@ func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * fl
 func (s *State) AddRecord(record Record) {
 	s.Facts.applyChange(record)
 	s.Facts.trimRevisions(s.Confirmed, maxRevisionFacts)
-	s.Records = newestRecords(append(s.Records, record), maxRecords)
-}
-
-func newestRecords(records []Record, limit int) []Record {
-	return records[max(0, len(records)-limit):]
+	s.Records = keepLast(append(s.Records, record), maxRecords)
 }

@@ -66,19 +66,13 @@ func (r RestartRequest) CanMerge(pending RestartRequest) bool {
 }
 
 // ReadRestartRequest returns the pending restart request. It returns nil if there is none or it cannot be decoded.
-func ReadRestartRequest(dir string) *RestartRequest { return readRestartRequest(dir, restartFile) }
+func ReadRestartRequest(dir string) *RestartRequest {
+	return readOrZero[*RestartRequest](dir, restartFile)
+}
 
 // ReadCanceledRestart returns the last request that was canceled, or nil.
 func ReadCanceledRestart(dir string) *RestartRequest {
-	return readRestartRequest(dir, canceledRestartFile)
-}
-
-func readRestartRequest(dir, file string) *RestartRequest {
-	var request *RestartRequest
-	if readJSON(filepath.Join(dir, file), &request) != nil {
-		return nil
-	}
-	return request
+	return readOrZero[*RestartRequest](dir, canceledRestartFile)
 }
 
 // SaveNewChange saves a state whose change has just begun. If the change is for a restart request that is no longer pending, it

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"path/filepath"
 	"slices"
 )
 
@@ -27,11 +26,7 @@ func (s *Store) RemoveRetries(digests []string) error {
 }
 
 func readRetries(dir string) []string {
-	var pending []string
-	if readJSON(filepath.Join(dir, retriesFile), &pending) != nil {
-		return nil
-	}
-	return pending
+	return readOrZero[[]string](dir, retriesFile)
 }
 
 func updateRetries(dir string, update func([]string) []string) error {

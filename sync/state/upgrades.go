@@ -54,11 +54,7 @@ type KubeadmLag struct {
 
 // ReadKubeadmLag returns the recorded lag, or the zero value.
 func ReadKubeadmLag(dir string) KubeadmLag {
-	var lag KubeadmLag
-	if readJSON(filepath.Join(dir, kubeadmLagFile), &lag) != nil {
-		return KubeadmLag{}
-	}
-	return lag
+	return readOrZero[KubeadmLag](dir, kubeadmLagFile)
 }
 
 // SaveKubeadmLag records a lag, or that there is none if it is the zero value. The file is advisory.
