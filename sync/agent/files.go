@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -92,13 +93,9 @@ func adviseOnDuplicates(installed render.Manifests) (advice []lifecycle.Advice) 
 func adviseOnMissingPaths(pod string, paths []string) lifecycle.Advice {
 	const maxNamed = 5
 	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
-	list := strings.Join(paths[:min(len(paths), maxNamed)], ", ")
-	if len(paths) > maxNamed {
-		list += fmt.Sprintf(" and %d more", len(paths)-maxNamed)
-	}
 	return lifecycle.Advice{
 		Problem: fmt.Sprintf("Pod %s may not survive a restart, because a path that it needs has disappeared", pod),
-		Detail:  list,
+		Detail:  sanitize.List(paths, maxNamed),
 		Fix:     "put it back, or push a commit that no longer uses it",
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -210,14 +210,10 @@ func (l conflictList) toVerdict() ClusterVerdict {
 
 // formatNodes lists the first few nodes, as in "nodes a, b, c and 2 more".
 func formatNodes(names []string) string {
-	switch {
-	case len(names) == 1:
+	if len(names) == 1 {
 		return "node " + names[0]
-	case len(names) > maxListedNodes:
-		return fmt.Sprintf("nodes %s and %d more", strings.Join(names[:maxListedNodes], ", "), len(names)-maxListedNodes)
-	default:
-		return "nodes " + strings.Join(names, ", ")
 	}
+	return "nodes " + sanitize.List(names, maxListedNodes)
 }
 
 // checkHighestVersion objects to a downgrade by more than one minor version below the highest one that has run. Stored

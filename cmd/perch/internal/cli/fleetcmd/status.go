@@ -27,6 +27,8 @@ const (
 	refreshInterval = 3 * time.Second
 	// maxCellBytes limits the length of a table cell.
 	maxCellBytes = 64
+	// maxListedNodes limits the number of nodes that one line names.
+	maxListedNodes = 3
 )
 
 // Status is the output of `perch fleet status`.
@@ -159,7 +161,7 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
 	}
 	for _, kubelets := range s.Kubelets {
-		text, color := kubelets.Version+" on "+formatNodeNames(kubelets.Nodes), terminal.NoColor
+		text, color := kubelets.Version+" on "+sanitize.List(kubelets.Nodes, maxListedNodes), terminal.NoColor
 		if kubelets.BlocksNextMinor {
 			text, color = text+"; upgrade these before the next minor version of the control plane", colors.Yellow
 		}
@@ -274,22 +276,12 @@ func describeWait(n fleetview.Node) string {
 func (s Status) listWarnings() (lines []string) {
 	const maxWarnings = 20
 	for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings)] {
-		lines = append(lines, formatNodeNames(warning.Nodes)+": "+warning.Message)
+		lines = append(lines, sanitize.List(warning.Nodes, maxListedNodes)+": "+warning.Message)
 	}
 	if more := len(s.Warnings) - maxWarnings; more > 0 {
 		lines = append(lines, fmt.Sprintf("%d more; run `perch fleet status -o json`", more))
 	}
 	return lines
-}
-
-// formatNodeNames names the first few nodes, and counts the others.
-func formatNodeNames(nodes []string) string {
-	const maxNodes = 3
-	text := strings.Join(nodes[:min(len(nodes), maxNodes)], ", ")
-	if more := len(nodes) - maxNodes; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
 }
 
 func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorizer) {

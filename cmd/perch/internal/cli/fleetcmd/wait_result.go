@@ -202,10 +202,4 @@ func (r *WaitResult) formatLines() []string {
 }
 
 // listNodes names the first few nodes.
-func listNodes(names []string) string {
-	text := strings.Join(names[:min(len(names), maxWaitingNodes)], ", ")
-	if omitted := len(names) - maxWaitingNodes; omitted > 0 {
-		text += fmt.Sprintf(" and %d more", omitted)
-	}
-	return text
-}
+func listNodes(names []string) string { return sanitize.List(names, maxWaitingNodes) }

@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -155,11 +156,7 @@ func (v *view) listNodeProblems(n Node) []string {
 func formatNodes(names []string) string { return formatNames("node", names) }
 
 func formatNames(noun string, names []string) string {
-	text := pluralize(len(names), noun) + " " + strings.Join(names[:min(len(names), maxListedNodes)], ", ")
-	if omitted := len(names) - maxListedNodes; omitted > 0 {
-		text += fmt.Sprintf(" and %d more", omitted)
-	}
-	return text
+	return pluralize(len(names), noun) + " " + sanitize.List(names, maxListedNodes)
 }
 
 // formatCount formats a count with its noun, as in "1 node" or "2 nodes".
