@@ -33,7 +33,7 @@ func TestStatus_ReadsNodesWithAKubeconfig(t *testing.T) {
 		for _, user := range []string{"system:node:worker-1 --org system:nodes", "perch:node:worker-1 --org perch:nodes", "alice --org perch:operators"} {
 			file := filepath.Join(r.t.TempDir(), "kubeconfig")
 			r.on(first, "kubeadm kubeconfig user --client-name "+user+" | sed s/"+cluster.EndpointName+"/"+r.Switch.IP+"/ > "+file)
-			r.inClone("perch status "+first.Name+" --kubeconfig "+file, 1, "forbidden", "ssh "+first.Name+" sudo perch status")
+			r.inClone("perch status "+first.Name+" --kubeconfig "+file, 1, "forbidden", "ssh -t "+first.Name+" sudo perch status")
 		}
 	})
 	r.step("a hold has its reason", func() {

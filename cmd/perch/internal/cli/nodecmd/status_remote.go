@@ -81,7 +81,7 @@ func (r *remoteReader) run(node string) error {
 
 // show prints the result of a read. A stale snapshot is printed, but is also a failure.
 func (r *remoteReader) show(node string, snapshot status.Snapshot, cluster fleet.Identity, readErr error) error {
-	fallback := fmt.Sprintf("to ask the node itself, run: ssh %s sudo %s", node, r.cmd.CommandPath())
+	fallback := fmt.Sprintf("to ask the node itself, run: ssh -t %s sudo %s", node, r.cmd.CommandPath())
 	if failure, ok := errors.AsType[*cli.ExitError](readErr); ok {
 		return cli.WithExitCode(failure.Code, fmt.Errorf("read node %s: %w\n%s", node, failure.Err, fallback))
 	}

@@ -87,7 +87,7 @@ func runReader(ctx context.Context, configPath, args string) (output string, cod
 }
 
 func TestRemoteReader_ShowsANodeOrTheSSHCommand(t *testing.T) {
-	const ssh = "ssh cp-1 sudo perch status"
+	const ssh = "ssh -t cp-1 sudo perch status"
 	fresh := encodeStatusFile("cp-1", 20*time.Second)
 	for name, test := range map[string]struct {
 		args, body, localNode string
@@ -101,7 +101,7 @@ func TestRemoteReader_ShowsANodeOrTheSSHCommand(t *testing.T) {
 		"a released agent":            {response: http.StatusNotFound, code: 1, want: []string{"0.8.0", ssh}},
 		"no permission":               {response: http.StatusForbidden, code: 1, want: []string{"cluster administrator", ssh}},
 		"a stopped kubelet":           {args: "status cp-1 --watch", response: http.StatusServiceUnavailable, code: 1, want: []string{"503", ssh}},
-		"a host without a Node":       {args: "history etcd-1", code: 1, want: []string{"404", "ssh etcd-1 sudo perch history"}},
+		"a host without a Node":       {args: "history etcd-1", code: 1, want: []string{"404", "ssh -t etcd-1 sudo perch history"}},
 		"another node's file":         {body: encodeStatusFile("cp-2", 0), code: 1, want: []string{`"cp-2"`, ssh}},
 		"a huge file":                 {body: fresh + strings.Repeat(" ", 2<<20), code: 1, want: []string{"exceeds", ssh}},
 		"a malformed file":            {body: "\x1b[2J", code: 1, want: []string{ssh}},
@@ -151,7 +151,7 @@ func TestRemoteReader_WatchOutlastsAnOutage(t *testing.T) {
 		return http.StatusServiceUnavailable, ""
 	})
 	output, code := runReader(ctx, t.TempDir()+"/perch.yaml", "status cp-1 --watch")
-	if code != 0 || strings.Count(output, "new disk") != 1 || strings.Count(output, "ssh cp-1") != 1 {
+	if code != 0 || strings.Count(output, "new disk") != 1 || strings.Count(output, "ssh -t cp-1") != 1 {
 		t.Errorf("want one status and one error, got exit code %d:\n%s", code, output)
 	}
 }

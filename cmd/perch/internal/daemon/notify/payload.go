@@ -103,7 +103,7 @@ func formatSlackText(node string, e Event) string {
 	}
 	if e.Message != "" {
 		// The host may have no Node, or the API may be down.
-		commands := fmt.Sprintf("`perch status %[1]s` or `ssh %[1]s sudo perch status`", node)
+		commands := fmt.Sprintf("`perch status %[1]s` or `ssh -t %[1]s sudo perch status`", node)
 		fmt.Fprintf(&b, "\n%s", escapeMentions(strings.ReplaceAll(e.Message, "`perch status` on the node", commands)))
 	}
 	return b.String()

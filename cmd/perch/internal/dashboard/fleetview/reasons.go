@@ -31,7 +31,7 @@ func (v *view) explainWait(m fleet.Member) string {
 		if hasErrorMessage {
 			return text + ": " + m.Message
 		}
-		return text
+		return text + "; run `perch status` on the node for details" // Only the node knows whether that step waits for a soak.
 	case m.WaitingFor == lifecycle.CheckBarrier && hasTargetCommit:
 		return "waiting at a barrier until all nodes run commit " + sanitize.ShortHash(m.Commit) + "; run `perch status` on the node for details"
 	case m.DesiredCommit != v.commit:

@@ -27,7 +27,7 @@ func (s EtcdHostSteps) String() string {
 	config := fmt.Sprintf(`{"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "InitConfiguration", "nodeRegistration": {"name": %q}, "localAPIEndpoint": {"advertiseAddress": %q}}`,
 		s.Node, s.findAddress())
 	return fmt.Sprintf(`Install kubeadm and perch on %[2]s, which must have no etcd data, and set up its kubelet like that of %[1]s.
-If the other hosts are Nodes, join and enroll it too, as docs/external-etcd.md describes.
+If the other hosts are Nodes, join and enroll it too, as docs/external-etcd.md describes. If root cannot log in with SSH, replace scp as docs/nodes.md describes.
 Issue its certificates. CA_HOST has the key of etcd's CA. If that host is the lost one, take the key from its backup, and omit the rm.
 
   %[2]s# mkdir -p %[3]s

@@ -65,6 +65,7 @@ func (s Steps) String() string {
   %[2]s# kubeadm join %[8]s --patches %[4]s
   %[2]s# perch setup --start
 
+If root cannot log in with SSH, replace scp as docs/nodes.md describes.
 %[6]s
 KEY expires after two hours, and with the next upload, so begin with the first command just before each join.`, shell.Quote(s.Survivor), node, prepare, DefaultPatchDir, upload, legend, discoverySteps, joinFlags)
 }

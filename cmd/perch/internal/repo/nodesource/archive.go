@@ -98,7 +98,7 @@ func readArchive(archive io.Reader) (map[string]archiveEntry, error) {
 	}
 	const hint = "; check the command that created it"
 	if len(data) == 0 {
-		return nil, errors.New("the archive is empty" + hint)
+		return nil, errors.New("the archive is empty" + hint + "; if sudo needs a terminal, see the example in `perch init --help`")
 	}
 	entries := map[string]archiveEntry{}
 	unread := bytes.NewBuffer(data)
