@@ -1,14 +1,9 @@
 package render
 
 import (
-	"fmt"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
-	"strings"
-
-	yaml "sigs.k8s.io/yaml/goyaml.v3"
 )
 
 // This file finds the file that caused an error of kustomize.
@@ -37,43 +32,4 @@ func (w *walker) findFailedDirectory(errText string) string {
 		dir = match[1]
 	}
 	return dir
-}
-
-// explainNonStringKey finds a key such as 9000 that kustomize has added to an object, and then failed to convert to JSON
-// for a patch.
-func (w *walker) explainNonStringKey(err error) (at location, message string) {
-	if !strings.Contains(err.Error(), "unsupported type: map[interface {}]") {
-		return location{}, ""
-	}
-	const format = "kustomize cannot apply a JSON patch to an object with the key %q, which it reads as a number, date, boolean or null: " +
-		"rename the key, or exclude the object from the patch's target"
-	for _, file := range slices.Sorted(maps.Keys(w.savedKustomizations)) {
-		for _, doc := range w.src.parseDocuments(w.src.files[file]) {
-			fields := []string{"commonLabels", "commonAnnotations"}
-			for i := range doc.Len("labels") {
-				fields = append(fields, fmt.Sprintf("labels[%d].pairs", i))
-			}
-			for _, field := range fields {
-				keys := doc.Keys(field)
-				if i := slices.IndexFunc(keys, needsQuotes); i >= 0 {
-					return location{file, doc.NearestLine(field + "[" + keys[i] + "]"), field}, fmt.Sprintf(format, keys[i])
-				}
-			}
-		}
-	}
-	for _, g := range w.generators {
-		for _, key := range slices.Sorted(maps.Keys(g.keys)) {
-			// An apparent key in the env file of a Secret may be a line of a value.
-			isPrintable := g.kind != "Secret" || !g.keys[key].inEnvFile
-			if needsQuotes(key) && isPrintable {
-				return g.keys[key].location, fmt.Sprintf(format, key)
-			}
-		}
-	}
-	return location{}, ""
-}
-
-// needsQuotes reports whether kustomize reads text as something other than a string unless it is quoted.
-func needsQuotes(text string) bool {
-	return (&yaml.Node{Kind: yaml.ScalarNode, Value: text}).ShortTag() != "!!str"
 }

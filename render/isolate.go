@@ -115,12 +115,13 @@ func isOutOfMemory(stderr string) bool {
 		strings.Contains(stderr, "SIGSEGV: segmentation violation\nPC=")
 }
 
-// tailWriter keeps the end of its input, because kustomize may print many warnings before the error.
+// tailWriter keeps the end of its input, because kustomize may print many warnings before the error. Since Go 1.27,
+// a fatal error is followed by the stacks of all goroutines, of which there are several for each CPU.
 type tailWriter struct{ buf []byte }
 
 func (t *tailWriter) Write(p []byte) (int, error) {
 	t.buf = append(t.buf, p...)
-	t.buf = t.buf[max(0, len(t.buf)-16<<10):]
+	t.buf = t.buf[max(0, len(t.buf)-1<<20):]
 	return len(p), nil
 }
 

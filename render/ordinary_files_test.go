@@ -70,12 +70,10 @@ func TestOverlays_MountsKeysThatLookLikeOtherTypes(t *testing.T) {
 func TestOverlays_LocatesErrorsOfKustomize(t *testing.T) {
 	const base = "-- o/kustomization.yaml --\nresources: [../base]\n-- base/kustomization.yaml --\nresources: [p.yaml]\n-- base/p.yaml --\n"
 	for name, test := range map[string]struct{ tree, want string }{
-		"a numeric key and a JSON patch":   {overlayWithGenerator("literals: ['9000=a']", "patches: ["+noOpJSONPatch+"]"), `o/kustomization.yaml line 4: configMapGenerator[0].literals[0]: kustomize cannot apply a JSON patch to an object with the key "9000"`},
-		"a numeric label and a JSON patch": {"-- o/kustomization.yaml --\nresources: [../base]\npatches: [" + noOpJSONPatch + "]\n-- base/kustomization.yaml --\nresources: [p.yaml]\nlabels: [{pairs: {'1': a}}]\n-- base/p.yaml --\n" + pod("p"), `base/kustomization.yaml line 2: labels[0].pairs: kustomize cannot`},
-		"an empty component":               {one("components: [../c]", "-- c/kustomization.yaml --\nkind: Component\n"), "c/kustomization.yaml: is empty"},
-		"a directive":                      {base + "%YAML 1.1\n---\n" + pod("p"), "base/p.yaml: kustomize: MalformedYAMLError"},
-		"a Pod that is defined twice":      {base + pod("p") + "---\n" + pod("p"), "base/p.yaml: kustomize: may not add resource with an already registered id"},
-		"an unsupported field in a merge":  {one("<<: {generators: [g.yaml]}"), "o/kustomization.yaml line 2: generators: is not supported"},
+		"an empty component":              {one("components: [../c]", "-- c/kustomization.yaml --\nkind: Component\n"), "c/kustomization.yaml: is empty"},
+		"a directive":                     {base + "%YAML 1.1\n---\n" + pod("p"), "base/p.yaml: kustomize: MalformedYAMLError"},
+		"a Pod that is defined twice":     {base + pod("p") + "---\n" + pod("p"), "base/p.yaml: kustomize: may not add resource with an already registered id"},
+		"an unsupported field in a merge": {one("<<: {generators: [g.yaml]}"), "o/kustomization.yaml line 2: generators: is not supported"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := overlays(t, treeOf(test.tree), "o"); err == nil || !strings.Contains(err.Error(), test.want) {

@@ -125,6 +125,10 @@ func (r renderer) build(ctx context.Context, src *treeReader, overlay string) (b
 		w.addProblem(at.file, at.line, at.field, "%v", err)
 		return builtOverlay{walker: w}, nil
 	}
+	if at, message := w.findRenamedKey(objects); message != "" {
+		w.addProblem(at.file, at.line, at.field, "%s", message)
+		return builtOverlay{walker: w}, nil
+	}
 	return builtOverlay{walker: w, objects: objects}, nil
 }
 

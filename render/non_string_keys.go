@@ -1,0 +1,88 @@
+package render
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/kustomize/api/resmap"
+	"sigs.k8s.io/kustomize/api/resource"
+	yaml "sigs.k8s.io/yaml/goyaml.v3"
+)
+
+// kustomize adds the keys of labels and generators without quotes, and converts an object to JSON to apply a JSON patch
+// (kyaml/yaml/rnode.go, MarshalJSON). Before Go 1.27, that fails for a key such as 9000. Since then, it fails only for
+// some types, and writes integers and dates in their usual form, which renames a key such as 007.
+
+// explainNonStringKey finds the key that kustomize has failed to convert.
+func (w *walker) explainNonStringKey(err error) (at location, message string) {
+	text := err.Error()
+	if !strings.Contains(text, "unsupported type: map[interface {}]") && !strings.Contains(text, "object member name must be a string") {
+		return location{}, ""
+	}
+	return w.findAddedKey(needsQuotes)
+}
+
+// findRenamedKey finds a key that the conversion has renamed in one of the objects.
+func (w *walker) findRenamedKey(objects resmap.ResMap) (at location, message string) {
+	if len(w.patches) == 0 {
+		return location{}, ""
+	}
+	return w.findAddedKey(func(key string) bool {
+		var value any
+		if !needsQuotes(key) || yaml.Unmarshal([]byte(key), &value) != nil {
+			return false
+		}
+		if date, isDate := value.(time.Time); isDate {
+			value = date.Format(time.RFC3339Nano)
+		}
+		return slices.ContainsFunc(objects.Resources(), func(r *resource.Resource) bool {
+			return hasKey(r, fmt.Sprint(value)) && !hasKey(r, key)
+		})
+	})
+}
+
+func hasKey(r *resource.Resource, key string) bool {
+	return slices.ContainsFunc([]map[string]string{r.GetLabels(), r.GetAnnotations(), r.GetDataMap(), r.GetBinaryDataMap()},
+		func(m map[string]string) bool {
+			_, exists := m[key]
+			return exists
+		})
+}
+
+// findAddedKey returns the location of the first matching key of a label, an annotation or a generator, with the problem.
+func (w *walker) findAddedKey(matches func(key string) bool) (at location, message string) {
+	const format = "kustomize cannot apply a JSON patch to an object with the key %q, which it reads as a number, date, boolean or null: " +
+		"rename the key, or exclude the object from the patch's target"
+	for _, file := range slices.Sorted(maps.Keys(w.savedKustomizations)) {
+		for _, doc := range w.src.parseDocuments(w.src.files[file]) {
+			fields := []string{"commonLabels", "commonAnnotations"}
+			for i := range doc.Len("labels") {
+				fields = append(fields, fmt.Sprintf("labels[%d].pairs", i))
+			}
+			for _, field := range fields {
+				keys := doc.Keys(field)
+				if i := slices.IndexFunc(keys, matches); i >= 0 {
+					return location{file, doc.NearestLine(field + "[" + keys[i] + "]"), field}, fmt.Sprintf(format, keys[i])
+				}
+			}
+		}
+	}
+	for _, g := range w.generators {
+		for _, key := range slices.Sorted(maps.Keys(g.keys)) {
+			// An apparent key in the env file of a Secret may be a line of a value.
+			isPrintable := g.kind != "Secret" || !g.keys[key].inEnvFile
+			if isPrintable && matches(key) {
+				return g.keys[key].location, fmt.Sprintf(format, key)
+			}
+		}
+	}
+	return location{}, ""
+}
+
+// needsQuotes reports whether kustomize reads text as something other than a string unless it is quoted.
+func needsQuotes(text string) bool {
+	return (&yaml.Node{Kind: yaml.ScalarNode, Value: text}).ShortTag() != "!!str"
+}

@@ -1,0 +1,44 @@
+package render
+
+import (
+	"go/version"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// Before Go 1.27, encoding/json refuses the numeric keys that kustomize passes to it for a JSON patch. Later versions
+// convert them to text, which must not rename a key.
+func TestOverlays_KeepsOrRefusesAKeyThatIsNoStringBesideAJSONPatch(t *testing.T) {
+	acceptsNumbers := version.Compare(version.Lang(runtime.Version()), "go1.27") >= 0
+	for _, key := range []string{"9000", "1.5", "1.10", "0x1F", "007", "1e3", "1_000", "true", "True", "null", "2001-01-01"} {
+		for _, tt := range []struct{ name, tree, wantLocation string }{
+			{
+				name:         "a file",
+				tree:         overlayWithGenerator("literals: ['"+key+"=a']", "patches: ["+noOpJSONPatch+"]"),
+				wantLocation: "o/kustomization.yaml line 4: configMapGenerator[0].literals[0]",
+			},
+			{
+				name: "a label",
+				tree: "-- o/kustomization.yaml --\nresources: [../base]\npatches: [" + noOpJSONPatch + "]\n" +
+					"-- base/kustomization.yaml --\nresources: [p.yaml]\nlabels: [{pairs: {'" + key + "': a}}]\n-- base/p.yaml --\n" + pod("p"),
+				wantLocation: "base/kustomization.yaml line 2: labels[0].pairs",
+			},
+		} {
+			t.Run(tt.name+" named "+key, func(t *testing.T) {
+				manifests, err := overlays(t, treeOf(tt.tree), "o")
+				if err != nil {
+					want := tt.wantLocation + `: kustomize cannot apply a JSON patch to an object with the key "` + key + `"`
+					if !strings.Contains(err.Error(), want) || (acceptsNumbers && key == "9000") {
+						t.Errorf("got %v, want %s", err, want)
+					}
+					return
+				}
+				m := manifests[0]
+				if isFile := len(m.Volumes) > 0 && m.Volumes[0].Files[0].Path == key; !isFile && m.Pod.Labels[key] != "a" {
+					t.Errorf("the key has changed: got the volumes %v and the labels %v", m.Volumes, m.Pod.Labels)
+				}
+			})
+		}
+	}
+}
