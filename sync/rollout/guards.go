@@ -38,8 +38,8 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 	if isInitializing {
 		// This may never clear by itself, because the change may be the fix that brings the API server back.
 		objection = guard.KubeletNotReadyObjection(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
-			"connection to it; override this only if the API server cannot recover without this change; if the kubelet uses a virtual address that is gone, "+
-			"the override does not help: see %s", err, clusterchecks.EndpointRunbookEntry))
+			"connection to it; override this only if the API server cannot recover without this change, and restart the kubelet as soon as perch has "+
+			"written the manifest; if the kubelet uses a virtual address that is gone, the override does not help: see %s", err, clusterchecks.EndpointRunbookEntry))
 	}
 	err = p.checkObjections(objection)
 	refusal, isGuardError := errors.AsType[*guard.Error](err)

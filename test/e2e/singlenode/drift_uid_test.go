@@ -29,7 +29,7 @@ func TestDrift_UnderTheSameUID(t *testing.T) {
 		r.wantPerch(0, []string{"release"})
 		r.awaitRepairedAPIServer()
 	})
-	r.sub("perch repairs the edit under a restarted kubelet, with the override that it prints", func(r *rig) {
+	r.sub("perch repairs the edit under a restarted kubelet, with the steps that it prints", func(r *rig) {
 		r.start()
 		r.breakAPIServerUnderItsUID()
 		r.restartKubelet()
@@ -42,6 +42,8 @@ func TestDrift_UnderTheSameUID(t *testing.T) {
 		})
 		r.edit("perch.yaml", "overlays:\n", "overrides: [{guard: KubeletNotReady, of: "+subject[0]+"}]\noverlays:\n")
 		r.pushed("Force the repair")
+		r.until(2*time.Minute, "the manifest is written", func() bool { return !strings.Contains(r.manifests()[apiServerManifest], "--no-such-flag") })
+		r.restartKubelet()
 		r.awaitRepairedAPIServer()
 	})
 	r.sub("the runbook repairs an edit that was undone by hand", func(r *rig) {
