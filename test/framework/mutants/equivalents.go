@@ -25,6 +25,8 @@ var equivalents = map[string]string{
 	"sync/rollout excuse: time.Since(w.lackedQuorumAt) > period is true": "Another sample can only confirm an outage that is already known.",
 	"sync/rollout checkNoPeerIsGone: err != nil is false":                "After an error, no peer is listed, or the context has ended, which runChecks reports.",
 
+	"cmd/perch/internal/node/restore installFiles: err == nil is true": "After an error, the contents name no node, so they are not this node's.",
+
 	"sync/fleet/rule checkBlocked: len(f.RolledBack)+len(f.Departed) > 0 is true": "The condition only saves a copy of the list.",
 	"sync/route isFinished: len(p.voters) == 0 is false":                          "Without voters there is no majority either, so the condition only saves a search of the history.",
 	"sync/etcd inspectWithoutMember: err != nil is false":                         "After an error, the cluster has no members or the context has ended, so the local member has no status and does not count as cut off.",

@@ -5,7 +5,8 @@ type target struct {
 	dir string
 	// testedBy lists the packages whose tests must notice its mutants. The default is the package itself.
 	testedBy []string
-	// conditions lists the functions and methods that exempt a change or a node from a slot, a vote or a blame.
+	// conditions lists the functions and methods that exempt a change or a node from a slot, a vote or a blame, and those
+	// that refuse a restore.
 	conditions []string
 }
 
@@ -71,6 +72,7 @@ var targets = []target{
 	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal"}, conditions: []string{"findClientPanic"}},
 	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
+	{dir: "cmd/perch/internal/node/restore", conditions: []string{"locateData", "buildData", "runDrill", "installFiles", "newUndoJournal"}},
 	{dir: "sync/agent", conditions: []string{
 		// Slots
 		"exemptFromSlot", "canSkipSlot", "hasContact", "canFix", "noteFix", "rolloutOptions", "restartOptions",
