@@ -157,7 +157,7 @@ func unhealthyWith(image string) func(health.DesiredState) error {
 func TestTheSameNewsIsLoggedOnce(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
-	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "confirmed") {
+	if log := s.sync(lifecycle.Confirmed); !strings.Contains(log, "confirmed: the node runs") {
 		t.Error(log)
 	}
 	for range 3 {

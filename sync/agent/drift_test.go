@@ -67,6 +67,7 @@ func TestAChangeByHandIsNoticedAtOnceAndHealedWithoutGit(t *testing.T) {
 	s := newSite(t)
 	s.push("etcd:1")
 	s.sync(lifecycle.Confirmed)
+	s.log.Reset()
 	good := s.file("etcd.yaml")
 	if err := os.Rename(s.bare, s.bare+".away"); err != nil {
 		t.Fatal(err)
@@ -80,7 +81,7 @@ func TestAChangeByHandIsNoticedAtOnceAndHealedWithoutGit(t *testing.T) {
 	s.soon("it is healed", func() bool {
 		return strings.Contains(s.file("etcd.yaml"), `"etcd:1"`) || strings.Contains(s.file("etcd.yaml"), "image: etcd:1")
 	})
-	s.soon("it is confirmed", func() bool { return strings.Contains(s.log.String(), "confirmed") })
+	s.soon("it is confirmed", func() bool { return strings.Contains(s.log.String(), "confirmed: the node runs") })
 }
 
 func TestAFileThatIsDeletedIsPutBack(t *testing.T) {

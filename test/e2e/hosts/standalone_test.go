@@ -147,6 +147,7 @@ func (r *standaloneRig) wantSeparateRoles() {
 		if slices.Contains(r.EtcdHosts, h) {
 			foreign = `kube-apiserver\.yaml|pki/(ca|sa)\.key|encryption\.yaml|admin\.conf`
 		}
-		r.on(h, "! find /etc/kubernetes /var/lib | grep -E '"+foreign+"'")
+		// find fails if a file vanishes meanwhile. In a negated pipeline, that would hide a match.
+		r.on(h, "find /etc/kubernetes /var/lib > files || test -s files; ! grep -E '"+foreign+"' files")
 	}
 }

@@ -67,7 +67,7 @@ func TestCARotation_OnThreeNodes(t *testing.T) {
 	a.runOnNode(ctx, first, "perch fleet resume; perch etcd backup")
 	for _, m := range a.Nodes {
 		a.runOnNode(ctx, m, "curl -fsS --noproxy '*' --cacert "+newCA+".crt https://"+m.IP+":6443/readyz")
-		a.runOnNode(ctx, m, "perch check", "PASS  coordination", "PASS  certificates", "0 failed")
+		a.runOnNode(ctx, m, "perch check", "PASS  coordination", "PASS  certificates", ", 0 failed")
 		if restarts := strings.Count(a.readAgentLog(m), "restarting Pods"); restarts != 3 {
 			t.Errorf("%s has restarted Pods %d times, want once for each stage", m.Name, restarts)
 		}

@@ -50,7 +50,7 @@ for i in $(seq 20); do kubectl create secret generic secret-$i --from-literal=pa
 
 		c.runInClone(ctx, "kubectl --server https://"+dead.IP+":6443 create secret generic new --from-literal=password=hunter2; perch fleet status")
 		c.expectStoredWith(ctx, t, key)
-		c.runOnNode(ctx, dead, "perch etcd backup; perch status | cat; find "+backups+" -name '*.age' | grep "+dead.Name, "signed by")
+		c.runOnNode(ctx, dead, "perch etcd backup; perch status | cat; find "+backups+" -name '*.age' | grep "+dead.Name, "  signed by ")
 		ofSurvivors := regexp.MustCompile(`(?m)^\S+-cp-[23] .*$`)
 		if after := c.describeContainers(ctx); fmt.Sprint(ofSurvivors.FindAllString(after, -1)) != fmt.Sprint(ofSurvivors.FindAllString(before, -1)) {
 			t.Errorf("a survivor's Pod has restarted; before:\n%safter:\n%s", before, after)

@@ -75,7 +75,8 @@ func TestLateFailure_KeepsAControllerManagerThatCanLead(t *testing.T) {
 	a.run("a revert repairs every node", func(*testing.T) {
 		a.runOnLaptop(ctx, "fleet", "git revert --no-edit HEAD"+push+"perch fleet wait --timeout 8m")
 		for _, m := range a.Nodes {
-			a.runOnNode(ctx, m, "! grep -q 10.244.0.0/22 /etc/kubernetes/manifests/kube-controller-manager.yaml; perch status", "healthy")
+			a.runOnNode(ctx, m, "! grep -q 10.244.0.0/22 /etc/kubernetes/manifests/kube-controller-manager.yaml")
+			a.runOnNode(ctx, m, "perch status -o json", `"health": "Healthy"`)
 		}
 		a.await(time.Minute, "a controller manager leads", func() bool { return a.hasWorkingLeader(ctx) })
 	})

@@ -84,7 +84,7 @@ func (a *adoption) rollOut(ctx context.Context, t *testing.T, pushChange string)
 		}
 		a.runOnNode(ctx, m, "cat /etc/kubernetes/manifests/kube-apiserver.yaml", "--shutdown-watch-termination-grace-period=2s")
 	}
-	a.runOnNode(ctx, a.Nodes[1], "perch check", "PASS  agent", "0 failed")
+	a.runOnNode(ctx, a.Nodes[1], "perch check", "PASS  agent", ", 0 failed")
 }
 
 // enrollFromLaptop repeats the setup of a node that has neither a grant nor an admin kubeconfig, and runs the command

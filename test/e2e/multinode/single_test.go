@@ -71,7 +71,7 @@ func TestSingleNode_ChangesItsAddress(t *testing.T) {
 	c.runInClone(ctx, addresses.Replace(steps[1]))
 	c.runOnNode(ctx, m, steps[2], "this node runs revision")
 	c.runInClone(ctx, "perch fleet wait --timeout 2m")
-	c.runOnNode(ctx, m, "perch check; ! grep -rw "+oldAddress+" /etc/kubernetes/manifests/", "0 failed")
+	c.runOnNode(ctx, m, "perch check; ! grep -rw "+oldAddress+" /etc/kubernetes/manifests/", ", 0 failed")
 }
 
 func TestSingleNode_RestoresABackupWithARetiredKey(t *testing.T) {

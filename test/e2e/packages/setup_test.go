@@ -113,7 +113,7 @@ func adopts(r *rig) {
 	pid := r.property("perch", "MainPID")
 	r.perch(r.setupCommand(), 0, "No changes.")
 	r.wantProperties("perch", map[string]string{"MainPID": pid})
-	r.perch("check", 0, "0 failed", "no warnings")
+	r.perch("check", 0, ", 0 failed", "no warnings")
 	r.undisturbed(before)
 	r.untouched(manifests)
 

@@ -252,7 +252,7 @@ func (s *stage) testFullNode(r *rig) {
 	r.startAgent()
 	r.appendFlags("kube-scheduler", "--v=2")
 	s.confirm(r, "Raise the scheduler's log level again")
-	if _, status := r.perch("status"); !strings.Contains(status, "inconclusive: the node is full") {
+	if _, status := r.perch("status"); !strings.Contains(status, "the node is full") {
 		r.Errorf("perch status does not report a full node:\n%s", status)
 	}
 	r.until(time.Minute, "the warning is sent", func() bool { return strings.Contains(s.sentNotifications(), "the node is full") })

@@ -56,7 +56,7 @@ func (r Runner) Merge(ctx context.Context, m Merge) error {
 			delete(p.notes, shard.Name)
 		}
 	}
-	return os.WriteFile(r.pagePath(), []byte(p.format(r.Table)), 0o644) //nolint:gosec // The page is public.
+	return os.WriteFile(r.pagePath(), []byte(p.format(r.Table)), 0o644)
 }
 
 func (m Merge) validate(table []Shard) error {

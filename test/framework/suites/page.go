@@ -85,7 +85,7 @@ func (p *page) parseRow(row string) error {
 func (p page) format(table []Shard) string {
 	var rows []string
 	var total time.Duration
-	counts := map[string]int{}
+	tally := map[string]int{}
 	for _, shard := range slices.SortedFunc(slices.Values(table), func(a, b Shard) int { return strings.Compare(a.Name, b.Name) }) {
 		verdict, details := pageNeverRun, "| | |"
 		if r := findLatest(p.results, shard); r != nil {
@@ -97,10 +97,10 @@ func (p page) format(table []Shard) string {
 			details = fmt.Sprintf("%s | `%s` | %s | %.1f", r.size, r.commit, r.finished.UTC().Format(time.DateTime), duration.Minutes())
 			total += duration
 		}
-		counts[verdict]++
+		tally[verdict]++
 		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", shard.Name, verdict, details, p.notes[shard.Name]))
 	}
 	summary := fmt.Sprintf("Shards: %d passed, %d failed, %d never run. Their times add up to %.1f hours.",
-		counts[pagePassed], counts[pageFailed], counts[pageNeverRun], total.Hours())
+		tally[pagePassed], tally[pageFailed], tally[pageNeverRun], total.Hours())
 	return pageIntroduction + "\n" + summary + "\n\n" + pageTableHead + strings.Join(rows, "")
 }

@@ -95,7 +95,7 @@ func TestALoopThatHangsFeedsNoWatchdog(t *testing.T) {
 	env := []string{"NOTIFY_SOCKET=" + socket, "WATCHDOG_USEC=300000", "PERCH_TEST_HANG=" + filepath.Join(s.work, "hang")}
 	agent := s.run("perch.yaml", env...)
 	s.runs("1")
-	agent.says("confirmed", 1)
+	agent.says("confirmed: the node runs", 1)
 	before := m.fed()
 	s.eventually("the watchdog is fed up to then", func() bool { return m.fed().After(before) })
 	s.push("main", "2")

@@ -94,7 +94,7 @@ func TestRemoteReader_ShowsANodeOrTheSSHCommand(t *testing.T) {
 		response, code        int
 		want                  []string
 	}{
-		"the status":                  {want: []string{"path production", "20s ago", "healthy", "(60m ago): new disk"}},
+		"the status":                  {want: []string{"path production", "20s ago", " healthy", "(60m ago): new disk"}},
 		"the history":                 {args: "history cp-1", want: []string{"20s ago", "Raise the limit"}},
 		"JSON":                        {args: "status cp-1 -o json", want: []string{`"observedAt": "2020-03-01T11:59:40Z"`}},
 		"a killed agent":              {body: encodeStatusFile("cp-1", time.Hour), code: 1, want: []string{"unknown", "killed", ssh}},
