@@ -46,7 +46,7 @@ its leadership.
 
 Before you edit a manifest manually, check its first line. If perch has updated
 the running Pod in place, delete metadata.uid first; otherwise the kubelet
-ignores all changes except to images.
+may ignore all changes except to images.
 
 Except with --slot, this command needs no running agent, and the hold persists
 across reboots. As a last resort, create a file named "hold" next to the agent
@@ -163,5 +163,5 @@ func formatUIDWarning(manifestDir string) string {
 	if len(files) == 0 {
 		return ""
 	}
-	return "; before you edit " + strings.Join(files, " or ") + " manually, delete its metadata.uid, or the kubelet will ignore all changes except to images"
+	return "; before you edit " + strings.Join(files, " or ") + " manually, delete its metadata.uid, or the kubelet may ignore all changes except to images"
 }
