@@ -50,7 +50,9 @@ func TestUpgrade_WarnsAboutUntestedVersions(t *testing.T) {
 func TestUpgrade_OmitsASchedulerWithItsOwnVersions(t *testing.T) {
 	scheduler := controlPlanePod("kube-scheduler", "v0.36.1", "--kubeconfig=/etc/kubernetes/scheduler.conf")
 	r := newUpgradeRepo(t, controlPlaneFiles(map[string]string{"a/scheduler.yaml": scheduler}))
-	isAboutScheduler := func(warning string) bool { return strings.Contains(warning, "omits registry.k8s.io/kube-scheduler:v0.36.1") }
+	isAboutScheduler := func(warning string) bool {
+		return strings.Contains(warning, "omits registry.k8s.io/kube-scheduler:v0.36.1")
+	}
 	if warnings := r.step("--to v1.37.2 --dry-run").Warnings; !slices.ContainsFunc(warnings, isAboutScheduler) {
 		t.Errorf("no warning names the scheduler: %q", warnings)
 	}
