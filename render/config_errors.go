@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // This file rewrites kustomize's errors about ConfigMaps and Secrets. Those errors do not name a file, and they print
@@ -183,13 +185,10 @@ func (w *walker) findDefinitions(kind, name string) []definition {
 func joinDefinitions(definitions []definition) string {
 	const maxListed = 10
 	var names []string
-	for _, d := range definitions[:min(len(definitions), maxListed)] {
+	for _, d := range definitions {
 		names = append(names, d.String())
 	}
-	if more := len(definitions) - maxListed; more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lists.Abbreviate(names, maxListed, "%d more"), ", ")
 }
 
 // explainCommaInName finds a name that makes kustomize panic because it contains a comma. kustomize joins an object's

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/kustomize/api/resource"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/render/podcheck"
@@ -226,8 +227,6 @@ func (c *configObjects) DescribeAlternatives(kind, namespace, name string) strin
 		return fmt.Sprintf("; found %s in another namespace: set `namespace: %s` in the kustomization", other, namespace)
 	}
 	const maxListed = 10
-	if more := len(names) - maxListed; more > 0 {
-		names = append(names[:maxListed], fmt.Sprintf("%d more", more))
-	}
+	names = lists.Abbreviate(names, maxListed, "%d more")
 	return "; available: " + strings.Join(names, ", ")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -49,9 +50,7 @@ func (s *substitution) describeInvalid(ref variableReference) string {
 	}
 	const maxListed = 10
 	keys := slices.Sorted(maps.Keys(s.vars))
-	if more := len(keys) - maxListed; more > 0 {
-		keys = append(keys[:maxListed], fmt.Sprintf("%d more", more))
-	}
+	keys = lists.Abbreviate(keys, maxListed, "%d more")
 	return fmt.Sprintf("%s is undefined (defined: %s): add %s to the node's vars in the fleet file (%s) or in its agent configuration",
 		ref, strings.Join(keys, ", "), ref.key, nodeselect.File)
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // This file determines what an etcd member does if it starts without data (bootstrapCluster in
@@ -55,9 +57,7 @@ func ListSharedEndpoints(pods []*corev1.Pod) []string {
 		if isLocal && len(advertised) > 0 {
 			endpoint = advertised[0]
 		}
-		if !slices.Contains(endpoints, endpoint) {
-			endpoints = append(endpoints, endpoint)
-		}
+		endpoints = lists.AppendUnique(endpoints, endpoint)
 	}
 	if len(endpoints) < 2 {
 		return nil

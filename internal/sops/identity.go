@@ -12,6 +12,7 @@ import (
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -38,9 +39,7 @@ func ReadIdentities(files []string) ([]Identity, error) {
 		}
 		found, problems := parseIdentities(text)
 		identities = append(identities, found...)
-		if len(problems) > maxProblemsPerFile {
-			problems = append(problems[:maxProblemsPerFile], fmt.Sprintf("and %d more lines", len(problems)-maxProblemsPerFile))
-		}
+		problems = lists.Abbreviate(problems, maxProblemsPerFile, "and %d more lines")
 		if len(problems) > 0 {
 			errs = joinInline(errs, fmt.Errorf("secret file %q: %s", name, strings.Join(problems, "; ")))
 		}

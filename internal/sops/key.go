@@ -9,6 +9,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
@@ -69,11 +70,8 @@ func unwrapKey(armored string, identities []age.Identity) ([]byte, error) {
 func formatRecipients(recipients []string) string {
 	const maxListed, maxLength = 5, 100
 	var names []string
-	for _, r := range recipients[:min(len(recipients), maxListed)] {
+	for _, r := range recipients {
 		names = append(names, sanitize.Message(r, maxLength))
 	}
-	if more := len(recipients) - maxListed; more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lists.Abbreviate(names, maxListed, "%d more"), ", ")
 }

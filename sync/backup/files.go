@@ -20,6 +20,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeconfig"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/selinux"
 	"github.com/perch-gitops/perch/render"
@@ -331,10 +332,7 @@ func appendPath(list []string, hostPath, reason string) []string {
 // shorten limits a list of paths to what a warning can show.
 func shorten(list []string) []string {
 	const maxEntries = 20
-	if len(list) <= maxEntries {
-		return list
-	}
-	return append(list[:maxEntries], fmt.Sprintf("%d more paths", len(list)-maxEntries))
+	return lists.Abbreviate(list, maxEntries, "%d more paths")
 }
 
 // read follows links, and treats a directory, a socket or a device like a missing file.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -102,9 +103,7 @@ func (e *Error) suggestedOverrides() []nodeselect.Override {
 		if needsLimit {
 			override.Of += contentSeparator + e.ContentID
 		}
-		if !slices.Contains(overrides, override) {
-			overrides = append(overrides, override)
-		}
+		overrides = lists.AppendUnique(overrides, override)
 	}
 	return overrides
 }

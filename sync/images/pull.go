@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 const (
@@ -82,9 +84,7 @@ func (p *Puller) pullWithCredentials(ctx context.Context, image image) error {
 			text += "; the container runtime canceled the pull, which happens when the registry stops sending data"
 		}
 		hasAuthError = hasAuthError || isAuthError(err)
-		if !slices.Contains(reasons, text) {
-			reasons = append(reasons, text)
-		}
+		reasons = lists.AppendUnique(reasons, text)
 	}
 	// Sort for a stable message, because the credentials of a registry have no defined order.
 	slices.Sort(reasons)

@@ -15,6 +15,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
@@ -137,7 +138,7 @@ func candidateURLs(member etcd.Member, ports []string, lastReadyURL string) []st
 	}
 	for _, host := range hosts {
 		for _, port := range ports {
-			urls = appendUnique(urls, "https://"+net.JoinHostPort(host, port))
+			urls = lists.AppendUnique(urls, "https://"+net.JoinHostPort(host, port))
 		}
 	}
 	return urls
@@ -155,7 +156,7 @@ func remoteHosts(member etcd.Member) []string {
 		ip := net.ParseIP(host)
 		isLocal := host == "" || host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 		if !isLocal {
-			hosts = appendUnique(hosts, host)
+			hosts = lists.AppendUnique(hosts, host)
 		}
 	}
 	return hosts
@@ -172,14 +173,7 @@ func uniquePorts(urls ...string) []string {
 		if u, err := url.Parse(text); err == nil && u.Port() != "" {
 			port = u.Port()
 		}
-		ports = appendUnique(ports, port)
+		ports = lists.AppendUnique(ports, port)
 	}
 	return ports
-}
-
-func appendUnique(list []string, value string) []string {
-	if slices.Contains(list, value) {
-		return list
-	}
-	return append(list, value)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -86,9 +87,7 @@ func (pl *planner) planRestart(restart Restart, o Options) (*plan, error) {
 	p.restart = &restartPlan{files: manifestset.Files(selected), trigger: restart.Trigger, requestedAt: restart.RequestedAt, hasDrift: hasDrift}
 	if p.replaces != nil { // A restart that is repeated also repeats the Pods that the first attempt did not reach.
 		for _, file := range ledger.FindPendingRestarts(scan, *p.replaces) {
-			if !slices.Contains(p.restart.files, file) {
-				p.restart.files = append(p.restart.files, file)
-			}
+			p.restart.files = lists.AppendUnique(p.restart.files, file)
 		}
 	}
 	p.changes = scan.WithEdits(p.preservedEdits).WithOutdated(p.restart.files).Plan(manifestset.Union(p.preservedEdits, active), nil)

@@ -102,6 +102,7 @@ var floor = map[string]int{
 	"internal/durable":                       -1,
 	"internal/selinux":                       -3,
 	"internal/sanitize":                      -3,
+	"internal/lists":                         -3,
 	"internal/required":                      -3,
 	"internal/faults":                        -3,
 	"internal/wait":                          -2,

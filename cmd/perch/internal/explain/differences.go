@@ -1,13 +1,14 @@
 package explain
 
 import (
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // maxDifferences limits how many fields or files a reason lists. The diff shows all of them.
@@ -28,10 +29,7 @@ func compareDocuments(a, b []byte) []string {
 }
 
 func abbreviateFields(fields []string) []string {
-	if len(fields) > maxDifferences {
-		fields = append(fields[:maxDifferences], fmt.Sprintf("and %d more", len(fields)-maxDifferences))
-	}
-	return fields
+	return lists.Abbreviate(fields, maxDifferences, "and %d more")
 }
 
 // compareValues returns the paths at or below path at which a and b differ.

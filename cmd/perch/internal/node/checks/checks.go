@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // Status is the verdict of a check.
@@ -140,9 +142,7 @@ func combine(problems []Result, success Result) Result {
 			combined.Status = Fail
 		}
 		messages = append(messages, problem.Message)
-		if !slices.Contains(fixes, problem.Fix) {
-			fixes = append(fixes, problem.Fix)
-		}
+		fixes = lists.AppendUnique(fixes, problem.Fix)
 	}
 	combined.Message = strings.Join(messages, "\n")
 	combined.Fix = strings.Join(fixes, "\n")

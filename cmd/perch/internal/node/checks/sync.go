@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/state"
@@ -28,9 +29,7 @@ func (n *Node) PendingChanges() (changes []string, isKnown bool) {
 	if n.preview.Outcome != lifecycle.Unchanged {
 		for _, change := range n.preview.Changes {
 			description := "Pod " + change.Pod() + " " + explain.DescribeChange(change).Effect()
-			if !slices.Contains(changes, description) {
-				changes = append(changes, description)
-			}
+			changes = lists.AppendUnique(changes, description)
 		}
 	}
 	if slices.ContainsFunc(n.preview.VolumeDrift, func(d mounts.Drift) bool { return d.KeepReason == "" }) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -97,10 +98,7 @@ const maxListedSelectors = 5
 
 // addNoMatch records a node that no overlay selects. All such nodes share one finding, regardless of their labels.
 func (s *findingSet) addNoMatch(noMatch *nodeselect.NoMatchError, line int) {
-	selectors := noMatch.Wants
-	if omitted := len(selectors) - maxListedSelectors; omitted > 0 {
-		selectors = append(slices.Clone(selectors[:maxListedSelectors]), fmt.Sprintf("and %d more", omitted))
-	}
+	selectors := lists.Abbreviate(noMatch.Wants, maxListedSelectors, "and %d more")
 	message := fmt.Sprintf("no overlay matches node %s: %s", noMatch.Node, strings.Join(selectors, "; "))
 	merged := s.getOrAdd("no match", Finding{File: nodeselect.File, Line: line, Field: "overlays", Message: message})
 	merged.Nodes = append(merged.Nodes, noMatch.Node.Name)

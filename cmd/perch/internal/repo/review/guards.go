@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -99,9 +100,7 @@ func (c *comparison) suppress(target Target, o guard.Objection) bool {
 	if !isOverridden(o, c.after.File.Overrides...) {
 		return false
 	}
-	if !slices.Contains(c.suppressed, o) {
-		c.suppressed = append(c.suppressed, o)
-	}
+	c.suppressed = lists.AppendUnique(c.suppressed, o)
 	c.overridden.addFor(target, Finding{Message: "an override suppresses this refusal: " + o.String()})
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
@@ -35,7 +36,7 @@ func checkEmulationSupport(tree editedTree, all goals) (warnings []string, err e
 		for _, gate := range g.EnabledKeys("feature-gates") {
 			switch isAlpha, isKnown := podcheck.IsAlphaFeature(gate, minor); {
 			case isAlpha:
-				unsupported = appendUnique(unsupported, fmt.Sprintf("%s enables the alpha feature gate %s%s", g.Name, gate, locateText(tree, g.instance, gate)))
+				unsupported = lists.AppendUnique(unsupported, fmt.Sprintf("%s enables the alpha feature gate %s%s", g.Name, gate, locateText(tree, g.instance, gate)))
 			case !isKnown:
 				warnings = append(warnings, fmt.Sprintf("%s enables the feature gate %s, which this perch does not know for %s; "+
 					"if it is alpha, Kubernetes does not support it together with --%s", g.Name, gate, minor, emulationFlagName))
@@ -43,7 +44,7 @@ func checkEmulationSupport(tree editedTree, all goals) (warnings []string, err e
 		}
 		for _, api := range g.EnabledKeys("runtime-config") {
 			if api == "api/all" || strings.Contains(api, "alpha") {
-				unsupported = appendUnique(unsupported, fmt.Sprintf("%s enables alpha APIs with --runtime-config=%s", g.Name, api))
+				unsupported = lists.AppendUnique(unsupported, fmt.Sprintf("%s enables alpha APIs with --runtime-config=%s", g.Name, api))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 const etcdHostCheck = "`perch status` on each etcd host shows %s as confirmed, and that `perch etcd status` shows all members healthy at %s."
@@ -20,10 +21,10 @@ func describeExternalEtcd(fleet Fleet, step Step) (notes []string) {
 		if g.Name != controlplane.Etcd {
 			continue
 		}
-		notes = appendUnique(notes, fmt.Sprintf("Barriers cannot wait for etcd hosts that have no Node. Before the next push, check that "+etcdHostCheck,
+		notes = lists.AppendUnique(notes, fmt.Sprintf("Barriers cannot wait for etcd hosts that have no Node. Before the next push, check that "+etcdHostCheck,
 			"this commit", g.to.release.number()))
 		if g.to.release.Minor > g.from.release.Minor {
-			notes = appendUnique(notes, fmt.Sprintf("Then set etcd.image to %s in /etc/perch/perch.yaml on each control-plane node, and run `systemctl reload perch`. "+
+			notes = lists.AppendUnique(notes, fmt.Sprintf("Then set etcd.image to %s in /etc/perch/perch.yaml on each control-plane node, and run `systemctl reload perch`. "+
 				"Until then, drills are inconclusive.", g.image))
 		}
 	}

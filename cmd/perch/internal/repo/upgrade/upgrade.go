@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -105,7 +106,7 @@ func Prepare(ctx context.Context, tree fs.FS, renderFleet Renderer, o Options) (
 			return Plan{}, err
 		}
 		for _, warning := range warnings {
-			plan.Warnings = appendUnique(plan.Warnings, warning)
+			plan.Warnings = lists.AppendUnique(plan.Warnings, warning)
 		}
 		if i == 0 {
 			plan.Edits = work.tree.edits()
@@ -162,11 +163,11 @@ func checkGuards(before, after Fleet, step Step) (warnings []string, err error) 
 	var reasons []string
 	for _, refusal := range report.Refusals {
 		if step.IsRecord && !refusal.Objection.PreventsStart {
-			warnings = appendUnique(warnings, fmt.Sprintf("upgraded nodes accept this commit, but `perch diff` and other nodes refuse it "+
+			warnings = lists.AppendUnique(warnings, fmt.Sprintf("upgraded nodes accept this commit, but `perch diff` and other nodes refuse it "+
 				"unless you override the guard %s for %q", refusal.Objection.Guard, refusal.Objection.Of))
 			continue
 		}
-		reasons = appendUnique(reasons, refusal.Objection.String())
+		reasons = lists.AppendUnique(reasons, refusal.Objection.String())
 	}
 	if len(reasons) == 0 {
 		return warnings, nil
@@ -184,18 +185,11 @@ func warnAboutOldImages(fleet Fleet, goals goals) (warnings []string) {
 		for _, manifest := range fleet.Sets[recipient] {
 			for _, container := range listContainers(manifest.Pod) {
 				if _, isOld := replacements[container.Image]; isOld {
-					warnings = appendUnique(warnings, fmt.Sprintf("container %s of Pod %s is not a control-plane component, and keeps the image %s",
+					warnings = lists.AppendUnique(warnings, fmt.Sprintf("container %s of Pod %s is not a control-plane component, and keeps the image %s",
 						container.Name, manifest, container.Image))
 				}
 			}
 		}
 	}
 	return warnings
-}
-
-func appendUnique(list []string, item string) []string {
-	if slices.Contains(list, item) {
-		return list
-	}
-	return append(list, item)
 }

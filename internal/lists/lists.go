@@ -1,0 +1,24 @@
+// Package lists has the operations on slices that several packages need and the standard library lacks.
+package lists
+
+import (
+	"fmt"
+	"slices"
+)
+
+// AppendUnique appends an item unless the list already contains it.
+func AppendUnique[T comparable](list []T, item T) []T {
+	if slices.Contains(list, item) {
+		return list
+	}
+	return append(list, item)
+}
+
+// Abbreviate replaces the items beyond limit with one that counts them, using a format such as "and %d more". It does not
+// modify items.
+func Abbreviate(items []string, limit int, format string) []string {
+	if len(items) <= limit {
+		return items
+	}
+	return append(slices.Clone(items[:limit]), fmt.Sprintf(format, len(items)-limit))
+}
