@@ -2,14 +2,13 @@ package backup
 
 import (
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/hex"
-	"encoding/pem"
 	"path/filepath"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/certificates"
 )
 
 // identifyCluster returns the identifier of the cluster's CA. Without a CA, it derives one from the ID of the etcd cluster.
@@ -36,10 +35,8 @@ func (m *Manager) ListClusterIDs(installed render.Manifests) (ids []string) {
 // IdentifyCAs returns the hash of the public key of each PEM certificate in data. Such a hash outlasts both a renewal of the
 // certificate and a restore.
 func IdentifyCAs(data []byte) (ids []string) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			ids = append(ids, hashBytes(certificate.RawSubjectPublicKeyInfo))
-		}
+	for _, certificate := range certificates.ParseValid(data) {
+		ids = append(ids, hashBytes(certificate.RawSubjectPublicKeyInfo))
 	}
 	return ids
 }

@@ -190,3 +190,13 @@ func (c *collector) collectKubeconfig(ref *reference, file string, data []byte) 
 	}
 	return nil, nil
 }
+
+// ParseValid returns the valid certificates in PEM data. It skips all other blocks, whatever their type.
+func ParseValid(data []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, certificate)
+		}
+	}
+	return all
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/keyring"
+	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -203,7 +204,7 @@ func (l trustLink) readCredential() ([]*x509.Certificate, error) {
 }
 
 // readCertificates returns the certificates in the file of a flag. There are none only if the flag is not set.
-func (p party) readCertificates(flag string) (certificates []*x509.Certificate, err error) {
+func (p party) readCertificates(flag string) ([]*x509.Certificate, error) {
 	if p.Get(flag) == "" {
 		return nil, nil
 	}
@@ -211,15 +212,11 @@ func (p party) readCertificates(flag string) (certificates []*x509.Certificate, 
 	if err != nil {
 		return nil, temppod.NewVerdictError(temppod.Skipped, "perch cannot read %s", p.describeFlag(flag))
 	}
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			certificates = append(certificates, certificate)
-		}
-	}
-	if len(certificates) == 0 {
+	all := certificates.ParseValid(data)
+	if len(all) == 0 {
 		return nil, fmt.Errorf("%s has no certificate", p.describeFlag(flag))
 	}
-	return certificates, nil
+	return all, nil
 }
 
 func (p party) describeFlag(flag string) string {

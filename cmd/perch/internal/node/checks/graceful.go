@@ -3,7 +3,6 @@ package checks
 import (
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io/fs"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
@@ -107,10 +107,8 @@ func checkEtcdServerCertificate(pods []*corev1.Pod, topology controlplane.Topolo
 // readCertificate returns the first certificate in a PEM file, or nil.
 func readCertificate(file string) *x509.Certificate {
 	data, _ := os.ReadFile(file) //nolint:gosec // The path comes from a static Pod.
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return certificate
-		}
+	if all := certificates.ParseValid(data); len(all) > 0 {
+		return all[0]
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/kubeconfig"
+	"github.com/perch-gitops/perch/sync/certificates"
 )
 
 // superAdminKubeconfig bypasses authorization, so administrators move it off the node. See
@@ -74,21 +75,11 @@ func (c credential) readCA() (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	authorities := parseCertificates(data)
+	authorities := certificates.ParseValid(data)
 	if len(authorities) == 0 {
 		return nil, fmt.Errorf("%s.crt contains no certificate", c.ca)
 	}
 	return authorities[0], nil
-}
-
-// parseCertificates returns the valid certificates in PEM data.
-func parseCertificates(data []byte) (all []*x509.Certificate) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, certificate)
-		}
-	}
-	return all
 }
 
 func isIssuedBy(certificate, ca *x509.Certificate) bool {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/perch-gitops/perch/internal/kubeconfig"
+	"github.com/perch-gitops/perch/sync/certificates"
 )
 
 var errNoEmbeddedCertificate = errors.New("its current context has no embedded client certificate")
@@ -23,7 +24,7 @@ func parseKubeconfig(data []byte) (*kubeconfig.Document, error) {
 // listRoots identifies the trusted CAs by name and key. A CA certificate that was reissued with other dates is the same CA.
 func listRoots(document *kubeconfig.Document) []string {
 	var roots []string
-	for _, ca := range parseCertificates(document.Cluster.CertificateAuthorityData) {
+	for _, ca := range certificates.ParseValid(document.Cluster.CertificateAuthorityData) {
 		roots = append(roots, ca.Subject.String()+string(ca.RawSubjectPublicKeyInfo))
 	}
 	return toSet(roots)
