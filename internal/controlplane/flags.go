@@ -71,3 +71,15 @@ func ParsePairs(values ...string) map[string]string {
 	}
 	return pairs
 }
+
+// HasConflictingPair reports whether two lists of KEY=VALUE pairs give a key different values. Such flags merge their pairs
+// (featuregate.Set and flag.ConfigurationMap in k8s.io/component-base).
+func HasConflictingPair(earlier, later string) bool {
+	values := ParsePairs(earlier)
+	for key, value := range ParsePairs(later) {
+		if previous, exists := values[key]; exists && previous != value {
+			return true
+		}
+	}
+	return false
+}

@@ -62,3 +62,13 @@ func splitImage(image string) (name, tag string) {
 	name, tag, _ = strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
 	return name, tag
 }
+
+// TrimTagAndDigest returns the repository of an image reference without expanding short names, as the kubelet does
+// (trimImageTagDigest).
+func TrimTagAndDigest(reference string) string {
+	name, _, _ := strings.Cut(reference, "@")
+	if colon := strings.LastIndex(name, ":"); colon > strings.LastIndex(name, "/") {
+		name = name[:colon]
+	}
+	return name
+}

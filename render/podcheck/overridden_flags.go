@@ -90,7 +90,7 @@ func isOverride(program, flag, earlier, later string) bool {
 	case earlier == later:
 		return false
 	case switchesPattern.MatchString(earlier) || switchesPattern.MatchString(later):
-		return hasConflictingPair(earlier, later)
+		return controlplane.HasConflictingPair(earlier, later)
 	case program == controlplane.Etcd:
 		// Each other flag of etcd replaces its value, even a list of URLs (go.etcd.io/etcd/pkg/flags).
 		return true
@@ -98,16 +98,4 @@ func isOverride(program, flag, earlier, later string) bool {
 	_, numberErr := strconv.ParseFloat(later, 64)
 	isScalar := numberErr == nil || later == "true" || later == "false"
 	return isScalar || !pluralPattern.MatchString(flag)
-}
-
-// hasConflictingPair reports whether two lists of KEY=VALUE pairs give a key different values. Such flags merge their pairs
-// (featuregate.Set and flag.ConfigurationMap in k8s.io/component-base).
-func hasConflictingPair(earlier, later string) bool {
-	values := controlplane.ParsePairs(earlier)
-	for key, value := range controlplane.ParsePairs(later) {
-		if previous, exists := values[key]; exists && previous != value {
-			return true
-		}
-	}
-	return false
 }

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // memberState is the state of the local member.
@@ -129,7 +129,7 @@ func isForeignURL(text string) bool {
 		return false
 	}
 	ip := net.ParseIP(u.Hostname())
-	return ip != nil && !kubelet.IsLocalIP(ip)
+	return ip != nil && !controlplane.IsLocalIP(ip)
 }
 
 // reportsNoLeader reports whether the health endpoint on the metrics listener shows that there is no leader. A member

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
@@ -62,7 +62,7 @@ func listHostVolumes(m render.Manifest) (volumes []hostVolume) {
 	}
 	for _, v := range m.Pod.Spec.Volumes {
 		isUsed := slices.ContainsFunc(mounts, func(mount corev1.VolumeMount) bool { return mount.Name == v.Name })
-		if v.HostPath == nil || !isUsed || isWithin(v.HostPath.Path, configmap.Root) {
+		if v.HostPath == nil || !isUsed || controlplane.IsWithin(v.HostPath.Path, configmap.Root) {
 			continue
 		}
 		volume := hostVolume{name: v.Name, path: v.HostPath.Path}
@@ -120,16 +120,11 @@ func (c Change) mayCreatePath(host Host, user render.Manifest, resolved string) 
 			source := host.InspectPath(volume.path).Resolved
 			createsDirectories := volume.pathType == corev1.HostPathUnset || volume.pathType == corev1.HostPathDirectoryOrCreate
 			createsFile := volume.pathType == corev1.HostPathFileOrCreate && source == resolved
-			mayWrite := isOther && volume.isWritable && isWithin(resolved, source)
-			if mayWrite || createsFile || (createsDirectories && isWithin(source, resolved)) {
+			mayWrite := isOther && volume.isWritable && controlplane.IsWithin(resolved, source)
+			if mayWrite || createsFile || (createsDirectories && controlplane.IsWithin(source, resolved)) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-// isWithin reports whether a path is dir or lies below it. An empty path, which is unknown, is unrelated to any other.
-func isWithin(name, dir string) bool {
-	return strings.HasPrefix(path.Clean(name)+"/", strings.TrimSuffix(path.Clean(dir), "/")+"/")
 }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // Since Kubernetes 1.35, the kubelet records the repository name and the credentials with which it pulled each image.
@@ -54,7 +56,9 @@ func (p *Puller) mustPullAgain(image image, id string) bool {
 		_, err := os.Stat(recordPath(recordsDir, "pulling", image.reference))
 		pulledByKubelet = err == nil
 	}
-	name := trimTagAndDigest(image.reference)
+	// Kubernetes 1.35 prepended docker.io/library/, so on that version a short name causes one unnecessary request to
+	// the registry.
+	name := controlplane.TrimTagAndDigest(image.reference)
 	return p.verification.requiresVerification(name, pulledByKubelet) && !record.CredentialMapping[name].NodePodsAccessible
 }
 
@@ -81,15 +85,4 @@ func (v VerificationConfig) requiresVerification(name string, pulledByKubelet bo
 	default:
 		return pulledByKubelet
 	}
-}
-
-// trimTagAndDigest returns the repository of an image reference without expanding short names, as the kubelet does
-// (trimImageTagDigest). Kubernetes 1.35 prepended docker.io/library/, so on that version a short name causes one
-// unnecessary request to the registry.
-func trimTagAndDigest(reference string) string {
-	name, _, _ := strings.Cut(reference, "@")
-	if colon := strings.LastIndex(name, ":"); colon > strings.LastIndex(name, "/") {
-		name = name[:colon]
-	}
-	return name
 }

@@ -12,11 +12,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // APIConfig configures access to the /pods endpoint of the kubelet's HTTPS server. The files are reloaded for every
@@ -58,21 +59,8 @@ func (k APIConfig) baseURL() string {
 	return strings.TrimSuffix(cmp.Or(k.URL, "https://127.0.0.1:10250"), "/")
 }
 
-func isLocalHost(host string) bool { return host == "localhost" || IsLocalIP(net.ParseIP(host)) }
-
-// IsLocalIP reports whether an IP address belongs to this machine, so that traffic to it never reaches the network.
-func IsLocalIP(ip net.IP) bool {
-	if ip.IsLoopback() {
-		return true
-	}
-	addresses, err := net.InterfaceAddrs()
-	if err != nil || ip == nil {
-		return false
-	}
-	return slices.ContainsFunc(addresses, func(address net.Addr) bool {
-		network, ok := address.(*net.IPNet)
-		return ok && network.IP.Equal(ip)
-	})
+func isLocalHost(host string) bool {
+	return host == "localhost" || controlplane.IsLocalIP(net.ParseIP(host))
 }
 
 // PollPods returns the kubelet's desired Pods from its /pods endpoint, including those that have not started yet. For

@@ -10,7 +10,6 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/sync/keysurvey"
-	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -92,7 +91,7 @@ func (c *checker) compareAdvertisedAddress() error {
 	current := net.ParseIP(c.currentServer.Get("advertise-address"))
 	next := net.ParseIP(c.nextServer.Get("advertise-address"))
 	// The API server or the kubelet replaces an absent, unspecified or variable address with one of the node's.
-	isOwn := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() || kubelet.IsLocalIP(ip) }
+	isOwn := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() || controlplane.IsLocalIP(ip) }
 	switch {
 	case next.Equal(current), isOwn(next):
 		return nil

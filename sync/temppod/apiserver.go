@@ -157,7 +157,7 @@ func (r *Runner) checkRemovedFiles(pod *Pod, component controlplane.Component) e
 			continue
 		}
 		hostFile, err := controlplane.HostFile(pod.Source.Pod, component.Container, file)
-		if err == nil && !isWithin(hostFile, configmap.Root) && r.Host.IsMissing(hostFile) {
+		if err == nil && !controlplane.IsWithin(hostFile, configmap.Root) && r.Host.IsMissing(hostFile) {
 			return &MissingFileError{usedBy: "--" + flag, path: hostFile}
 		}
 	}

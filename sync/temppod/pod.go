@@ -238,7 +238,7 @@ func (pod *Pod) finish(result Result) Result {
 }
 
 func (pod *Pod) isUncertain(file string) bool {
-	return slices.ContainsFunc(pod.uncertainPaths, func(dir string) bool { return isWithin(file, dir) })
+	return slices.ContainsFunc(pod.uncertainPaths, func(dir string) bool { return controlplane.IsWithin(file, dir) })
 }
 
 // newTemporaryPod returns a Pod without containers and volumes. It copies only known fields, so that a field of a future

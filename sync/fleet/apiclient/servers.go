@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // ServerStatus describes an API server that an agent may use.
@@ -44,16 +46,7 @@ func isLocalURL(address string) bool {
 	if err != nil {
 		return false
 	}
-	ip := net.ParseIP(server.Hostname())
-	if server.Hostname() == "localhost" || ip.IsLoopback() {
-		return true
-	}
-	// Without the list of addresses, the server counts as remote.
-	addresses, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(addresses, func(a net.Addr) bool {
-		network, ok := a.(*net.IPNet)
-		return ok && network.IP.Equal(ip)
-	})
+	return server.Hostname() == "localhost" || controlplane.IsLocalIP(net.ParseIP(server.Hostname()))
 }
 
 // IsReachable reports whether any of the cluster's API servers responds, even if it rejects the credential.

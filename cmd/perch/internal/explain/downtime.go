@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -85,7 +84,7 @@ func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[str
 			if !ok {
 				continue
 			}
-			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: estimateShutdown(server, gracePeriodSeconds(change.Old.Pod))}
+			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: estimateShutdown(server, controlplane.GracePeriodSeconds(change.Old.Pod))}
 			if server.Name == controlplane.Etcd && !isInPlace {
 				d.Seconds += mirrorPodDeletionSeconds
 				d.IsInterruptible = true
@@ -119,15 +118,6 @@ func FindReducibleDowntimes(set render.Manifests) []Downtime {
 var shutdownEstimators = map[string]func(server controlplane.Component, graceSeconds int64) int64{
 	controlplane.APIServer: estimateAPIServerShutdown,
 	controlplane.Etcd:      estimateEtcdShutdown,
-}
-
-// gracePeriodSeconds returns how long the kubelet waits for a Pod to terminate before it kills it. The minimum is two
-// seconds. See minimumGracePeriodInSeconds in pkg/kubelet/kuberuntime.
-func gracePeriodSeconds(pod *corev1.Pod) int64 {
-	if seconds := pod.Spec.TerminationGracePeriodSeconds; seconds != nil {
-		return max(2, *seconds)
-	}
-	return 30
 }
 
 // estimateAPIServerShutdown mirrors RunWithContext in k8s.io/apiserver/pkg/server. The API server keeps serving during

@@ -14,7 +14,6 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
-	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // RoleLabel is the label that kubeadm join gives to a control-plane node.
@@ -55,7 +54,7 @@ func LoadCopiedConfig(path, node string) (config.AgentConfiguration, error) {
 
 func isForeignAddress(address string) bool {
 	ip := net.ParseIP(address)
-	return ip != nil && !ip.IsUnspecified() && !kubelet.IsLocalIP(ip)
+	return ip != nil && !ip.IsUnspecified() && !controlplane.IsLocalIP(ip)
 }
 
 // FindAdvertiseAddress returns the literal address of the API server among some Pods, or an empty string.

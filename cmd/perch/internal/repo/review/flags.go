@@ -64,14 +64,5 @@ func findOverriddenCopy(flag string, before, after []string) (value string, foun
 
 // haveSeparateGates reports whether two values of --feature-gates can both apply, because the programs merge them by name.
 func haveSeparateGates(flag, first, second string) bool {
-	if flag != "feature-gates" {
-		return false
-	}
-	later := controlplane.ParsePairs(second)
-	for gate, value := range controlplane.ParsePairs(first) {
-		if other, isSet := later[gate]; isSet && other != value {
-			return false
-		}
-	}
-	return true
+	return flag == "feature-gates" && !controlplane.HasConflictingPair(first, second)
 }

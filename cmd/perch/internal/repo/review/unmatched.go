@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/kustomize/api/konfig"
 	"sigs.k8s.io/kustomize/api/types"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
 )
@@ -111,11 +112,7 @@ func (u *unmatchedChecker) readKustomization(dir string) (file string, doc stric
 func hasImage(set render.Manifests, name string) bool {
 	return slices.ContainsFunc(set, func(m render.Manifest) bool {
 		for _, container := range slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers) {
-			image, _, _ := strings.Cut(container.Image, "@")
-			if colon := strings.LastIndex(image, ":"); colon > strings.LastIndex(image, "/") {
-				image = image[:colon]
-			}
-			if image == name {
+			if controlplane.TrimTagAndDigest(container.Image) == name {
 				return true
 			}
 		}
