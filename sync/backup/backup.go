@@ -258,7 +258,6 @@ func (m *Manager) listInactiveStandIns(installed render.Manifests) (render.Manif
 	}
 	revision, err := stored.Load(stored.State().Confirmed.Digest)
 	return slices.DeleteFunc(revision.Manifests, func(manifest render.Manifest) bool {
-		_, isStandIn := standin.RuleFor(manifest.Pod)
-		return !isStandIn || installed.Of(manifest.File) != nil
+		return !standin.IsStandIn(manifest.Pod) || installed.Of(manifest.File) != nil
 	}), err
 }

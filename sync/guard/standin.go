@@ -9,7 +9,7 @@ import (
 // checkStandIn objects to a stand-in that might never be terminated. After a boot, the kubelet terminates no Pods until
 // its staticPodURL has responded, and there is no way to predict whether it will.
 func checkStandIn(c Change, m render.Manifest) []Objection {
-	if _, isStandIn := standin.RuleFor(m.Pod); !isStandIn || !c.Node.HasStaticPodURL {
+	if !standin.IsStandIn(m.Pod) || !c.Node.HasStaticPodURL {
 		return nil
 	}
 	// The Of text is a released identifier. Do not change it.

@@ -36,8 +36,8 @@ func (s standInChecker) checkStandIns(ctx context.Context, p *plan) error {
 	for _, change := range p.changes {
 		var err error
 		isRemoval := change.New == nil
-		hadStaticPod := change.Old != nil && !manifestset.IsStandIn(*change.Old)
-		hasStaticPod := !isRemoval && !manifestset.IsStandIn(*change.New)
+		hadStaticPod := change.Old != nil && !standin.IsStandIn(change.Old.Pod)
+		hasStaticPod := !isRemoval && !standin.IsStandIn(change.New.Pod)
 		switch {
 		case hadStaticPod && isRemoval:
 			err = s.checkNormalPodPresent(ctx, p, standIns, *change.Old)
@@ -54,7 +54,7 @@ func (s standInChecker) checkStandIns(ctx context.Context, p *plan) error {
 // checkStandInConflicts refuses a new stand-in that conflicts with an adopted Pod or with its regular Pod.
 func (s standInChecker) checkStandInConflicts(ctx context.Context, p *plan, m render.Manifest) error {
 	found := p.inPlace.Of(m.File)
-	hasStaticPod := found != nil && !manifestset.IsStandIn(*found)
+	hasStaticPod := found != nil && !standin.IsStandIn(found.Pod)
 	if hasStaticPod && slices.Contains(p.adopted, m.File) {
 		return newRefusalError(lifecycle.CheckStandIn, fmt.Errorf("revision %s makes Pod %s a stand-in, but perch does not manage that Pod yet; nothing was changed; "+
 			"first push its manifest as it is, then make it a stand-in in a later commit", p.next.Short(), m))

@@ -46,6 +46,12 @@ func RuleFor(pod *corev1.Pod) (Rule, bool) {
 	}, true
 }
 
+// IsStandIn reports whether a Pod is a stand-in.
+func IsStandIn(pod *corev1.Pod) bool {
+	_, hasRule := RuleFor(pod)
+	return hasRule
+}
+
 // Matches reports whether the stand-in covers a Pod with the given namespace and labels.
 func (r Rule) Matches(namespace string, podLabels map[string]string) bool {
 	return r.Namespace == namespace && r.Selector.Matches(labels.Set(podLabels))

@@ -11,12 +11,13 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/podyaml"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // IsSafe reports whether an edit may stay in place of another manifest. It may not if it defines another Pod, changes a version,
 // for which package upgraderepair has the rules, or puts the cluster's data at risk.
 func (k *Keeper) IsSafe(base, edit render.Manifest) bool {
-	if edit.String() != base.String() || manifestset.IsStandIn(base) || changesVersion(base, edit) {
+	if edit.String() != base.String() || standin.IsStandIn(base.Pod) || changesVersion(base, edit) {
 		return false
 	}
 	if manifestset.RunsEtcd(base) {

@@ -10,6 +10,7 @@ import (
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -87,7 +88,7 @@ func (i *Manager) checkImages(ctx context.Context) (warnings []state.Warning, ha
 	}
 	standIns := i.config.StandIns.Desired()
 	running := slices.DeleteFunc(slices.Clone(owned.Manifests), func(m render.Manifest) bool {
-		return manifestset.IsStandIn(m) || !manifestset.Contains(scan.Pods(), m)
+		return standin.IsStandIn(m.Pod) || !manifestset.Contains(scan.Pods(), m)
 	})
 	i.trackStandIns(standIns)
 	for _, m := range slices.Concat(standIns, running) {
@@ -192,7 +193,7 @@ func findAbsentImage(missing []images.Missing) string {
 // is not reported, because it is an explicit choice, and validation rejects it for a stand-in.
 func describeMissingImages(m render.Manifest, missing []images.Missing) []lifecycle.Advice {
 	problem := fmt.Sprintf("Pod %s cannot be restarted or restored by a rollback without the registry", m)
-	if manifestset.IsStandIn(m) {
+	if standin.IsStandIn(m.Pod) {
 		problem = fmt.Sprintf("the stand-in %s cannot start without the registry", m)
 	}
 	var messages []lifecycle.Advice
@@ -204,7 +205,7 @@ func describeMissingImages(m render.Manifest, missing []images.Missing) []lifecy
 				Detail:  fmt.Sprintf("the kubelet's pull records do not allow static Pods to use the image %s", image.Image),
 				Fix:     "give the node its own credentials for the registry instead of imagePullSecrets, or change the kubelet's imagePullCredentialsVerificationPolicy",
 			})
-		case image.Cause == images.CauseAbsent && !manifestset.IsStandIn(m):
+		case image.Cause == images.CauseAbsent && !standin.IsStandIn(m.Pod):
 			messages = append(messages, lifecycle.Advice{
 				Problem: problem,
 				Detail:  fmt.Sprintf("its image %s is not on this node", image.Image),

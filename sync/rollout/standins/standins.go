@@ -145,7 +145,7 @@ func (s *Manager) syncStandIn(ctx context.Context, m render.Manifest) (status st
 		return status, err
 	}
 	found := scan.Installed(render.Manifests{m})
-	status.Running = len(found) > 0 && manifestset.IsStandIn(found[0])
+	status.Running = len(found) > 0 && standin.IsStandIn(found[0].Pod)
 	hasStaticPod := len(found) > 0 && !status.Running // The static Pod that preceded the stand-in has not been removed yet.
 	if hasStaticPod || s.isHeld(m) {
 		return status, nil

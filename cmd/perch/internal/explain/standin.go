@@ -10,11 +10,7 @@ import (
 const StandInReason = "becomes a stand-in, which runs only while the regular Pod cannot"
 
 func isStandIn(m *render.Manifest) bool {
-	if m == nil {
-		return false
-	}
-	_, ok := standin.RuleFor(m.Pod)
-	return ok
+	return m != nil && standin.IsStandIn(m.Pod)
 }
 
 // isStandby reports whether a change only prepares a stand-in without running it. A stand-in whose manifest is already

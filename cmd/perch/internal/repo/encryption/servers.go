@@ -50,8 +50,7 @@ func findConfiguration(fleet upgrade.Fleet) (servers []apiServer, source *config
 func listAPIServers(fleet upgrade.Fleet) (servers []apiServer) {
 	for _, recipient := range slices.Sorted(maps.Keys(fleet.Sets)) {
 		for _, m := range fleet.Sets[recipient] {
-			_, isStandIn := standin.RuleFor(m.Pod)
-			if component, isServer := controlplane.Find(m.Pod, controlplane.APIServer); isServer && !isStandIn {
+			if component, isServer := controlplane.Find(m.Pod, controlplane.APIServer); isServer && !standin.IsStandIn(m.Pod) {
 				servers = append(servers, apiServer{Component: component, recipient: recipient, manifest: m})
 			}
 		}

@@ -146,7 +146,6 @@ func describeVersions(set render.Manifests) guard.Versions {
 // withoutStandIns omits the Pods that run only while their regular Pod cannot.
 func withoutStandIns(set render.Manifests) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool {
-		_, isStandIn := standin.RuleFor(m.Pod)
-		return isStandIn
+		return standin.IsStandIn(m.Pod)
 	})
 }

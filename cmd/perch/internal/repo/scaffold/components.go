@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // The directories of the optional components. They are not enabled, because that would restart Pods.
@@ -140,7 +141,7 @@ func (r Repository) WritesComponent(dir string) bool {
 func RunningPods(set render.Manifests) []*corev1.Pod {
 	var pods []*corev1.Pod
 	for _, m := range set {
-		if !isStandIn(m) {
+		if !standin.IsStandIn(m.Pod) {
 			pods = append(pods, m.Pod)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // TestMain collects garbage less often. Parsing YAML allocates so much that the default takes a third of the tests' time.
@@ -130,7 +131,7 @@ func (f testFleet) render(node string) render.Manifests { return rendered(f.T, f
 func (f testFleet) installed(node string) map[string]string {
 	files := map[string]string{}
 	for _, m := range f.render(node) {
-		if !isStandIn(m) {
+		if !standin.IsStandIn(m.Pod) {
 			files[m.File] = string(m.Bytes(1))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // controlPlaneLabel is the label that perch setup gives to the agent of a node with an API server.
@@ -177,7 +178,7 @@ func (i *importer) selectPods(ctx context.Context, o *overlay, previous, adopted
 	for _, m := range desired {
 		isPatchable := m.Overlay == o.directory
 		switch {
-		case i.running.Of(m.File) != nil, isStandIn(m):
+		case i.running.Of(m.File) != nil, standin.IsStandIn(m.Pod):
 		case isPatchable && (!i.IsUpdate || isControlPlane(m)):
 			o.excludePod(m.Namespace, m.Name)
 		case isControlPlane(m):

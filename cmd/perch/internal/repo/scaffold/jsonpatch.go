@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // operation is a JSON patch operation (RFC 6902).
@@ -29,7 +30,7 @@ type patchStages struct {
 }
 
 func newPatchStages(from, to render.Manifest) (patchStages, error) {
-	if isStandIn(from) && !isStandIn(to) {
+	if standin.IsStandIn(from.Pod) && !standin.IsStandIn(to.Pod) {
 		return patchStages{}, fmt.Errorf("%s: Pod %s is a stand-in in the repository, but a regular static Pod on this node; "+
 			"remove the %s annotation from the repository or the manifest from the node, and run init again", to.File, to, podcheck.StandsInForAnnotation)
 	}

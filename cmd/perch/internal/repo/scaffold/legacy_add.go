@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // This file adds a node to the layout that perch init generated in releases 0.1.0 and 0.2.0.
@@ -82,7 +83,7 @@ func subtractOtherOverlays(ctx context.Context, existing fs.FS, fleet nodeselect
 			nodeselect.File, strings.Join(overlays, ", "))
 	}
 	for _, m := range provided {
-		if manifests.Of(m.File) == nil && !isStandIn(m) {
+		if manifests.Of(m.File) == nil && !standin.IsStandIn(m.Pod) {
 			podsToStart = append(podsToStart, m.String())
 		}
 	}
@@ -105,7 +106,7 @@ func (r *Repository) createLegacyOverlay(ctx context.Context, node string, runni
 		}
 	}
 	for _, m := range fromBase {
-		if running.Of(m.File) == nil && !isStandIn(m) {
+		if running.Of(m.File) == nil && !standin.IsStandIn(m.Pod) {
 			o.excludePod(m.Namespace, m.Name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/standin"
 )
 
 // This file updates a node in the layout that perch init generated in releases 0.1.0 and 0.2.0.
@@ -76,7 +77,7 @@ func (r *Repository) updateLegacyOverlay(ctx context.Context, node string, previ
 	}
 	for _, m := range previous {
 		switch {
-		case running.Of(m.File) != nil, isStandIn(m):
+		case running.Of(m.File) != nil, standin.IsStandIn(m.Pod):
 		case isControlPlane(m):
 			o.excludePod(m.Namespace, m.Name)
 		default:

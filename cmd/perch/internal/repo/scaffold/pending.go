@@ -25,18 +25,11 @@ func isPending(desired, running render.Manifest) bool {
 		return false
 	}
 	_, err := restoreReferences(desired, running)
-	return err != nil || isStandIn(desired)
+	return err != nil || standin.IsStandIn(desired.Pod)
 }
 
 func (r *Repository) withoutPending(set render.Manifests) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return slices.Contains(r.PendingPods, m.String()) })
-}
-
-// isStandIn reports whether a Pod is a stand-in. A stand-in is in the manifest directory only while it is needed, so its
-// absence is not significant.
-func isStandIn(m render.Manifest) bool {
-	_, ok := standin.RuleFor(m.Pod)
-	return ok
 }
 
 // isControlPlane reports whether a Pod is a control-plane component. perch must not start one that a node lacks: kubeadm
