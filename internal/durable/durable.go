@@ -80,13 +80,29 @@ func Create(path string, data []byte, setPermissions func(*os.File) error) error
 	if err != nil {
 		return err
 	}
-	if _, err = file.Write(data); err == nil && setPermissions != nil {
+	return writeAndClose(file, data, setPermissions)
+}
+
+// writeAndClose fills and syncs a new file. setPermissions may be nil.
+func writeAndClose(file *os.File, data []byte, setPermissions func(*os.File) error) error {
+	_, err := file.Write(data)
+	if err == nil && setPermissions != nil {
 		err = setPermissions(file)
 	}
 	if err == nil {
 		err = file.Sync()
 	}
 	return errors.Join(err, file.Close())
+}
+
+// CreateNoSync creates a file that only its owner can access, and fills it with write. Use it for data that may be lost
+// in a power failure.
+func CreateNoSync(path string, write func(*os.File) error) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filePerm)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(file), file.Close())
 }
 
 // WriteJSON writes value as indented JSON using WriteFile.
@@ -113,6 +129,16 @@ func WriteJSONNoSync(path string, value any) error {
 		os.Remove(tempPath) //nolint:errcheck // The file may not have been created.
 	}
 	return err
+}
+
+// ReadJSONOrZero returns the value in a JSON file, or the zero value if the file is missing, unreadable or corrupt.
+func ReadJSONOrZero[T any](path string) T {
+	var value, zero T
+	data, err := os.ReadFile(path)
+	if err != nil || json.Unmarshal(data, &value) != nil {
+		return zero
+	}
+	return value
 }
 
 // Remove deletes path and returns once the deletion is on disk. It is not an error if the file does not exist.

@@ -1,7 +1,6 @@
 package durable
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,13 +16,7 @@ func CreateIn(root *os.Root, name string, data []byte, setPermissions func(*os.F
 	if err != nil {
 		return err
 	}
-	if _, err = file.Write(data); err == nil && setPermissions != nil {
-		err = setPermissions(file)
-	}
-	if err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
+	return writeAndClose(file, data, setPermissions)
 }
 
 // SyncDirIn is like SyncDir for a directory below root.

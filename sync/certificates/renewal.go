@@ -3,9 +3,7 @@ package certificates
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -72,11 +70,7 @@ type RenewalProblems []RenewalProblem
 
 // ReadRenewalProblems returns the stored problems that still apply. A missing or corrupt file yields none.
 func ReadRenewalProblems(dir string, now time.Time) RenewalProblems {
-	var problems RenewalProblems
-	data, err := os.ReadFile(filepath.Join(dir, renewalProblemsFile))
-	if err != nil || json.Unmarshal(data, &problems) != nil {
-		return nil
-	}
+	problems := durable.ReadJSONOrZero[RenewalProblems](filepath.Join(dir, renewalProblemsFile))
 	return slices.DeleteFunc(problems, func(p RenewalProblem) bool {
 		sum, err := hashFile(p.File)
 		isReplaced := err == nil && sum != p.SHA256

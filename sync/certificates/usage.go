@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
-	"encoding/json"
 	"maps"
 	"os"
 	"path/filepath"
@@ -126,12 +125,7 @@ type OutdatedPod struct {
 // ReadUsage reads the usage from a state directory. A missing or corrupt file yields an empty result, and modification
 // times then show which files are newer than their Pods.
 func ReadUsage(dir string) Usage {
-	var usage Usage
-	data, err := os.ReadFile(filepath.Join(dir, usageFile))
-	if err != nil || json.Unmarshal(data, &usage) != nil {
-		return nil
-	}
-	return usage
+	return durable.ReadJSONOrZero[Usage](filepath.Join(dir, usageFile))
 }
 
 // Save writes the usage to a state directory if it differs from the stored one.

@@ -142,7 +142,7 @@ func (a localMember) saveSnapshot(ctx context.Context, path string, options save
 	if options.isDurable {
 		err = durable.Create(tempPath, nil, download)
 	} else {
-		err = createUnflushed(tempPath, download)
+		err = durable.CreateNoSync(tempPath, download)
 	}
 	if err == nil {
 		err = os.Rename(tempPath, path)
@@ -154,14 +154,6 @@ func (a localMember) saveSnapshot(ctx context.Context, path string, options save
 		return SnapshotFile{}, fmt.Errorf("take etcd snapshot: %w", errors.Join(err, durable.Remove(tempPath)))
 	}
 	return saved, nil
-}
-
-func createUnflushed(path string, write func(*os.File) error) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(write(file), file.Close())
 }
 
 // downloadSnapshot streams a snapshot to w. It fails if the stream stalls.

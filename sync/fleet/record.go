@@ -2,9 +2,7 @@ package fleet
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -37,11 +35,9 @@ const recordFile = "turn.json"
 // loadRecord reads the record from a state directory. An unreadable file is treated as empty, in which case the cluster
 // is searched for slots that the node holds.
 func loadRecord(dir string) record {
-	m := record{path: filepath.Join(dir, recordFile)}
-	data, err := os.ReadFile(m.path)
-	if err != nil || json.Unmarshal(data, &m) != nil {
-		return record{path: m.path}
-	}
+	path := filepath.Join(dir, recordFile)
+	m := durable.ReadJSONOrZero[record](path)
+	m.path = path
 	return m
 }
 

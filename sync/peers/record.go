@@ -1,8 +1,6 @@
 package peers
 
 import (
-	"encoding/json"
-	"os"
 	"reflect"
 	"slices"
 	"time"
@@ -97,12 +95,7 @@ func (r *record) unreadyTimeSince(previous peer, now time.Time) time.Duration {
 
 // loadRecord reads a record from a file. It returns an empty record if the file is missing or corrupt.
 func loadRecord(file string) record {
-	var r record
-	data, err := os.ReadFile(file)
-	if err != nil || json.Unmarshal(data, &r) != nil {
-		return record{}
-	}
-	return r
+	return durable.ReadJSONOrZero[record](file)
 }
 
 // save writes the record if it differs from the file.

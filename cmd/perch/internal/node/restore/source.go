@@ -13,10 +13,10 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/drill"
-	"github.com/perch-gitops/perch/sync/etcd"
 )
 
 // This file reads the snapshot of a restore, and checks that this node can use it.
@@ -45,7 +45,7 @@ func (r *Runner) readSource(ctx context.Context, p *plan, work string) (err erro
 		_, err = r.machine.Etcd.SaveTemporarySnapshot(ctx, p.member.Pod, path)
 	} else {
 		p.source.Location = "the database file of member " + p.name + ", which may lack its last writes"
-		err = copyDatabase(p.data, path)
+		err = durable.CreateNoSync(path, func(file *os.File) error { return p.data.WriteSnapshot(file) })
 	}
 	if err == nil {
 		err = p.source.VerifySnapshot(path)
@@ -57,14 +57,6 @@ func (r *Runner) readSource(ctx context.Context, p *plan, work string) (err erro
 		return fmt.Errorf("read the data of member %s: %w; it was not changed; if the data is lost, restore a backup", p.name, err)
 	}
 	return nil
-}
-
-func copyDatabase(data etcd.Data, path string) error {
-	snapshot, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(data.WriteSnapshot(snapshot), snapshot.Close())
 }
 
 // checkSource refuses data that this node's control plane could not use.
