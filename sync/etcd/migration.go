@@ -110,13 +110,7 @@ func IsNewerMinor(a, b *version.Version) bool {
 
 // localStatus returns the status of the member on this node, or nil. It tries the endpoint and certificates of each Pod.
 func (e *Client) localStatus(ctx context.Context, pods ...*corev1.Pod) *etcdserverpb.StatusResponse {
-	return e.firstStatus(ctx, pods, func(ctx context.Context, a localMember) *etcdserverpb.StatusResponse {
-		status, err := a.dialer.getStatus(ctx, a.endpoint)
-		if err != nil {
-			return nil
-		}
-		return status
-	})
+	return e.firstStatus(ctx, pods, e.statusAt)
 }
 
 // remoteStatuses returns the status of each member, with nil for members that do not respond.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
 // checkDowntime suggests the settings that shorten future restarts. It evaluates the repository's manifests if they are
@@ -21,16 +20,10 @@ func checkDowntime(_ context.Context, n *Node) Result {
 	if len(apiServers) == 0 {
 		return skip("this node runs no API server")
 	}
-	var restarts []manifestdir.Change
-	for i, m := range apiServers {
-		restarts = append(restarts, manifestdir.Change{Action: manifestdir.Replace, File: m.File, Old: &apiServers[i], New: &apiServers[i]})
-	}
 	var problems []Result
-	for _, d := range explain.EstimateDowntimes(restarts) {
-		if d.SuggestedFlag != "" {
-			problems = append(problems, warn(fmt.Sprintf("%s takes up to %d s to shut down", d.Server, d.Seconds),
-				fmt.Sprintf("add %s to %s in the repository", d.SuggestedFlag, d.Server)))
-		}
+	for _, d := range explain.FindReducibleDowntimes(apiServers) {
+		problems = append(problems, warn(fmt.Sprintf("%s takes up to %d s to shut down", d.Server, d.Seconds),
+			fmt.Sprintf("add %s to %s in the repository", d.SuggestedFlag, d.Server)))
 	}
 	canInterrupt := *cmp.Or(n.Config.Runtime.InterruptAPIServer, n.Config.Health.Rehearse)
 	if len(filterByComponent(manifests, controlplane.Etcd)) > 0 && !canInterrupt {

@@ -16,6 +16,7 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
@@ -156,7 +157,7 @@ func (d *document) proposeEdits(root *kyaml.Node, s setting) iter.Seq[string] {
 	var key *kyaml.Node
 	node, path := root.Content[0], s.path
 	for len(path) > 0 && node.Kind == kyaml.MappingNode {
-		i := findKey(node, path[0])
+		i := edit.FindKey(node, path[0])
 		if i < 0 {
 			break
 		}
@@ -280,16 +281,6 @@ func (d *document) findOffset(line, column int) int {
 		rest = rest[size:]
 	}
 	return len(d.text) - len(rest)
-}
-
-// findKey returns the index of a key in the content of a mapping, or -1.
-func findKey(mapping *kyaml.Node, key string) int {
-	for i := 0; i < len(mapping.Content); i += 2 {
-		if mapping.Content[i].Value == key {
-			return i
-		}
-	}
-	return -1
 }
 
 // findLastLine returns the line on which the last descendant of a node starts.
