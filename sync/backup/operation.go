@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
+	"k8s.io/utils/ptr"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
@@ -118,10 +119,7 @@ func (m *Manager) Record() *state.Backups {
 }
 
 func (m *Manager) readRecord() state.Backups {
-	if record := m.Record(); record != nil {
-		return *record
-	}
-	return state.Backups{}
+	return ptr.Deref(m.Record(), state.Backups{})
 }
 
 func (o *operation) recordInterruption(step state.BackupStep) {

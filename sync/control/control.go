@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/state"
@@ -87,10 +89,7 @@ func (n Node) holdNode(reason string, keepsStandIns bool) (CommandResult, error)
 	stored, _ := state.Read(n.Dir)
 	canceled := ""
 	result, err := n.updateHolds(func(h *state.Holds) {
-		var previous state.Hold
-		if h.Node != nil {
-			previous = *h.Node
-		}
+		previous := ptr.Deref(h.Node, state.Hold{})
 		if previous.Revision != "" && !stored.IsConvergingTo(previous.Revision) {
 			canceled = state.Origin{Digest: previous.Revision}.Short()
 			previous = state.Hold{}

@@ -13,6 +13,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -74,9 +75,7 @@ func parseSlot(l *coordinationv1.Lease) (rule.Slot, bool) {
 	slot := rule.Slot{Index: index, Name: l.Name, Group: l.Labels[LabelGroup], Commit: l.Annotations[AnnotationSlotCommit], Blocked: readSlotBlocks(l), ResourceVersion: l.ResourceVersion}
 	_, slot.ChangesEtcd = l.Annotations[AnnotationEtcd]
 	_, slot.IsRetry = l.Annotations[AnnotationSlotRetry]
-	if l.Spec.HolderIdentity != nil {
-		slot.Holder = *l.Spec.HolderIdentity
-	}
+	slot.Holder = ptr.Deref(l.Spec.HolderIdentity, "")
 	if l.Spec.AcquireTime != nil && slot.Holder != "" {
 		slot.Since = l.Spec.AcquireTime.Time
 	}
@@ -120,10 +119,7 @@ func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Re
 	delete(l.Labels, LabelTakeover)
 	l.Spec.RenewTime = &now
 	if slot.Holder != c.Node {
-		var transitions int32
-		if l.Spec.LeaseTransitions != nil {
-			transitions = *l.Spec.LeaseTransitions
-		}
+		transitions := ptr.Deref(l.Spec.LeaseTransitions, 0)
 		if slot.Holder != "" {
 			l.Labels[LabelTakeover] = ""
 		}

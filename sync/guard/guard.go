@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -58,10 +60,7 @@ type Change struct {
 // establishedPods returns the Pods that the cluster depends on. A fix may drop a flag or a Pod that was only added by
 // the failed change.
 func (c Change) establishedPods() render.Manifests {
-	if c.Baseline != nil {
-		return *c.Baseline
-	}
-	return c.Before
+	return ptr.Deref(c.Baseline, c.Before)
 }
 
 // Objection is a reason to refuse a change.

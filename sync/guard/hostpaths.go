@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -65,10 +66,7 @@ func listHostVolumes(m render.Manifest) (volumes []hostVolume) {
 		if v.HostPath == nil || !isUsed || controlplane.IsWithin(v.HostPath.Path, configmap.Root) {
 			continue
 		}
-		volume := hostVolume{name: v.Name, path: v.HostPath.Path}
-		if v.HostPath.Type != nil {
-			volume.pathType = *v.HostPath.Type
-		}
+		volume := hostVolume{name: v.Name, path: v.HostPath.Path, pathType: ptr.Deref(v.HostPath.Type, corev1.HostPathUnset)}
 		volume.isWritable = slices.ContainsFunc(mounts, func(mount corev1.VolumeMount) bool {
 			return mount.Name == v.Name && !mount.ReadOnly
 		})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/perch-gitops/perch/sync/etcd"
 )
@@ -83,10 +84,7 @@ func hashNodeName(name string) uint64 {
 
 // apiServerNodes returns the nodes that are expected to run an API server.
 func (r *record) apiServerNodes() etcd.Membership {
-	if r.Nodes != nil {
-		return *r.Nodes
-	}
-	return r.Membership
+	return ptr.Deref(r.Nodes, r.Membership)
 }
 
 // dropEtcdHosts omits the results of members that have joined the cluster as etcd hosts, such as a third member beside two

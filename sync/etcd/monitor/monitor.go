@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -81,10 +83,7 @@ func (m *Monitor) observe(ctx context.Context) {
 		return
 	}
 	// While the member does not respond, its last values remain.
-	var next state.EtcdObservation
-	if previous != nil {
-		next = *previous
-	}
+	next := ptr.Deref(previous, state.EtcdObservation{})
 	usage, usageErr := m.Etcd.Usage(ctx, member.Pod)
 	if usageErr == nil {
 		next.EtcdUsage = usage

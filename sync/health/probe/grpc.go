@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 )
 
 // runGRPC calls the standard gRPC health service as the kubelet does (pkg/probe/grpc): in plaintext, or over TLS
@@ -28,10 +29,7 @@ func runGRPC(ctx context.Context, spec *corev1.GRPCAction, address string, timeo
 		return &notRunError{err}
 	}
 	defer connection.Close() //nolint:errcheck // The result is already known.
-	request := &grpc_health_v1.HealthCheckRequest{}
-	if spec.Service != nil {
-		request.Service = *spec.Service
-	}
+	request := &grpc_health_v1.HealthCheckRequest{Service: ptr.Deref(spec.Service, "")}
 	response, err := grpc_health_v1.NewHealthClient(connection).Check(ctx, request)
 	if err != nil {
 		return fmt.Errorf("health service %q at %s: %s", request.Service, address, status.Convert(err).Message())

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -327,9 +328,7 @@ func findExtraVolumes(pod corev1.PodSpec, c corev1.Container) []kubeadmVolume {
 			continue
 		}
 		volume := kubeadmVolume{Name: mount.Name, HostPath: source.Path, MountPath: mount.MountPath, ReadOnly: mount.ReadOnly}
-		if source.Type != nil {
-			volume.PathType = *source.Type
-		}
+		volume.PathType = ptr.Deref(source.Type, corev1.HostPathUnset)
 		extra = append(extra, volume)
 	}
 	return extra
