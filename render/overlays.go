@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/api/types"
 
@@ -166,13 +165,9 @@ func joinOverlays(parts []builtOverlay, nodeName string, vars nodeselect.Vars) (
 
 // findConflicts returns a problem for each pair of Pods that cannot run on the same node.
 func findConflicts(ms Manifests, parts []builtOverlay) (problems Problems) {
-	pods := make([]*corev1.Pod, len(ms))
-	for i, m := range ms {
-		pods[i] = m.Pod
-	}
 	var at location
 	last := -1
-	for _, c := range podcheck.FindConflicts(pods...) {
+	for _, c := range podcheck.FindConflicts(ms.ListPods()...) {
 		a, b := ms[c.First], ms[c.Second]
 		// Locate each Pod only once, because it may conflict with many others.
 		if c.Second != last {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // resolveEnv replaces a container's ConfigMap references with literal variables. It keeps the kubelet's order: envFrom
@@ -90,11 +92,8 @@ func sortedKeys(m *Object) []string {
 // formatNames lists the first few names for an error message.
 func formatNames(names []string) string {
 	const maxListed = 10
-	switch {
-	case len(names) == 0:
+	if len(names) == 0 {
 		return "none"
-	case len(names) > maxListed:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
 	}
-	return strings.Join(names, ", ")
+	return sanitize.List(names, maxListed)
 }

@@ -160,10 +160,8 @@ func parseURL(text string) *url.URL {
 }
 
 func findAdvertisedAddress(manifests render.Manifests) string {
-	for _, manifest := range manifests {
-		if server, exists := controlplane.Find(manifest.Pod, controlplane.APIServer); exists {
-			return server.Get("advertise-address")
-		}
+	if _, server, exists := controlplane.FindAmong(manifests.ListPods(), controlplane.APIServer); exists {
+		return server.Get("advertise-address")
 	}
 	return ""
 }

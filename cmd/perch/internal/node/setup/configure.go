@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 )
 
 const (
@@ -103,12 +104,7 @@ func findAPIServer(manifestDir string) *render.Manifest {
 	if err != nil {
 		return nil // The checks report an unreadable directory.
 	}
-	for _, manifest := range scan.Pods() {
-		if controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
-			return &manifest
-		}
-	}
-	return nil
+	return manifestset.FindAPIServer(scan.Pods())
 }
 
 // detectKubeletClient returns the settings with which perch lists Pods on a kubelet without the Pods API. It uses the

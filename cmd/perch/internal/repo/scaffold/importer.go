@@ -122,10 +122,8 @@ func (i *importer) openNode() (*overlay, error) {
 
 // defaultLabels returns the labels that perch setup will give to a node that runs these Pods.
 func defaultLabels(running render.Manifests) map[string]string {
-	for _, m := range running {
-		if _, found := controlplane.Find(m.Pod, controlplane.APIServer); found {
-			return map[string]string{controlPlaneLabel: ""}
-		}
+	if _, _, found := controlplane.FindAmong(running.ListPods(), controlplane.APIServer); found {
+		return map[string]string{controlPlaneLabel: ""}
 	}
 	return map[string]string{}
 }
