@@ -98,7 +98,7 @@ func runChild(request io.Reader, command []string, l limits) ([]byte, error) {
 	if _, message, found := strings.Cut(text, childErrorMarker); found {
 		return nil, errors.New(message)
 	}
-	if isOutOfMemory(text) {
+	if stderr.sawOutOfMemory {
 		return nil, fmt.Errorf("rendering needs more than %d MiB of memory: check for values that are copied repeatedly", maxChildMemoryBytes>>20)
 	}
 	// The process was killed or failed to start, which is a problem with this machine.
@@ -115,13 +115,17 @@ func isOutOfMemory(stderr string) bool {
 		strings.Contains(stderr, "SIGSEGV: segmentation violation\nPC=")
 }
 
-// tailWriter keeps the end of its input, because kustomize may print many warnings before the error. Since Go 1.27,
-// a fatal error is followed by the stacks of all goroutines, of which there are several for each CPU.
-type tailWriter struct{ buf []byte }
+// tailWriter keeps the end of its input, because kustomize may print many warnings before the error.
+type tailWriter struct {
+	buf []byte
+	// sawOutOfMemory outlasts its text. Since Go 1.27, a fatal error is followed by the stacks of all goroutines.
+	sawOutOfMemory bool
+}
 
 func (t *tailWriter) Write(p []byte) (int, error) {
 	t.buf = append(t.buf, p...)
-	t.buf = t.buf[max(0, len(t.buf)-1<<20):]
+	t.sawOutOfMemory = t.sawOutOfMemory || isOutOfMemory(string(t.buf))
+	t.buf = t.buf[max(0, len(t.buf)-16<<10):]
 	return len(p), nil
 }
 

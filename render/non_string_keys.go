@@ -22,38 +22,49 @@ func (w *walker) explainNonStringKey(err error) (at location, message string) {
 	if !strings.Contains(text, "unsupported type: map[interface {}]") && !strings.Contains(text, "object member name must be a string") {
 		return location{}, ""
 	}
-	return w.findAddedKey(needsQuotes)
+	return w.findAddedKey(needsQuotes, needsQuotes)
 }
 
-// findRenamedKey finds a key that the conversion has renamed in one of the objects.
+// findRenamedKey finds a key that the conversion has renamed. A label may be on many objects, of which a patch converts
+// only some, while a generator's key is in one object.
 func (w *walker) findRenamedKey(objects resmap.ResMap) (at location, message string) {
 	if len(w.patches) == 0 {
 		return location{}, ""
 	}
-	return w.findAddedKey(func(key string) bool {
-		var value any
-		if !needsQuotes(key) || yaml.Unmarshal([]byte(key), &value) != nil {
+	isRenamedLabel := func(key string) bool {
+		return slices.ContainsFunc(objects.Resources(), func(r *resource.Resource) bool {
+			return needsQuotes(key) && isRenamedIn(key, r.GetLabels(), r.GetAnnotations())
+		})
+	}
+	isRenamedData := func(key string) bool {
+		if !needsQuotes(key) {
 			return false
 		}
-		if date, isDate := value.(time.Time); isDate {
-			value = date.Format(time.RFC3339Nano)
+		var data []map[string]string
+		for _, r := range objects.Resources() {
+			data = append(data, r.GetDataMap(), r.GetBinaryDataMap())
 		}
-		return slices.ContainsFunc(objects.Resources(), func(r *resource.Resource) bool {
-			return hasKey(r, fmt.Sprint(value)) && !hasKey(r, key)
-		})
-	})
+		return isRenamedIn(key, data...)
+	}
+	return w.findAddedKey(isRenamedLabel, isRenamedData)
 }
 
-func hasKey(r *resource.Resource, key string) bool {
-	return slices.ContainsFunc([]map[string]string{r.GetLabels(), r.GetAnnotations(), r.GetDataMap(), r.GetBinaryDataMap()},
-		func(m map[string]string) bool {
-			_, exists := m[key]
-			return exists
-		})
+// isRenamedIn reports whether the maps have a key only in the form to which it is converted.
+func isRenamedIn(key string, all ...map[string]string) bool {
+	var value any
+	_ = yaml.Unmarshal([]byte(key), &value) // The key is a scalar.
+	if date, isDate := value.(time.Time); isDate {
+		value = date.Format(time.RFC3339Nano)
+	}
+	var keys []string
+	for _, m := range all {
+		keys = slices.AppendSeq(keys, maps.Keys(m))
+	}
+	return slices.Contains(keys, fmt.Sprint(value)) && !slices.Contains(keys, key)
 }
 
 // findAddedKey returns the location of the first matching key of a label, an annotation or a generator, with the problem.
-func (w *walker) findAddedKey(matches func(key string) bool) (at location, message string) {
+func (w *walker) findAddedKey(matchesLabel, matchesData func(key string) bool) (at location, message string) {
 	const format = "kustomize cannot apply a JSON patch to an object with the key %q, which it reads as a number, date, boolean or null: " +
 		"rename the key, or exclude the object from the patch's target"
 	for _, file := range slices.Sorted(maps.Keys(w.savedKustomizations)) {
@@ -64,7 +75,7 @@ func (w *walker) findAddedKey(matches func(key string) bool) (at location, messa
 			}
 			for _, field := range fields {
 				keys := doc.Keys(field)
-				if i := slices.IndexFunc(keys, matches); i >= 0 {
+				if i := slices.IndexFunc(keys, matchesLabel); i >= 0 {
 					return location{file, doc.NearestLine(field + "[" + keys[i] + "]"), field}, fmt.Sprintf(format, keys[i])
 				}
 			}
@@ -74,7 +85,7 @@ func (w *walker) findAddedKey(matches func(key string) bool) (at location, messa
 		for _, key := range slices.Sorted(maps.Keys(g.keys)) {
 			// An apparent key in the env file of a Secret may be a line of a value.
 			isPrintable := g.kind != "Secret" || !g.keys[key].inEnvFile
-			if isPrintable && matches(key) {
+			if isPrintable && matchesData(key) {
 				return g.keys[key].location, fmt.Sprintf(format, key)
 			}
 		}

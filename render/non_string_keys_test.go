@@ -42,3 +42,11 @@ func TestOverlays_KeepsOrRefusesAKeyThatIsNoStringBesideAJSONPatch(t *testing.T)
 		}
 	}
 }
+
+func TestOverlays_AcceptsKeysThatOnlyLookRenamed(t *testing.T) {
+	const patch = "patches: [{target: {kind: Pod}, patch: '{apiVersion: v1, kind: Pod, metadata: {name: p, labels: {\"1\": a}}}'}]"
+	tree := overlayWithGenerator("literals: ['01=a']", "- {name: other, literals: ['1=a']}\n"+patch)
+	if files := mustRender(t, treeOf(tree))[0].Volumes[0].Files; files[0].Path != "01" {
+		t.Errorf("got the files %v, want 01", files)
+	}
+}
