@@ -16,19 +16,28 @@ func VersionWarnings(set render.Manifests) []lifecycle.Advice {
 	var warnings []lifecycle.Advice
 	for _, manifest := range set {
 		for _, component := range controlplane.Detect(manifest.Pod) {
-			if component.Version() != nil {
+			if component.Version() != nil || component.HasForeignVersion() {
 				continue
 			}
-			advice := lifecycle.Advice{
+			warnings = append(warnings, lifecycle.Advice{
 				Problem: fmt.Sprintf("the version of %s in Pod %s is unknown, so upgrades and downgrades to its image are not checked", component.Name, manifest),
 				Detail:  fmt.Sprintf("%q has no version tag", component.Container.Image),
 				Fix:     "use IMAGE:VERSION@sha256:DIGEST, or set newTag alongside digest in the kustomization's images",
-			}
+			})
+		}
+	}
+	return warnings
+}
+
+// ForeignVersionWarnings returns a warning for each component whose tag is not a version of Kubernetes. Nodes do not report
+// these, because no change to the repository could end them.
+func ForeignVersionWarnings(set render.Manifests) (warnings []string) {
+	for _, manifest := range set {
+		for _, component := range controlplane.Detect(manifest.Pod) {
 			if component.HasForeignVersion() {
-				advice.Detail = fmt.Sprintf("the tag of %q is not a version of Kubernetes", component.Container.Image)
-				advice.Fix = "at each upgrade, check the image's version of Kubernetes yourself, or give the image that version as its tag"
+				warnings = append(warnings, fmt.Sprintf("the tag of %q in Pod %s is not a version of Kubernetes, so check yourself that it "+
+					"suits the API server", component.Container.Image, manifest))
 			}
-			warnings = append(warnings, advice)
 		}
 	}
 	return warnings

@@ -149,7 +149,7 @@ func warnAboutIneffectiveGuards(c *comparison) {
 			advice := slices.Concat(guard.OverrideWarnings(c.after.File.Overrides, set), guard.VersionWarnings(set),
 				guard.EtcdFlagWarnings(set), guard.ForcedClusterWarnings(set),
 				guard.NewerKubeletWarnings(set, podcheck.Kubelet{Version: c.after.options.KubeletVersion}))
-			byDigest[digest] = slices.Concat(lifecycle.FormatAdvice(advice), guard.EmulationWarnings(set))
+			byDigest[digest] = slices.Concat(lifecycle.FormatAdvice(advice), guard.EmulationWarnings(set), guard.ForeignVersionWarnings(set))
 		}
 		for _, message := range byDigest[digest] {
 			c.warnings.addFor(result.Target, Finding{Message: message})
