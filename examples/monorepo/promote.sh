@@ -3,7 +3,7 @@
 #
 # Usage: promote.sh COMMIT, at the root of a full clone that may push the branch production. STAGING_KUBECONFIG and
 # PRODUCTION_KUBECONFIG name kubeconfigs that may read Nodes and Leases. SOAK is the time on staging, 10m by default.
-# TIMEOUT limits the wait for each cluster, 2h by default. It must cover SOAK, any wait for a maintenance window, and the
+# TIMEOUT limits the wait for each cluster, 2h by default. It must cover any wait for a maintenance window, and the
 # soaks of the rollout groups, which repeat for each step of an upgrade.
 set -euo pipefail
 staging=control-planes/staging
@@ -12,8 +12,11 @@ commit=$(git rev-parse --verify "$1^{commit}")
 soak=${SOAK:-10m}
 timeout=${TIMEOUT:-2h}
 
-# This fails if staging refuses the commit or rolls it back, or if a Pod begins to fail after it.
-result=$(perch fleet wait "$commit" --path "$staging" --soak "$soak" --timeout "$timeout" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
+# This fails if staging refuses the commit or rolls it back.
+perch fleet wait "$commit" --path "$staging" --timeout "$timeout" --fetch --kubeconfig "$STAGING_KUBECONFIG"
+
+# This also fails if a Pod begins to fail after the commit. Its default timeout grows with the soak.
+result=$(perch fleet wait "$commit" --path "$staging" --soak "$soak" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
   code=$?
   echo "$result"
   exit "$code"

@@ -47,16 +47,19 @@ func TestWait_OutlastsTheChecklistsCanary(t *testing.T) {
 		}
 	})
 	t.Run("the promotion script covers an upgrade", func(t *testing.T) {
-		needed := upgradeSteps*rollout + findDuration(t, script, `(?m)^soak=\$\{SOAK:-(\w+)\}$`)
-		if needed > scriptTimeout {
+		if needed := upgradeSteps * rollout; needed > scriptTimeout {
 			t.Errorf("a good upgrade may take %s, but the script gives up after %s", needed, scriptTimeout)
 		}
-		if strings.Count(script, "perch fleet wait ") != strings.Count(script, `--timeout "$timeout"`) {
-			t.Error("the script does not pass its timeout to each perch fleet wait")
+		// Without --timeout, the wait for the soak gets a timeout that covers any SOAK.
+		for _, wait := range regexp.MustCompile(`perch fleet wait .*`).FindAllString(script, -1) {
+			if strings.Contains(wait, `--timeout "$timeout"`) == strings.Contains(wait, "--soak") {
+				t.Errorf("want either the timeout or the soak in: %s", wait)
+			}
 		}
 	})
 	t.Run("the job on GitLab outlasts the script", func(t *testing.T) {
-		needed := time.Duration(strings.Count(script, "perch fleet wait ")) * scriptTimeout
+		soakTimeout := defaultWaitTimeout + findDuration(t, script, `(?m)^soak=\$\{SOAK:-(\w+)\}$`)
+		needed := time.Duration(strings.Count(script, `--timeout "$timeout"`))*scriptTimeout + soakTimeout
 		if got := findDuration(t, manual.Read(t, "examples/ci/gitlab-promote.yml"), `(?m)^  timeout: (\w+)`); got <= needed {
 			t.Errorf("the job ends after %s, but the script may wait for %s", got, needed)
 		}
