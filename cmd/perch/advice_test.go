@@ -124,18 +124,22 @@ func TestAdvice_AddsOnlyFlagsThatACommandAccepts(t *testing.T) {
 	}
 	o.KeepClusterInAdvice(selecting)
 	for command, want := range map[string]string{
-		"perch fleet status --watch":            cluster + " --path p --namespace n",
-		"perch fleet enroll cp-1 --namespace m": cluster + " --path p",
-		"perch retry --fleet --reason why":      cluster + " --path p --namespace n",
-		"perch status cp-1":                     cluster + " --path p",
-		"perch history NODE":                    cluster + " --path p",
-		"kubectl label node cp-1 perch/group-":  cluster,
-		"perch fleet unlock --help":             "",
-		"perch status":                          "",
-		"perch status -o json":                  "",
-		"perch retry":                           "",
-		"perch hold":                            "",
-		"git revert 3f2a9c1d0b7e":               "",
+		"perch fleet status --watch":                         cluster + " --path p --namespace n",
+		"perch fleet enroll cp-1 --namespace m":              cluster + " --path p",
+		"perch retry --fleet --reason why":                   cluster + " --path p --namespace n",
+		"perch status cp-1":                                  cluster + " --path p",
+		"perch history NODE":                                 cluster + " --path p",
+		"kubectl label node cp-1 perch/group-":               cluster,
+		"kubectl exec pg-0 -- pg_isready":                    "",
+		"kubectl get pods":                                   "",
+		"kubectl get nodes | wc -l":                          "",
+		"kubectl get nodes --context=staging --kubeconfig=k": "",
+		"perch fleet unlock --help":                          "",
+		"perch status":                                       "",
+		"perch status -o json":                               "",
+		"perch retry":                                        "",
+		"perch hold":                                         "",
+		"git revert 3f2a9c1d0b7e":                            "",
 	} {
 		got := o.QualifyAdvice("run `" + command + "` or `" + command + "`")
 		if command += want; got != "run `"+command+"` or `"+command+"`" {

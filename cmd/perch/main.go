@@ -118,7 +118,11 @@ Exit codes:
 				if o.Daemon {
 					return httpproxy.Config{}
 				}
-				return systemd.ReadProxies(cmd.Context(), o.ConfigPath)
+				proxies := systemd.ReadProxies(cmd.Context(), o.ConfigPath)
+				if proxies.HTTPProxy+proxies.HTTPSProxy != "" {
+					cmd.PrintErrln("Note: using the proxy settings of perch.service; set NO_PROXY='*' to bypass the proxy")
+				}
+				return proxies
 			}))
 		},
 	}

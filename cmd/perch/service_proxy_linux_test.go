@@ -127,6 +127,9 @@ func (n *proxiedNode) run(command, want string) {
 	if !strings.Contains(got, want) || hasOthers || strings.Contains(stdout+stderr, "hunter2") {
 		n.t.Errorf("the proxies received %q, want %q\n%s%s", got, want, stdout, stderr)
 	}
+	if isFallback := strings.HasPrefix(want, "service") && command != "check"; isFallback && !strings.Contains(stderr, "NO_PROXY='*'") {
+		n.t.Errorf("nothing says how to bypass the service's proxy:\n%s", stderr)
+	}
 }
 
 func TestServiceProxy_CarriesOnlyGitAndS3(t *testing.T) {

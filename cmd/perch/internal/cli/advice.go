@@ -18,10 +18,11 @@ import (
 // nodes write much of the advice, and know nothing about the user's kubeconfig.
 
 // These patterns match the start of commands that reach a cluster. Without a node, perch status reads the local one.
+// Only the kubectl commands that perch suggests are listed, because a user's reason may quote others.
 const (
 	fleetCommands = `perch fleet |perch retry --fleet`
 	perchCommands = fleetCommands + `|perch (status|history) \w`
-	allCommands   = perchCommands + `|kubectl `
+	allCommands   = perchCommands + `|kubectl ((label|delete|describe) node|get nodes|apply -[fk] examples/)`
 )
 
 // clusterFlags lists the flags that select a fleet, and the commands that accept each of them.
@@ -36,6 +37,9 @@ var clusterFlags = []struct {
 }
 
 var advicePattern = regexp.MustCompile("`(" + allCommands + ")[^`\n]*`")
+
+// unqualifiablePattern matches a command at whose end a flag would be useless, or would belong to another program.
+var unqualifiablePattern = regexp.MustCompile(` --help$| -- |[|;&]`)
 
 // KeepClusterInAdvice makes the output and the errors of cmd repeat its cluster flags in each suggested command.
 func (o *Options) KeepClusterInAdvice(cmd *cobra.Command) {
@@ -70,14 +74,15 @@ func (o *Options) QualifyAdvice(text string) string {
 
 // QualifyCommand appends the user's cluster flags that a command accepts and lacks.
 func (o *Options) QualifyCommand(command string) string {
-	if o.selection == nil || strings.HasSuffix(command, " --help") {
+	if o.selection == nil || unqualifiablePattern.MatchString(command) {
 		return command
 	}
 	for _, flag := range clusterFlags {
 		value, _ := o.selection.GetString(flag.name) // The value of an undefined flag is empty.
-		option := " --" + flag.name + " "
-		if value != "" && flag.commands.MatchString(command) && !strings.Contains(command, option) {
-			command += option + shell.Quote(value)
+		option := " --" + flag.name
+		hasOption := strings.Contains(command, option+" ") || strings.Contains(command, option+"=")
+		if value != "" && flag.commands.MatchString(command) && !hasOption {
+			command += option + " " + shell.Quote(value)
 		}
 	}
 	return command
