@@ -3,6 +3,7 @@ package scripts
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,10 +30,10 @@ func TestUpgrade_RecordsAPlainUpgradeAsDocumented(t *testing.T) {
 	if !strings.Contains(out, "(reversible)") || !strings.Contains(out, "git commit") {
 		t.Errorf("the commands print\n%s", out)
 	}
-	for _, node := range nodes {
-		run(node, "perch once; kubeadm upgrade")
-	}
 	record := manual.Blocks(t, "docs/operations.md", "Plain kubeadm", "sh")[0]
+	for _, node := range nodes {
+		run(node, "perch once; kubeadm upgrade "+regexp.MustCompile(`v1\.37\.\d+`).FindString(record))
+	}
 	run("cp-1", "cd fleet; git pull -q; unset -f perch\n"+record+"git commit -qam 'Record the upgrade'; git push -q origin HEAD:main")
 	for _, node := range nodes { // that none changes on the way is a test of package scaffold
 		if out := run(node, "perch plan"); !strings.Contains(out, "No changes.") {
@@ -61,6 +62,6 @@ state: {dir: $WORK/state-$NODE}
 EOF
   command perch "$@" --config "$WORK/$NODE.yaml"
 }
-kubeadm() { cp "$KUBEADM/1.37/$NODE/"*.yaml "$WORK/$NODE/manifests"; }
+kubeadm() { cp "$KUBEADM/1.37/$NODE/"*.yaml "$WORK/$NODE/manifests"; sed -i "s/:v1\.37\.[0-9]*$/:$2/" "$WORK/$NODE/manifests/"*; }
 kubectl() { :; }
 `
