@@ -13,7 +13,7 @@ soak=${SOAK:-10m}
 timeout=${TIMEOUT:-2h}
 
 # This fails if staging refuses the commit or rolls it back.
-perch fleet wait "$commit" --path "$staging" --timeout "$timeout" --fetch --kubeconfig "$STAGING_KUBECONFIG"
+perch fleet wait "$commit" --path "$staging" --timeout "$timeout" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json
 
 # This also fails if a Pod begins to fail after the commit. Its default timeout grows with the soak.
 result=$(perch fleet wait "$commit" --path "$staging" --soak "$soak" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
