@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // tryEndpoints tries the endpoints in order until one provides an acceptable commit. It always starts with the primary,
@@ -59,10 +61,7 @@ func (s *Source) endpointOrder() (order []int) {
 
 // joinPrecedingErrors returns the last errors of the endpoints before index i, or nil if i is the primary.
 func (s *Source) joinPrecedingErrors(i int) error {
-	var errs []error
-	for _, e := range s.endpoints[:i] {
-		errs = append(errs, e.lastErr)
-	}
+	errs := lists.Map(s.endpoints[:i], func(e *endpoint) error { return e.lastErr })
 	return joinErrors(errs)
 }
 

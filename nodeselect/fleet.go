@@ -53,6 +53,7 @@ package nodeselect
 import (
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
@@ -99,11 +100,8 @@ type Overlay struct {
 }
 
 // OverlayPaths returns the paths of all overlays, in file order.
-func (f Fleet) OverlayPaths() (paths []string) {
-	for _, o := range f.Overlays {
-		paths = append(paths, o.Path)
-	}
-	return paths
+func (f Fleet) OverlayPaths() []string {
+	return lists.Map(f.Overlays, func(o Overlay) string { return o.Path })
 }
 
 // Parse parses and validates a fleet file. The error is of type strictyaml.FileError and lists every problem with its

@@ -184,10 +184,7 @@ func (w *walker) findDefinitions(kind, name string) []definition {
 
 func joinDefinitions(definitions []definition) string {
 	const maxListed = 10
-	var names []string
-	for _, d := range definitions {
-		names = append(names, d.String())
-	}
+	names := lists.Map(definitions, definition.String)
 	return strings.Join(lists.Abbreviate(names, maxListed, "%d more"), ", ")
 }
 

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
@@ -136,11 +137,7 @@ func (ms Manifests) Sort() {
 
 // ListPods returns the Pod of each manifest.
 func (ms Manifests) ListPods() []*corev1.Pod {
-	var pods []*corev1.Pod
-	for _, m := range ms {
-		pods = append(pods, m.Pod)
-	}
-	return pods
+	return lists.Map(ms, func(m Manifest) *corev1.Pod { return m.Pod })
 }
 
 // Of returns the manifest with the given file name, or nil if there is none.

@@ -11,6 +11,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -72,17 +74,14 @@ func completeBlockedRevisions(o *cli.Options, _ *cobra.Command) (digests []strin
 }
 
 // completeRunningPods returns the names of the Pods in the confirmed revision.
-func completeRunningPods(o *cli.Options, _ *cobra.Command) (names []string) {
+func completeRunningPods(o *cli.Options, _ *cobra.Command) []string {
 	c, _ := config.Load(o.ConfigPath) //nolint:errcheck // A partially loaded configuration is sufficient.
 	store, err := state.OpenReadOnly(c.State.Dir)
 	if err != nil || store.State().Confirmed == nil {
 		return nil
 	}
 	revision, _ := store.Load(store.State().Confirmed.Digest)
-	for _, manifest := range revision.Manifests {
-		names = append(names, manifest.String())
-	}
-	return names
+	return lists.Map(revision.Manifests, render.Manifest.String)
 }
 
 // newFleetCompletion returns a completionFunc that reads the fleet from the cluster and passes it to listNames.
@@ -107,9 +106,6 @@ func newFleetCompletion(listNames func(fleet.Fleet) []string) completionFunc {
 	}
 }
 
-func listNodeNames(f fleet.Fleet) (names []string) {
-	for _, m := range f.Members {
-		names = append(names, m.Name)
-	}
-	return names
+func listNodeNames(f fleet.Fleet) []string {
+	return lists.Map(f.Members, func(m fleet.Member) string { return m.Name })
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // The components are identified by the names of their binaries.
@@ -33,11 +35,7 @@ type Component struct {
 // Detect returns the components that a Pod runs, without duplicates. Components detected by their command come before
 // those detected by their image.
 func Detect(pod *corev1.Pod) []Component {
-	var components []Component
-	for _, c := range identifyContainers(pod) {
-		components = append(components, c.parse())
-	}
-	return components
+	return lists.Map(identifyContainers(pod), candidate.parse)
 }
 
 // Find returns the named component if the Pod runs it.

@@ -5,6 +5,7 @@
 package keyring
 
 import (
+	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -106,9 +107,7 @@ func selectKeys[Key any](rules map[string][]Key, resource string) []Key {
 // listResources returns the resources and wildcards for which two sets of rules may select different keys.
 func listResources[Key any](a, b map[string][]Key) (resources []string) {
 	for _, rules := range []map[string][]Key{a, b} {
-		for resource := range rules {
-			resources = append(resources, resource)
-		}
+		resources = slices.AppendSeq(resources, maps.Keys(rules))
 	}
 	slices.Sort(resources)
 	return slices.Compact(resources)

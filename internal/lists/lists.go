@@ -6,6 +6,15 @@ import (
 	"slices"
 )
 
+// Map returns the result of convert for each item, or nil if there are no items.
+func Map[T, U any](items []T, convert func(T) U) []U {
+	var converted []U
+	for _, item := range items {
+		converted = append(converted, convert(item))
+	}
+	return converted
+}
+
 // AppendUnique appends an item unless the list already contains it.
 func AppendUnique[T comparable](list []T, item T) []T {
 	if slices.Contains(list, item) {

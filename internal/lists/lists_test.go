@@ -2,8 +2,18 @@ package lists
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 )
+
+func TestMap_KeepsTheOrder(t *testing.T) {
+	if got, want := Map([]int{2, 1}, strconv.Itoa), []string{"2", "1"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := Map([]int{}, strconv.Itoa); got != nil {
+		t.Errorf("got %#v for no items, want nil", got)
+	}
+}
 
 func TestAppendUnique_KeepsTheFirstOccurrence(t *testing.T) {
 	var got []string

@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
@@ -153,10 +154,7 @@ func isTrue(b *bool) bool { return b != nil && *b }
 
 // annotatePod records the digests of the Pod's directories in Annotation.
 func (a *applier) annotatePod(doc map[string]any) {
-	var digests []string
-	for _, dir := range a.directories {
-		digests = append(digests, dir.Digest())
-	}
+	digests := lists.Map(a.directories, Directory.Digest)
 	slices.Sort(digests)
 	metadata := doc["metadata"].(map[string]any) // The metadata exists because the Pod has a name.
 	annotations, _ := metadata["annotations"].(map[string]any)

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // mount is a volume mount of one container.
@@ -90,9 +92,6 @@ func (a *applier) updateMounts(volume string, dir Directory) {
 	}
 }
 
-func (d Directory) filePaths() (paths []string) {
-	for _, file := range d.Files {
-		paths = append(paths, file.Path)
-	}
-	return paths
+func (d Directory) filePaths() []string {
+	return lists.Map(d.Files, func(file File) string { return file.Path })
 }

@@ -8,6 +8,7 @@ import (
 	"k8s.io/kubernetes/pkg/api/legacyscheme"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // Conflict identifies two Pods that cannot run on the same node.
@@ -22,10 +23,7 @@ type Conflict struct {
 // conflict if they have the same name, because the kubelet would run whichever it read last, or if they use the same
 // host port, because the kubelet would admit one and permanently reject the other.
 func FindConflicts(pods ...*corev1.Pod) (conflicts []Conflict) {
-	ports := make([][]HostPort, len(pods))
-	for i, p := range pods {
-		ports[i] = HostPorts(p)
-	}
+	ports := lists.Map(pods, HostPorts)
 	for second := range pods {
 		for first := range second {
 			a, b := pods[first], pods[second]

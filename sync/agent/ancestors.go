@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/route"
@@ -185,11 +186,7 @@ func (a *ancestors) render(commit string) (state.Revision, error) {
 type hopError struct{ refusal guard.Error }
 
 func (e *hopError) Error() string {
-	objections := make([]string, len(e.refusal.Objections))
-	for i, objection := range e.refusal.Objections {
-		objections[i] = objection.String()
-	}
-	return strings.Join(objections, "\n")
+	return strings.Join(lists.Map(e.refusal.Objections, guard.Objection.String), "\n")
 }
 
 func (e *hopError) Unwrap() error { return &e.refusal }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -87,11 +88,8 @@ func (r PollResult) isOutdated(at position) bool {
 }
 
 // Steps returns the commits that the node runs before the newest one. The first is that of Revision.
-func (r PollResult) Steps() (commits []string) {
-	for _, step := range r.step.Steps {
-		commits = append(commits, step.Commit)
-	}
-	return commits
+func (r PollResult) Steps() []string {
+	return lists.Map(r.step.Steps, func(step route.Step) string { return step.Commit })
 }
 
 // Newest returns the newest commit, provided that it renders.

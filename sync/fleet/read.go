@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -171,9 +172,5 @@ func (v *view) readDeletedHolders(ctx context.Context, c *apiClient, slots []rul
 }
 
 func groupNames(groups []nodeselect.Group) []string {
-	names := make([]string, len(groups))
-	for i, group := range groups {
-		names[i] = group.Name
-	}
-	return names
+	return lists.Map(groups, func(group nodeselect.Group) string { return group.Name })
 }

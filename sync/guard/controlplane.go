@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -61,20 +62,14 @@ func checkClientRemoval(c Change) (objections []Objection) {
 
 // podNames returns the sorted names of the Pods that run any of the components.
 func podNames(set render.Manifests, components []string) []string {
-	var names []string
-	for _, p := range findInstances(set, components...) {
-		names = append(names, p.name)
-	}
+	names := lists.Map(findInstances(set, components...), func(p instance) string { return p.name })
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
 // podReleases is like podNames but appends each component's release, so that an override expires with the next upgrade.
 func podReleases(set render.Manifests, components []string) []string {
-	var names []string
-	for _, p := range findInstances(set, components...) {
-		names = append(names, p.nameAndRelease())
-	}
+	names := lists.Map(findInstances(set, components...), instance.nameAndRelease)
 	slices.Sort(names)
 	return slices.Compact(names)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -101,10 +102,7 @@ func mayListen(component controlplane.Component, target controlplane.Endpoint) b
 
 func newProbeObjection(m render.Manifest, component controlplane.Component, probe controlplane.NetworkProbe) Objection {
 	listeners, _ := component.Listeners()
-	var addresses []string
-	for _, listener := range listeners {
-		addresses = append(addresses, listener.String())
-	}
+	addresses := lists.Map(listeners, controlplane.Listener.String)
 	listens := "listens on no port"
 	if len(addresses) > 0 {
 		listens = "listens on " + strings.Join(addresses, ", ")

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
 )
@@ -19,10 +20,7 @@ type changeGraph struct {
 
 func newChangeGraph(changes []Change) *changeGraph {
 	g := &changeGraph{changes: changes, prerequisites: make([][]int, len(changes))}
-	resources := make([]hostResources, len(changes))
-	for i, change := range changes {
-		resources[i] = newHostResources(change)
-	}
+	resources := lists.Map(changes, newHostResources)
 	for j, later := range changes {
 		for i, earlier := range changes {
 			if i == j || later.Action == Remove || earlier.Old == nil {

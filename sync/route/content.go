@@ -3,6 +3,8 @@ package route
 import (
 	"maps"
 	"slices"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // maxComparedCommits limits the commits that are rendered to find the node's content. Others are compared by their files.
@@ -31,7 +33,7 @@ func (p *planner) locate() {
 		return
 	}
 	// The node's commit may have been merged without any effect.
-	merges := mapCommits(p.complete.listMerges(p.confirmed), p.name)
+	merges := lists.Map(p.complete.listMerges(p.confirmed), p.name)
 	if i := slices.IndexFunc(merges, p.has); i >= 0 && p.position == "" {
 		p.position = merges[i]
 		p.visited = append(p.visited, p.position)

@@ -3,6 +3,8 @@ package route
 import (
 	"fmt"
 	"strings"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // NoticeKind is the reason why a route does not keep the order that a barrier asks for.
@@ -88,11 +90,12 @@ func (e *BlockedError) Summary() string {
 
 // AdviseCancellation returns the advice for a step that cannot be run, given the barriers that may be at fault.
 func AdviseCancellation(barriers ...string) string {
-	trailers := make([]string, len(barriers))
-	for i, barrier := range barriers {
-		trailers[i] = fmt.Sprintf(`"Cancel-Barrier: %.12s"`, barrier)
-	}
+	trailers := lists.Map(barriers, formatCancelTrailer)
 	return "to skip the step before a barrier, push a commit with the trailer " + strings.Join(trailers, " or ")
+}
+
+func formatCancelTrailer(barrier string) string {
+	return fmt.Sprintf(`"Cancel-Barrier: %.12s"`, barrier)
 }
 
 // TrustAdvice tells users how a node can take a step that was trusted when it was pushed.

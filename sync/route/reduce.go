@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // reduction relates the history on which a route is planned to the complete one.
@@ -39,7 +40,7 @@ func reduce(graph gitsrc.Graph) (*history, reduction) {
 	reduced.Commits = map[string]gitsrc.GraphCommit{}
 	for hash, commit := range graph.Commits {
 		if findName(hash) == hash {
-			commit.Parents = mapCommits(commit.Parents, findName)
+			commit.Parents = lists.Map(commit.Parents, findName)
 			reduced.Commits[hash] = commit
 		}
 	}
@@ -77,12 +78,4 @@ func (h *history) linkEqualBases() {
 			h.equalBases[hash] = base
 		}
 	}
-}
-
-func mapCommits(commits []string, convert func(string) string) []string {
-	converted := make([]string, len(commits))
-	for i, commit := range commits {
-		converted[i] = convert(commit)
-	}
-	return converted
 }

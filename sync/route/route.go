@@ -22,6 +22,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
 
@@ -176,7 +177,7 @@ func newPlanner(in Input) *planner {
 	p := &planner{Input: in, confirmed: in.Running, aliases: map[string]string{}, deadEnds: map[string]error{}}
 	p.history, p.reduction = reduce(in.Graph)
 	p.Running = p.name(in.Running)
-	p.Entered = mapCommits(in.Entered, p.name)
+	p.Entered = lists.Map(in.Entered, p.name)
 	if p.steps = p.findSteps(); len(p.steps) > 0 {
 		p.cancellations = p.findCancellations()
 	}

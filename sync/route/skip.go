@@ -1,9 +1,10 @@
 package route
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // listSkips returns the notices for the unfinished steps that the change to a commit leaves out. A cancellation counts as
@@ -52,10 +53,7 @@ func (e *SkipError) Summary() string {
 }
 
 func (e *SkipError) formatTrailers() string {
-	trailers := make([]string, len(e.Skips))
-	for i, skip := range e.Skips {
-		trailers[i] = fmt.Sprintf(`"Cancel-Barrier: %.12s"`, skip.Step.Barrier)
-	}
+	trailers := lists.Map(e.Skips, func(skip Notice) string { return formatCancelTrailer(skip.Step.Barrier) })
 	if len(trailers) == 1 {
 		return "the trailer " + trailers[0]
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -133,10 +134,7 @@ func isOutwardFlag(name string) bool {
 // removeFlags returns the arguments without the flags for which isRemoved is true. Overriding them is not enough, because a
 // repeated --etcd-servers extends the list.
 func removeFlags(component controlplane.Component, arguments []string, isRemoved func(name string) bool) ([]string, error) {
-	expanded := make([]string, len(arguments))
-	for i, argument := range arguments {
-		expanded[i] = component.Expand(argument)
-	}
+	expanded := lists.Map(arguments, component.Expand)
 	remaining := slices.Clone(arguments)
 	for _, flag := range slices.Backward(controlplane.ParseFlags(expanded)) {
 		if !controlplane.IsResolved(flag.Name) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // newVersionCommand returns the command with which a component tests its arguments.
@@ -24,14 +25,8 @@ func NewArgumentTest(component controlplane.Component) (command, omitted []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	expand := func(words []string) (expanded []string) {
-		for _, word := range words {
-			expanded = append(expanded, component.Expand(word))
-		}
-		return expanded
-	}
 	isUnresolved := func(word string) bool { return !controlplane.IsResolved(word) }
-	arguments := expand(invocation.Arguments)
+	arguments := lists.Map(invocation.Arguments, component.Expand)
 	arguments = controlplane.RemoveFlags(arguments, func(flag controlplane.Flag) bool {
 		isOmitted := isUnresolved(flag.Name) || isUnresolved(flag.Value)
 		if isOmitted {
@@ -44,7 +39,8 @@ func NewArgumentTest(component controlplane.Component) (command, omitted []strin
 			omitted = append(omitted, word)
 		}
 	}
-	return newVersionCommand(controlplane.Invocation{Program: expand(invocation.Program), Arguments: slices.DeleteFunc(arguments, isUnresolved)}), omitted, nil
+	program := lists.Map(invocation.Program, component.Expand)
+	return newVersionCommand(controlplane.Invocation{Program: program, Arguments: slices.DeleteFunc(arguments, isUnresolved)}), omitted, nil
 }
 
 // ExtractArgumentError returns the reason for which a component has failed the test of its arguments, given its output.

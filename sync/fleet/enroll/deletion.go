@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
@@ -15,10 +16,7 @@ func DeleteNode(ctx context.Context, c apiclient.Access, name string) error {
 		return err
 	}
 	defer client.Close()
-	var paths []string
-	for _, object := range newGrant(name) {
-		paths = append(paths, objectPath(object))
-	}
+	paths := lists.Map(newGrant(name), objectPath)
 	for _, path := range append(paths, apiclient.NodePath(name)) {
 		if err := client.DoRequest(ctx, http.MethodDelete, path, nil, nil); err != nil && !apiclient.HasStatusCode(err, http.StatusNotFound) {
 			return err

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
@@ -118,11 +119,7 @@ func (u Upgrade) hasOtherSource() bool {
 
 // Describe lists upgrades for a message.
 func Describe(upgrades []Upgrade) string {
-	var descriptions []string
-	for _, upgrade := range upgrades {
-		descriptions = append(descriptions, upgrade.String())
-	}
-	return strings.Join(descriptions, ", ")
+	return strings.Join(lists.Map(upgrades, Upgrade.String), ", ")
 }
 
 // FindConcurrentUpgrades returns the manual upgrades that have happened since a change began.

@@ -7,6 +7,8 @@ import (
 	"unicode"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 var plainWordPattern = regexp.MustCompile(`^[\w./:,@+-]+$`)
@@ -29,9 +31,5 @@ func Quote(text string) string {
 
 // Join returns the command that consists of words.
 func Join(words []string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = Quote(word)
-	}
-	return strings.Join(quoted, " ")
+	return strings.Join(lists.Map(words, Quote), " ")
 }

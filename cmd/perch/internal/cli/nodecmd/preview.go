@@ -9,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -84,10 +85,7 @@ func (p Preview) printText(width int, out io.Writer) error {
 	}
 	printWrapped("Commit %s  %s", sanitize.ShortHash(p.Commit), p.Subject)
 	if len(p.Steps) > 0 {
-		var route []string
-		for _, commit := range p.Steps {
-			route = append(route, sanitize.ShortHash(commit))
-		}
+		route := lists.Map(p.Steps, sanitize.ShortHash)
 		printWrapped("Steps before commit %s: %s", sanitize.ShortHash(p.Newest), strings.Join(route, ", "))
 	}
 	printWrapped("Revision %s for node %s", sanitize.ShortHash(p.Digest), p.Node)

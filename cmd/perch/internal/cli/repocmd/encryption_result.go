@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/encryption"
 	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -129,14 +128,7 @@ func (r EncryptionResult) printSteps(w *terminal.Writer) {
 	for i, step := range r.Steps {
 		w.Printf("%2d. %s\n", i+1, sanitizeLine(step.Subject))
 	}
-	verb := "changed"
-	if r.DryRun {
-		verb = "would change"
-	}
-	w.Printf("\nStep 1 %s %s:\n\n", verb, humanize.Count(len(r.Files), "file"))
-	for _, file := range r.Files {
-		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(file.Diff))
-	}
+	printEditedFiles(w, r.Files, r.DryRun)
 	w.Printf("%s\n    keys, of which the first is used for writing: %s\n    encrypted for: %s\n",
 		sanitizeLine(r.plan.ConfigFile), sanitizeLine(strings.Join(r.Keys, ", ")), sanitizeLine(strings.Join(r.Recipients, ", ")))
 }

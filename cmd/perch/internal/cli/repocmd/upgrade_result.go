@@ -116,15 +116,19 @@ func printKubeadmCommands(w *terminal.Writer, indent string, part upgrade.Kubead
 	w.Printf("%s%s    # on each node, with its new kubelet\n", indent, part.Node)
 }
 
-func (r UpgradeResult) printEdits(w *terminal.Writer) {
+func printEditedFiles(w *terminal.Writer, files []editedFile, isDryRun bool) {
 	verb := "changed"
-	if r.DryRun {
+	if isDryRun {
 		verb = "would change"
 	}
-	w.Printf("\nStep 1 %s %s:\n\n", verb, humanize.Count(len(r.Files), "file"))
-	for _, file := range r.Files {
+	w.Printf("\nStep 1 %s %s:\n\n", verb, humanize.Count(len(files), "file"))
+	for _, file := range files {
 		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(file.Diff))
 	}
+}
+
+func (r UpgradeResult) printEdits(w *terminal.Writer) {
+	printEditedFiles(w, r.Files, r.DryRun)
 	if r.DryRun {
 		w.Printf("\nNo file was changed, because of --dry-run.\n")
 		return

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -50,11 +51,8 @@ func (j judge) findUnenrolledNodes() Verdict {
 	return finding
 }
 
-func (r Report) listUnenrolledNames() (names []string) {
-	for _, n := range r.Unenrolled {
-		names = append(names, n.Name)
-	}
-	return names
+func (r Report) listUnenrolledNames() []string {
+	return lists.Map(r.Unenrolled, func(n fleet.UnenrolledNode) string { return n.Name })
 }
 
 // isAbsentWorker reports whether a worker is down, as one always is in a large cluster.

@@ -94,11 +94,8 @@ var checklist = []check{
 }
 
 // Names returns the names of all checks.
-func Names() (names []string) {
-	for _, c := range checklist {
-		names = append(names, c.name)
-	}
-	return names
+func Names() []string {
+	return lists.Map(checklist, func(c check) string { return c.name })
 }
 
 // Run evaluates the named checks. If the agent configuration is invalid, all other checks are omitted.

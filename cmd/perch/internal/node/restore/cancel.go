@@ -25,11 +25,7 @@ func (r *Runner) cancelUndo(ctx context.Context) error {
 	if !r.journal.IsUndo || !r.journal.WasServed {
 		return operator.Refuse("this undo can no longer be canceled; finish it with `perch etcd restore --undo`, and then restore a backup")
 	}
-	_, member, err := r.listManifests()
-	if err != nil {
-		return err
-	}
-	probes, err := r.probeMembers(ctx, member)
+	probes, err := r.probeCurrentMembers(ctx)
 	if err != nil {
 		return err
 	}

@@ -60,17 +60,22 @@ func (r *Runner) listConfirmedOff() []string {
 	return slices.Concat(r.confirmedOff, r.journal.ConfirmedOff)
 }
 
+// probeCurrentMembers is like probeMembers, with the manifest that this node has for its member now.
+func (r *Runner) probeCurrentMembers(ctx context.Context) ([]etcd.ProbeResult, error) {
+	_, member, err := r.listManifests()
+	if err != nil {
+		return nil, err
+	}
+	return r.probeMembers(ctx, member)
+}
+
 // checkJournalHasQuorum refuses to continue a restore once the operator has confirmed that too many of its members are off.
 func (r *Runner) checkJournalHasQuorum(ctx context.Context) error {
 	j := r.journal
 	if len(r.confirmedOff) == 0 || (j.IsUndo && !j.WasServed) {
 		return nil
 	}
-	_, member, err := r.listManifests()
-	if err != nil {
-		return err
-	}
-	probes, err := r.probeMembers(ctx, member)
+	probes, err := r.probeCurrentMembers(ctx)
 	if err != nil {
 		return err
 	}
@@ -93,11 +98,7 @@ func (r *Runner) checkUndoCanContinue(ctx context.Context) error {
 	if !r.journal.IsUndo || r.journal.Phase == state.RestoreMovedIn {
 		return nil
 	}
-	_, member, err := r.listManifests()
-	if err != nil {
-		return err
-	}
-	probes, err := r.probeMembers(ctx, member)
+	probes, err := r.probeCurrentMembers(ctx)
 	if err != nil {
 		return err
 	}

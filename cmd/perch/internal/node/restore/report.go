@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -67,10 +68,7 @@ func (r *Runner) describeOwnManifests(p *plan) string {
 }
 
 func joinNames(members []state.EtcdMember, separator string) string {
-	var names []string
-	for _, m := range members {
-		names = append(names, m.Name)
-	}
+	names := lists.Map(members, func(m state.EtcdMember) string { return m.Name })
 	return strings.Join(names, separator)
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 const (
@@ -105,9 +107,6 @@ func (keys keyList) planRetirement(name string) (keyList, []Step, error) {
 	return remaining, []Step{{Subject: subject, Barrier: true}}, nil
 }
 
-func (keys keyList) listNames() (names []string) {
-	for _, k := range keys {
-		names = append(names, k.name)
-	}
-	return names
+func (keys keyList) listNames() []string {
+	return lists.Map(keys, func(k key) string { return k.name })
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/container"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
@@ -78,10 +79,8 @@ func isUnchanged(next controlplane.Component, earlier *render.Manifest) bool {
 	if earlier == nil {
 		return false
 	}
-	describe := func(c controlplane.Component) (words []string) {
-		for _, word := range slices.Concat(c.Container.Command, c.Container.Args) {
-			words = append(words, c.Expand(word))
-		}
+	describe := func(c controlplane.Component) []string {
+		words := lists.Map(slices.Concat(c.Container.Command, c.Container.Args), c.Expand)
 		return append(words, c.Container.Image)
 	}
 	old, existed := controlplane.Find(earlier.Pod, next.Name)

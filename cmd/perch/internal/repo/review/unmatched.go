@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/kustomize/api/konfig"
 	"sigs.k8s.io/kustomize/api/types"
 
@@ -110,13 +111,9 @@ func (u *unmatchedChecker) readKustomization(dir string) (file string, doc stric
 }
 
 func hasImage(set render.Manifests, name string) bool {
+	runsImage := func(c corev1.Container) bool { return controlplane.TrimTagAndDigest(c.Image) == name }
 	return slices.ContainsFunc(set, func(m render.Manifest) bool {
-		for _, container := range slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers) {
-			if controlplane.TrimTagAndDigest(container.Image) == name {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers), runsImage)
 	})
 }
 

@@ -51,11 +51,7 @@ func (r *Repository) updateComponents(ctx context.Context, existing fs.FS) error
 	if err != nil {
 		return err
 	}
-	var overlays []string
-	for _, entry := range fleet.Overlays {
-		overlays = append(overlays, entry.Path)
-	}
-	used := readSources(r.tree, overlays...).directories
+	used := readSources(r.tree, fleet.OverlayPaths()...).directories
 	disabled := slices.DeleteFunc(slices.Collect(maps.Keys(componentGenerators)), func(dir string) bool {
 		return slices.Contains(used, dir) || !r.hasFile(path.Join(dir, kustomizationFile))
 	})

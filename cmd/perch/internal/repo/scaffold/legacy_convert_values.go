@@ -77,11 +77,7 @@ func (c *converter) convertValues() error {
 		all = append(all, values)
 	}
 	templates := c.chooseTemplates(all, slots)
-	var overlays []string
-	for _, entry := range c.fleet.Overlays {
-		overlays = append(overlays, entry.Path)
-	}
-	for _, source := range readSources(c.tree, append(overlays, baseDir)...).pods {
+	for _, source := range readSources(c.tree, append(c.fleet.OverlayPaths(), baseDir)...).pods {
 		if err := c.replacePlaceholders(source, slots, templates); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -176,11 +177,7 @@ func (s site) expectsNodeName(text, name string) bool {
 // passes the value at the same place, or nil.
 func walkStrings(node *kyaml.Node, at site, documents []any, visit func(node *kyaml.Node, at site, values []any)) {
 	descend := func(child *kyaml.Node, at site, find func(parent any) any) {
-		values := make([]any, len(documents))
-		for i, document := range documents {
-			values[i] = find(document)
-		}
-		walkStrings(child, at, values, visit)
+		walkStrings(child, at, lists.Map(documents, find), visit)
 	}
 	switch {
 	case isString(node), isStringList(node):

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -65,10 +66,7 @@ func (t template) expandsTo(vars nodeselect.Vars, text string) bool {
 
 // match returns a value for each key with which the template expands to text, or false if there are none.
 func (t template) match(text string) ([]string, bool) {
-	quoted := make([]string, len(t.literals))
-	for i, literal := range t.literals {
-		quoted[i] = regexp.QuoteMeta(literal)
-	}
+	quoted := lists.Map(t.literals, regexp.QuoteMeta)
 	pattern, err := regexp.Compile("(?s)^" + strings.Join(quoted, "(.*?)") + "$")
 	if err != nil {
 		return nil, false
