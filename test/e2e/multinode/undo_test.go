@@ -77,7 +77,8 @@ func (r *recovery) cancelsAnUndo(t *testing.T) {
 	undo.Wait()
 	r.createNamespace(ctx, "during-undo")
 	r.runPerch(ctx, first, "etcd", "restore", "--cancel-undo", "--yes")
-	r.releaseAll(ctx)
+	r.awaitWell(ctx, r.Nodes[:]...)
+	r.runPerch(ctx, first, "release") // The other nodes were never held.
 }
 
 // undoesTheRestore follows restoresABackup, whose nodes have stopped one after the other and so have kept different data.
