@@ -5,13 +5,14 @@ package multinode
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
+
+	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
@@ -102,15 +103,29 @@ func (w *world) bootstrapEtcd(ctx context.Context) {
 // replaceMember gives a running etcd member another manifest, and waits until the new Pod is healthy.
 func (w *world) replaceMember(ctx context.Context, m *cluster.Member, manifest []byte) {
 	w.t.Helper()
-	before, err := m.ControlPlane(ctx)
-	if err := errors.Join(err, m.WriteManifest("etcd.yaml", manifest)); err != nil {
+	before := findEtcdPodUID(ctx, m)
+	if before == "" {
+		w.t.Fatalf("the member of %s does not run", m.Name)
+	}
+	if err := m.WriteManifest("etcd.yaml", manifest); err != nil {
 		w.t.Fatal(err)
 	}
 	w.await(4*time.Minute, "the member of "+m.Name+" is replaced", func() bool {
-		pods, err := m.ControlPlane(ctx)
-		pod := pods["etcd"]
-		return err == nil && pod.UID != before["etcd"].UID && node.Ready(&pod) && m.EtcdHealthy(ctx) == nil
+		uid := findEtcdPodUID(ctx, m)
+		return uid != "" && uid != before && m.EtcdHealthy(ctx) == nil
 	})
+}
+
+// findEtcdPodUID returns the UID of the Pod in which a member runs, or "" if there is none. It asks the runtime, because the
+// kubelet lists no Pods until it has reached an API server.
+func findEtcdPodUID(ctx context.Context, m *cluster.Member) string {
+	containers, _ := m.Containers(ctx) // The caller tries again or fails.
+	for _, c := range containers {
+		if c.State == criv1.ContainerState_CONTAINER_RUNNING && c.Labels["io.kubernetes.pod.name"] == "etcd-"+m.Name {
+			return c.Labels["io.kubernetes.pod.uid"]
+		}
+	}
+	return ""
 }
 
 // importManifests runs perch init on kubeadm's manifests of all nodes.

@@ -41,7 +41,8 @@ func TestRepair_SurvivesOnThreeNodes(t *testing.T) {
 			}
 		}
 		for _, m := range c.Nodes {
-			c.awaitStatusText(ctx, m, "Pod kube-system/kube-apiserver")
+			// The warning about the missing file comes earlier, when the agent may not have seen the Pod fail.
+			c.awaitStatusText(ctx, m, "Pod kube-system/kube-apiserver began to fail")
 		}
 	})
 	c.run("the repair stays until its commit is confirmed", func(t *testing.T) { c.repairAPIServers(ctx, t) })
