@@ -198,7 +198,11 @@ func (s *stage) testAgentKilled(r *rig) {
 	r.encryptFile(secretboxConfig)
 	r.pushed("Encrypt Secrets")
 	r.perch("sync")
-	r.untilEvery(20*time.Millisecond, time.Minute, "the rehearsal has begun", func() bool { return len(r.rehearsalFiles(s)) == 2 })
+	isHidden := func(file string) bool { return strings.HasPrefix(filepath.Base(file), ".") }
+	r.untilEvery(20*time.Millisecond, time.Minute, "the rehearsal has begun", func() bool {
+		files := r.rehearsalFiles(s)
+		return len(files) == 2 && !slices.ContainsFunc(files, isHidden) // The manifest is hidden until it is complete.
+	})
 	r.kill()
 	r.until(time.Minute, "the temporary API server runs", func() bool {
 		return slices.ContainsFunc(r.temporaryContainers(), func(name string) bool { return strings.HasPrefix(name, "kube-apiserver ") })
