@@ -32,13 +32,19 @@ func TestNodes_ReplacesTheFirstNode(t *testing.T) {
 		c.runInClone(ctx, `echo 'components: [../components/graceful]' >> base/kustomization.yaml; git commit -qam 'Shut down gracefully'
 for i in $(seq 20); do kubectl create secret generic secret-$i --from-literal=password=hunter2 > /dev/null; done`)
 		key := c.followOutput(ctx, "perch encryption enable")
-		head, before := c.readHead(), c.describeContainers(ctx)
+		head, beforeOutage := c.readHead(), c.describeContainersOf(ctx, c.Nodes[1:]...)
 
 		c.powerOff(ctx, dead)
 		c.await(3*time.Minute, "the Node is not ready", func() bool {
 			isReady, err := c.NodeReady(ctx, dead.Name)
 			return err == nil && !isReady
 		})
+		// The power loss can stall requests for longer than a leader has to renew its Lease, and then the leader exits.
+		leaderContainer := regexp.MustCompile(`(?m)^(kube-(?:controller-manager|scheduler)\S+ \S+) .*$`)
+		before := c.describeContainersOf(ctx, c.Nodes[1:]...)
+		if leaderContainer.ReplaceAllString(before, "$1") != leaderContainer.ReplaceAllString(beforeOutage, "$1") {
+			t.Errorf("a survivor's Pod has restarted during the outage; before:\n%safter:\n%s", beforeOutage, before)
+		}
 		printed := c.runOnNode(ctx, survivor, removal)
 		c.runOnNode(ctx, survivor, removal, printed[strings.Index(printed, "To replace"):])
 		c.runInClone(ctx, "rm -r "+backups+"/*; test -z \"$(kubectl get clusterrole/perch-node-cp-1 node/cp-1 --ignore-not-found)\"")
@@ -51,8 +57,7 @@ for i in $(seq 20); do kubectl create secret generic secret-$i --from-literal=pa
 		c.runInClone(ctx, "kubectl --server https://"+dead.IP+":6443 create secret generic new --from-literal=password=hunter2; perch fleet status")
 		c.expectStoredWith(ctx, t, key)
 		c.runOnNode(ctx, dead, "perch etcd backup; perch status | cat; find "+backups+" -name '*.age' | grep "+dead.Name, "  signed by ")
-		ofSurvivors := regexp.MustCompile(`(?m)^\S+-cp-[23] .*$`)
-		if after := c.describeContainers(ctx); fmt.Sprint(ofSurvivors.FindAllString(after, -1)) != fmt.Sprint(ofSurvivors.FindAllString(before, -1)) {
+		if after := c.describeContainersOf(ctx, c.Nodes[1:]...); after != before {
 			t.Errorf("a survivor's Pod has restarted; before:\n%safter:\n%s", before, after)
 		}
 		if restarts := strings.Count(c.readAgentLog(dead)[strings.LastIndex(c.readAgentLog(dead), "agent started"):], "replaced the manifest"); restarts != 0 {

@@ -243,8 +243,13 @@ func (a *adoption) awaitCommit(ctx context.Context, commit string, timeout time.
 // describeContainers returns a text that changes whenever a control plane Pod or container restarts.
 func (w *world) describeContainers(ctx context.Context) string {
 	w.t.Helper()
+	return w.describeContainersOf(ctx, w.Nodes[:]...)
+}
+
+func (w *world) describeContainersOf(ctx context.Context, members ...*cluster.Member) string {
+	w.t.Helper()
 	var description strings.Builder
-	for _, m := range w.Nodes {
+	for _, m := range members {
 		pods, err := m.ControlPlane(ctx)
 		if err != nil {
 			w.t.Fatal(err)
