@@ -67,7 +67,7 @@ func newImportedWorldWith(ctx context.Context, t *testing.T, s settings, options
 	for _, m := range w.Nodes {
 		manifests := w.render(m)
 		if s != kubeadmSettings {
-			w.replaceMember(ctx, m, []byte(manifests["etcd.yaml"]))
+			delete(manifests, "etcd.yaml")
 		}
 		for file, content := range manifests {
 			if err := m.WriteManifest(file, []byte(content)); err != nil {
@@ -80,6 +80,11 @@ func newImportedWorldWith(ctx context.Context, t *testing.T, s settings, options
 	}
 	if err := w.MarkControlPlanes(ctx); err != nil {
 		t.Fatal(err)
+	}
+	if s != kubeadmSettings {
+		for _, m := range w.Nodes {
+			w.replaceMember(ctx, m, []byte(w.render(m)["etcd.yaml"]))
+		}
 	}
 	if err := w.Nodes[0].GrantKubeletClient(ctx); err != nil {
 		t.Fatal(err)
@@ -100,7 +105,8 @@ func (w *world) bootstrapEtcd(ctx context.Context) {
 	}
 }
 
-// replaceMember gives a running etcd member another manifest, and waits until the new Pod is healthy.
+// replaceMember gives a running etcd member another manifest, and waits until the new Pod is healthy. A kubelet
+// stops no Pod before it has reached an API server (deletePod in pkg/kubelet/kubelet.go).
 func (w *world) replaceMember(ctx context.Context, m *cluster.Member, manifest []byte) {
 	w.t.Helper()
 	before := findEtcdPodUID(ctx, m)
@@ -114,10 +120,12 @@ func (w *world) replaceMember(ctx context.Context, m *cluster.Member, manifest [
 		uid := findEtcdPodUID(ctx, m)
 		return uid != "" && uid != before && m.EtcdHealthy(ctx) == nil
 	})
+	if err := w.AwaitWell(ctx); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
-// findEtcdPodUID returns the UID of the Pod in which a member runs, or "" if there is none. It asks the runtime, because the
-// kubelet lists no Pods until it has reached an API server.
+// findEtcdPodUID returns the UID of the Pod in which a member runs, or "" if there is none.
 func findEtcdPodUID(ctx context.Context, m *cluster.Member) string {
 	containers, _ := m.Containers(ctx) // The caller tries again or fails.
 	for _, c := range containers {
