@@ -43,7 +43,7 @@ func FuzzTree(f *testing.F) {
 			return
 		}
 		sameAsGoGit(t, data, entries)
-		lists(t, entries)
+		walkEntries(t, entries)
 	})
 }
 
@@ -81,8 +81,8 @@ func sameAsGoGit(t *testing.T, data []byte, entries []treeEntry) {
 	}
 }
 
-// lists walks a file system whose every folder holds these entries: itself, without end.
-func lists(t *testing.T, entries []treeEntry) {
+// walkEntries walks a file system whose every folder holds these entries: itself, without end.
+func walkEntries(t *testing.T, entries []treeEntry) {
 	t.Helper()
 	files := &treeFS{root: treeEntry{name: ".", mode: 0o040000}, limits: Limits{}.withDefaults(), dirs: map[plumbing.Hash][]treeEntry{{}: entries}}
 	for _, e := range entries {
