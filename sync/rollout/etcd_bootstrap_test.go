@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
 )
 
 func TestRollout_ForbidEtcdBootstrap(t *testing.T) {
@@ -47,4 +49,41 @@ func TestRollout_ForbidEtcdBootstrap(t *testing.T) {
 		has(t, err, refusal)
 		m.wantFiles("kube-scheduler.yaml=s:1")
 	})
+}
+
+func TestFindBootstrappingMember_TellsAClientScriptFromAMember(t *testing.T) {
+	newPod := func(name, command string) render.Manifest {
+		manifest, err := render.Parse(name+".yaml", []byte(pod(name, "etcd:3.6.1")+"    command: ["+command+"]\n"))
+		requireNoError(t, err)
+		return manifest
+	}
+	member := newPod("etcd", "etcd, --initial-cluster-state=existing")
+	script := newPod("etcd-report", "sh, /report.sh")
+	for name, test := range map[string]struct {
+		installed, incoming render.Manifests
+		want                string
+	}{
+		"a script beside a member": {installed: render.Manifests{member}, incoming: render.Manifests{member, script}},
+		"a script alone":           {incoming: render.Manifests{script}, want: "etcd-report.yaml"},
+		"a second member": {
+			installed: render.Manifests{member},
+			incoming:  render.Manifests{member, newPod("etcd-events", "etcd")},
+			want:      "etcd-events.yaml",
+		},
+		"a script replaces the member's command": {
+			installed: render.Manifests{member},
+			incoming:  render.Manifests{newPod("etcd", "sh, /start.sh")},
+			want:      "etcd.yaml",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := ""
+			if found := rollout.FindBootstrappingMember(test.installed, test.incoming); found != nil {
+				got = found.File
+			}
+			if got != test.want {
+				t.Errorf("FindBootstrappingMember() = %q, want %q", got, test.want)
+			}
+		})
+	}
 }

@@ -27,6 +27,8 @@ import (
 const (
 	// foreignIP is reserved for documentation (RFC 5737), so no machine has it.
 	foreignIP = "203.0.113.77"
+	// foreignName resolves to foreignIP on an isolatedHost.
+	foreignName = "balancer.example"
 	// unresolvableName is no valid name, so its lookup fails without a query.
 	unresolvableName = "etcd..invalid"
 )
@@ -74,6 +76,13 @@ func (h isolatedHost) Connect(ctx context.Context, endpoint controlplane.Endpoin
 		return h.LocalHost.Connect(ctx, endpoint)
 	}
 	return guard.ConnectionFailed
+}
+
+func (h isolatedHost) LacksAddress(ctx context.Context, host string) bool {
+	if host == foreignName {
+		host = foreignIP
+	}
+	return h.LocalHost.LacksAddress(ctx, host)
 }
 
 func newHostNode(t *testing.T) *hostNode {
@@ -297,7 +306,11 @@ func TestRollout_RefusesAListenAddressThatTheNodeLacks(t *testing.T) {
 	moved := hostPod{name: scheduler.name, flags: foreign}
 	keepalived := hostPod{name: "keepalived"}
 	server := hostPod{name: "kube-apiserver", container: "livenessProbe: {tcpSocket: {host: " + foreignIP + ", port: 6443}}"}
+	balanced := hostPod{name: server.name, container: strings.Replace(server.container, foreignIP, foreignName, 1)}
 	runHostCases(t, lifecycle.Refused, map[string]hostCase{
+		"a probe names another host": {
+			before: []hostPod{scheduler, balanced}, after: []hostPod{moved, balanced}, want: foreignIP,
+		},
 		"another node's address": becomes(`of: "listen address of kube-scheduler for content `, moved),
 		"one of etcd's addresses": {
 			before: []hostPod{{name: "etcd"}},

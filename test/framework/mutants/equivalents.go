@@ -27,6 +27,9 @@ var equivalents = map[string]string{
 
 	"cmd/perch/internal/node/restore installFiles: err == nil is true": "After an error, the contents name no node, so they are not this node's.",
 
+	"sync/guard findReadOnlyEtcdData: !controlplane.HasComponent(m.Pod, etcd) is false": "Without a member, " +
+		"no mount is examined, so none is read-only.",
+
 	"sync/fleet/rule checkBlocked: len(f.RolledBack)+len(f.Departed) > 0 is true": "The condition only saves a copy of the list.",
 	"sync/route isFinished: len(p.voters) == 0 is false":                          "Without voters there is no majority either, so the condition only saves a search of the history.",
 	"sync/etcd inspectWithoutMember: err != nil is false":                         "After an error, the cluster has no members or the context has ended, so the local member has no status and does not count as cut off.",
