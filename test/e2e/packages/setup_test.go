@@ -101,7 +101,17 @@ func bootstraps(r *rig) {
 	r.perch("check", 0, "WARN  etcd-bootstrap", "1 member healthy", "PASS  agent")
 }
 
+// awaitDrill waits until the agent has drilled its first backup, and the temporary Pod of the drill is gone.
+func (r *rig) awaitDrill() {
+	r.Helper()
+	r.until(4*time.Minute, "a drill has passed", func() bool {
+		return strings.Contains(r.do("perch", "status"), "drill passed")
+	})
+	r.until(time.Minute, "only etcd is left", func() bool { return len(r.pods()) == 1 && len(r.manifests()) == 1 })
+}
+
 func adopts(r *rig) {
+	r.awaitDrill()
 	before, manifests := r.lives(), r.manifests()
 	r.do("apt-get", "purge", "-q", "-y", "perch")
 	r.do("apt-get", "install", "-q", "-y", "--no-install-recommends", "/srv/perch.deb")
@@ -112,6 +122,7 @@ func adopts(r *rig) {
 	r.wantProperties("perch", map[string]string{"ActiveState": "active", "UnitFileState": "enabled"})
 	pid := r.property("perch", "MainPID")
 	r.perch(r.setupCommand(), 0, "No changes.")
+	r.awaitDrill()
 	r.wantProperties("perch", map[string]string{"MainPID": pid})
 	r.perch("check", 0, ", 0 failed", "no warnings")
 	r.undisturbed(before)
