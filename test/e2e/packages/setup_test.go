@@ -111,7 +111,6 @@ func (r *rig) awaitDrill() {
 }
 
 func adopts(r *rig) {
-	r.awaitDrill()
 	before, manifests := r.lives(), r.manifests()
 	r.do("apt-get", "purge", "-q", "-y", "perch")
 	r.do("apt-get", "install", "-q", "-y", "--no-install-recommends", "/srv/perch.deb")
