@@ -12,7 +12,7 @@ import (
 func (p *provisioning) readDownloadCommands(r *rig, extension string) string {
 	r.Helper()
 	commands, _, _ := strings.Cut(manual.Blocks(r.T, "docs/install.md", "Download a release", "sh")[0], "sudo apt")
-	return strings.Replace(commands, ".deb\n", extension+"\n", 1)
+	return p.useTestRelease(r, strings.Replace(commands, ".deb\n", extension+"\n", 1))
 }
 
 // installAndSetUp runs an installation script and perch setup, which must not restart the Pod.

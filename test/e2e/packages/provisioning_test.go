@@ -65,11 +65,19 @@ func (p *provisioning) readExample(r *rig, name string) string {
 	if err != nil {
 		r.Fatal(err)
 	}
+	return p.useTestRelease(r, string(data))
+}
+
+// useTestRelease replaces the URL and the version of the public release with those of the newer test release.
+func (p *provisioning) useTestRelease(r *rig, text string) string {
+	r.Helper()
 	release, err := os.ReadFile(filepath.Join(repositoryRoot, "cmd/perch/VERSION"))
 	if err != nil {
 		r.Fatal(err)
 	}
-	return strings.NewReplacer(publicReleases, p.releases, strings.Trim(string(release), "v\n"), strings.TrimPrefix(newerVersion, "v")).Replace(string(data))
+	return strings.NewReplacer(
+		publicReleases, p.releases, strings.Trim(string(release), "v\n"), strings.TrimPrefix(newerVersion, "v"),
+	).Replace(text)
 }
 
 // runScript runs a shell script in the guest, which already is root. It allows more time than rig.try.
