@@ -101,13 +101,12 @@ func bootstraps(r *rig) {
 	r.perch("check", 0, "WARN  etcd-bootstrap", "1 member healthy", "PASS  agent")
 }
 
-// awaitDrill waits until the agent has drilled its first backup, and the temporary Pod of the drill is gone.
+// awaitDrill waits until the agent has drilled its first backup.
 func (r *rig) awaitDrill() {
 	r.Helper()
 	r.until(4*time.Minute, "a drill has passed", func() bool {
 		return strings.Contains(r.do("perch", "status"), "drill passed")
 	})
-	r.until(time.Minute, "only etcd is left", func() bool { return len(r.pods()) == 1 && len(r.manifests()) == 1 })
 }
 
 func adopts(r *rig) {

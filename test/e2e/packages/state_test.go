@@ -14,6 +14,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/test/framework/node"
 )
 
 // status is what perch status -o json promises to scripts.
@@ -58,11 +61,34 @@ type life struct {
 	restarts       int32
 }
 
+// readWithoutDrill repeats read until its result has no temporary entry. The agent drills a backup at a time of its own
+// choosing, so a comparison must not look during a drill. An entry that is left behind fails the test.
+func readWithoutDrill[V any](r *rig, read func() map[string]V, isTemporary func(string, V) bool) map[string]V {
+	r.Helper()
+	const limit = 3 * time.Minute
+	for deadline := time.Now().Add(limit); ; time.Sleep(250 * time.Millisecond) {
+		entries := read()
+		var temporary []string
+		for name, entry := range entries {
+			if isTemporary(name, entry) {
+				temporary = append(temporary, name)
+			}
+		}
+		if len(temporary) == 0 {
+			return entries
+		}
+		if time.Now().After(deadline) {
+			r.Fatalf("%v should be temporary, but is still there after %s", temporary, limit)
+		}
+	}
+}
+
 // lives are those of the Pods that the kubelet runs, by their names in Git.
 func (r *rig) lives() map[string]life {
 	r.Helper()
+	isTemporary := func(_ string, pod corev1.Pod) bool { return pod.Namespace == node.RehearsalNamespace }
 	found := map[string]life{}
-	for name, pod := range r.pods() {
+	for name, pod := range readWithoutDrill(r, r.pods, isTemporary) {
 		l := life{uid: string(pod.UID)}
 		for _, c := range pod.Status.ContainerStatuses {
 			l.container, l.restarts = c.ContainerID, c.RestartCount
@@ -102,12 +128,22 @@ func (r *rig) undisturbed(before map[string]life) {
 // manifests are the files that the kubelet reads: content, and what changes when one is written or renamed over.
 func (r *rig) manifests() map[string]string {
 	r.Helper()
+	isTemporary := func(name, _ string) bool { return strings.HasSuffix(name, manifestdir.RehearsalExtension) }
+	return readWithoutDrill(r, r.readManifests, isTemporary)
+}
+
+func (r *rig) readManifests() map[string]string {
+	r.Helper()
 	entries, err := os.ReadDir(r.g.At(r.g.ManifestDir))
 	if err != nil {
 		r.Fatal(err)
 	}
 	files := map[string]string{}
 	for _, entry := range entries {
+		if strings.HasSuffix(entry.Name(), manifestdir.RehearsalExtension) {
+			files[entry.Name()] = "" // It may be gone before it can be read.
+			continue
+		}
 		info, err := entry.Info()
 		if err != nil {
 			r.Fatal(err)
