@@ -51,7 +51,8 @@ func TestStatus_ReadsNodesWithAKubeconfig(t *testing.T) {
 	})
 	r.step("a killed agent is not healthy", func() {
 		r.awaitOnLaptop("perch status "+third.Name, "may have been killed")
-		r.inClone("perch status -o json "+third.Name, 1, `"health": "Unknown"`, `"agent": false`, "ssh "+third.Name)
+		r.inClone("perch status -o json "+third.Name, 1, `"health": "Unknown"`, `"agent": false`,
+			"ssh -t "+third.Name+" sudo perch status")
 	})
 	r.step("the setting deletes the file of a killed agent", func() {
 		r.on(third, "echo 'state: {statusDir: none}' >> /etc/perch/perch.yaml; systemctl start perch")
