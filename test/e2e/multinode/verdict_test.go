@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/perch-gitops/perch/test/framework/cluster"
 )
 
 // TestVerdict_OnThreeNodes reads the fleet page and `perch fleet status` in each state that an operator must tell apart.
@@ -88,7 +90,9 @@ func TestVerdict_OnThreeNodes(t *testing.T) {
 // TestVerdict_AsksTheCluster causes the outages that no agent can report, after a rollout that must raise no alarm.
 func TestVerdict_AsksTheCluster(t *testing.T) {
 	ctx := limit(t, 25*time.Minute)
-	a := newAdoption(ctx, t)
+	// A kubelet cannot renew its Lease while its own API server restarts, which takes longer than the framework's short
+	// grace period. This is the default of the controller manager's --node-monitor-grace-period.
+	a := newAdoptionWith(ctx, t, cluster.Options{Grace: 50 * time.Second})
 	c := adoptWithKey(ctx, t, a, a.Nodes[:])
 	tab := c.openFleetPage(ctx)
 	awaitVerdict := func(text string) {
