@@ -354,6 +354,9 @@ func (w *world) returns() {
 		time.Sleep(10 * time.Second)
 		waits = ""
 		for n, target := range targets {
+			if n.hasRejectedBadEdit(target) {
+				continue
+			}
 			if stored, err := n.stores(); err != nil || (stored.InProgress != nil || stored.Confirmed.Digest != target) && !refused(n) && !n.keepsQuorum() {
 				waits = n.name
 			}

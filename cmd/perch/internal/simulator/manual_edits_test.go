@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -213,4 +214,22 @@ func (n *simNode) undoKeptEdits() bool {
 	p.agent.Requests.ForceDriftRepair()
 	n.ask()
 	return true
+}
+
+// hasRejectedBadEdit reports whether a node has finished rolling back a revision that contains a bad edit. The agent cannot
+// tell such an edit from a repair while the Pod fails anyway, and a kept edit is part of the revision that the node ran before.
+func (n *simNode) hasRejectedBadEdit(digest string) bool {
+	stored, err := n.stores()
+	if err != nil || !n.mayKeepEdit.Load() || stored.InProgress != nil || stored.Rejection(digest) == nil {
+		return false
+	}
+	store, err := state.OpenReadOnly(n.state())
+	if err != nil {
+		return false
+	}
+	revision, err := store.Load(digest)
+	return err == nil && slices.ContainsFunc(revision.Manifests, func(m render.Manifest) bool {
+		version := versionOf(m)
+		return strings.HasPrefix(version, "hand") && strings.HasSuffix(version, ":bad")
+	})
 }

@@ -232,6 +232,7 @@ func (p *process) isPuttingEditBack(path string) bool {
 	if hold := state.ReadHolds(n.state(), n.holdFile()).Node; hold != nil && time.Since(hold.Since) > time.Minute {
 		n.world.fault("held: node %s puts an edit of %s back while it is held", n.name, file)
 	}
+	n.noteEdit(strings.TrimSuffix(file, ".yaml"))
 	n.isRestoringEdit.Store(true)
 	return true
 }
