@@ -95,23 +95,24 @@ func (a *adoption) moveEtcdData(ctx context.Context, t *testing.T, m *cluster.Me
 	d.writes(ctx, "before-the-move")
 	recipe := manual.Blocks(d.t, "docs/disaster.md", "Move etcd's data", "sh")[0]
 	recipe = strings.ReplaceAll(recipe, "/mnt/fast/etcd", newDir)
-	wantMemberIn := func(dir string) {
+	wantMemberIn := func(dir string, isCommitRefused bool) {
 		t.Helper()
 		a.runOnNode(ctx, m, "cat /etc/kubernetes/manifests/etcd.yaml", "path: "+dir+"\n")
 		a.runOnNode(ctx, m, "test -f /etc/kubernetes/manifests/kube-apiserver.yaml")
-		a.await(2*time.Minute, "perch check passes", func() bool {
-			output, err := a.tryOnNode(ctx, m, "perch check")
-			return err == nil && strings.Contains(output, "3 members healthy")
+		a.await(2*time.Minute, "perch check finds all members healthy", func() bool {
+			output := a.runOnNode(ctx, m, "perch check || echo CHECK-FAILED")
+			hasFailed := strings.Contains(output, "CHECK-FAILED")
+			return hasFailed == isCommitRefused && strings.Contains(output, "3 members healthy")
 		})
 	}
 
 	// The copy fails, and the shell into which the recipe was pasted goes on.
 	withoutCopy := strings.Replace(recipe, " cp -aT ", " false ", 1)
 	a.runOnNode(ctx, m, "set +e; exec 2>&1\n"+withoutCopy, "there is no WAL in "+newDir)
-	wantMemberIn("/var/lib/etcd")
+	wantMemberIn("/var/lib/etcd", true)
 
 	a.runOnNode(ctx, m, recipe)
-	wantMemberIn(newDir)
+	wantMemberIn(newDir, false)
 	d.has(ctx, "before-the-move", true)
 
 	// The member is now ahead of its old directory, and the other nodes have no copy.
