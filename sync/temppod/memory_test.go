@@ -10,6 +10,8 @@ import (
 
 func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 	const starved = "runc create failed: unable to start container process: waiting for init preliminary setup: read init-p: connection reset by peer"
+	const noCgroup = "error setting cgroup config for procHooks process: " +
+		"openat2 /sys/fs/cgroup/kubepods.slice/cri-containerd-e755.scope/cgroup.controllers: no such file or directory"
 	for name, tt := range map[string]struct {
 		limit   int64
 		message string
@@ -17,6 +19,8 @@ func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 	}{
 		"a tiny limit":              {8 << 20, starved, "8Mi"},
 		"a limit that is enough":    {256 << 20, starved, ""},
+		"a tiny limit, no cgroup":   {8 << 20, noCgroup, "8Mi"},
+		"enough memory, no cgroup":  {256 << 20, noCgroup, ""},
 		"another error of starting": {8 << 20, `runc create failed: exec: "etcd": executable file not found in $PATH`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
