@@ -12,6 +12,8 @@ func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 	const starved = "runc create failed: unable to start container process: waiting for init preliminary setup: read init-p: connection reset by peer"
 	const noCgroup = "error setting cgroup config for procHooks process: " +
 		"openat2 /sys/fs/cgroup/kubepods.slice/cri-containerd-e755.scope/cgroup.controllers: no such file or directory"
+	const removedCgroup = "runc create failed: " +
+		"seek /sys/fs/cgroup/kubepods.slice/cri-containerd-01a4.scope/cgroup.freeze: no such device: unknown"
 	for name, tt := range map[string]struct {
 		limit   int64
 		message string
@@ -21,6 +23,7 @@ func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 		"a limit that is enough":    {256 << 20, starved, ""},
 		"a tiny limit, no cgroup":   {8 << 20, noCgroup, "8Mi"},
 		"enough memory, no cgroup":  {256 << 20, noCgroup, ""},
+		"a cgroup removed in use":   {8 << 20, removedCgroup, "8Mi"},
 		"another error of starting": {8 << 20, `runc create failed: exec: "etcd": executable file not found in $PATH`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -32,6 +35,28 @@ func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 				t.Errorf("got the limit %q, want %q", got, tt.want)
 			}
 		})
+	}
+}
+
+// The error of a starved runtime can have another cause, such as a node without a cgroup controller.
+func TestJudgeExit_QuotesTheErrorThatItTakesForLowMemory(t *testing.T) {
+	const (
+		verdict     = "haproxy was killed under its new memory limit of 24Mi"
+		noCPUWeight = "openat2 /sys/fs/cgroup/kubepods.slice/cri-containerd-e755.scope/cpu.weight: no such file or directory"
+	)
+	for exit, want := range map[kubelet.Exit]string{
+		{Code: 128, Reason: "StartError", Message: noCPUWeight}: verdict + ", to judge by the runtime's error: " + noCPUWeight,
+		{Code: killedExitCode, Reason: "OOMKilled"}:             verdict,
+	} {
+		pod := &Pod{loweredLimits: []int64{24 << 20}, Object: &corev1.Pod{Spec: corev1.PodSpec{
+			ActiveDeadlineSeconds: new(int64(60)),
+			Containers:            []corev1.Container{{Name: "check", Resources: LimitMemory(24 << 20)}},
+		}}}
+		pod.Source.Pod = pod.Object
+		got := pod.JudgeExit(Step{Container: "check", Program: "haproxy"}, exit)
+		if got.Verdict != Failed || got.Message != want {
+			t.Errorf("got %v with %q, want a failure with %q", got.Verdict, got.Message, want)
+		}
 	}
 }
 

@@ -75,6 +75,9 @@ func (pod *Pod) JudgeExit(s Step, exit kubelet.Exit) Result {
 	if limit := pod.findExceededLimit(s, exit); limit != "" {
 		result := pod.NewResult(Failed, fmt.Sprintf("%s was killed under its new memory limit of %s", s.Program, limit))
 		result.HasLowMemoryLimit = true
+		if starvedRuntimePattern.MatchString(exit.Message) {
+			result.Message += ", to judge by the runtime's error: " + sanitize.Message(exit.Message, maxErrorBytes)
+		}
 		return result
 	}
 	text := extractError(s.Kind, exit.Log)
