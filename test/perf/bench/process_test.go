@@ -12,10 +12,13 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/prometheus/procfs"
 )
 
 // processorTime is what a running process has used so far, user and system, of all its threads. It is asked of the
 // process's own clock (clock_getcpuclockid(3)), which counts nanoseconds; /proc/PID/stat counts hundredths of a second.
+// The result includes the children that have ended, such as perch's renderer.
 func processorTime(b testing.TB, pid int) time.Duration {
 	b.Helper()
 	const scheduler = 2 // CPUCLOCK_SCHED of the kernel's posix-timers.h
@@ -24,7 +27,22 @@ func processorTime(b testing.TB, pid int) time.Duration {
 	if _, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(clock), uintptr(unsafe.Pointer(&now)), 0); errno != 0 {
 		b.Fatalf("read the clock of process %d: %v", pid, errno)
 	}
-	return time.Duration(now.Nano())
+	return time.Duration(now.Nano()) + readChildrenCPUTime(b, pid)
+}
+
+// readChildrenCPUTime returns the CPU time of the children that a process has waited for (proc_pid_stat(5)).
+func readChildrenCPUTime(b testing.TB, pid int) time.Duration {
+	b.Helper()
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		b.Fatal(err)
+	}
+	stat, err := process.Stat()
+	if err != nil {
+		b.Fatal(err)
+	}
+	const tick = 10 * time.Millisecond
+	return time.Duration(stat.CUTime+stat.CSTime) * tick
 }
 
 // used is the processor time of a command that has ended, and of the processes that it waited for.
