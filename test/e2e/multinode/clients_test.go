@@ -3,7 +3,6 @@
 package multinode
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -85,9 +84,9 @@ func TestClients_DuringRollback(t *testing.T) {
 	good := w.commit
 	// A rehearsal replaces the flags for etcd, so it cannot find that nothing listens at this address.
 	// The guards would refuse to move any resource that a cluster cannot lose.
-	const appendFlag = "    - {op: add, path: /spec/containers/0/command/-, value: %q}\n"
-	w.git.Repo.Edit("components/graceful/kustomization.yaml", "replacements:\n",
-		fmt.Sprintf(appendFlag+"replacements:\n", "--etcd-servers-overrides=/events#https://127.0.0.1:1"))
+	const command = "    - kube-apiserver\n"
+	w.git.Repo.Edit("base/kube-apiserver.yaml", command,
+		command+"    - --etcd-servers-overrides=/events#https://127.0.0.1:1\n")
 	result := w.observeClients(ctx, func() {
 		bad := w.git.CommitAll("Store Events in an etcd that does not exist")
 		w.await(5*time.Minute, "the first node has rolled back", func() bool {
