@@ -57,7 +57,7 @@ func parseClient(readFile func(string) ([]byte, error), data []byte, dir, pairFi
 	if serverURL == "" && cluster.ProxyURL != "" {
 		return Client{}, errors.New("its server is behind a proxy")
 	}
-	client := Client{URL: cmp.Or(serverURL, strings.TrimSuffix(cluster.Server, "/"))}
+	client := Client{URL: strings.TrimSuffix(cmp.Or(serverURL, cluster.Server), "/")}
 	if client.TLS, err = newTLSConfig(readFile, cluster); err != nil {
 		return Client{}, err
 	}

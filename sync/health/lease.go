@@ -47,6 +47,9 @@ func (l *Leases) ReadLease(ctx context.Context, manifest render.Manifest) (Lease
 	if err != nil {
 		return lease, fmt.Errorf("read Lease %s: the kubeconfig of Pod %s is unusable", lease.Name, manifest) // The error may quote the file.
 	}
+	if election.Server != "" { // --master replaces the expected name too (k8s.io/client-go/tools/clientcmd, getCluster).
+		client.TLS.ServerName = ""
+	}
 	var object struct {
 		Spec struct {
 			HolderIdentity       string    `json:"holderIdentity"`
