@@ -47,9 +47,6 @@ func (l *Leases) ReadLease(ctx context.Context, manifest render.Manifest) (Lease
 	if err != nil {
 		return lease, fmt.Errorf("read Lease %s: the kubeconfig of Pod %s is unusable", lease.Name, manifest) // The error may quote the file.
 	}
-	if election.Server != "" { // --master replaces the expected name too (k8s.io/client-go/tools/clientcmd, getCluster).
-		client.TLS.ServerName = ""
-	}
 	var object struct {
 		Spec struct {
 			HolderIdentity       string    `json:"holderIdentity"`
@@ -59,7 +56,14 @@ func (l *Leases) ReadLease(ctx context.Context, manifest render.Manifest) (Lease
 		} `json:"spec"`
 	}
 	path := "/apis/coordination.k8s.io/v1/namespaces/" + url.PathEscape(election.Namespace) + "/leases/" + url.PathEscape(election.Name)
-	if err := client.Get(ctx, path, &object); err != nil && !kubeapi.IsNotFound(err) {
+	err = client.Get(ctx, path, &object)
+	// The component expects a certificate for the host in --master (k8s.io/client-go/tools/clientcmd, getCluster). perch
+	// also accepts the kubeconfig's name, so that it sees the abandoned Lease of a component that cannot connect.
+	if election.Server != "" && kubeapi.IsUntrusted(err) {
+		client.TLS.ServerName = ""
+		err = client.Get(ctx, path, &object)
+	}
+	if err != nil && !kubeapi.IsNotFound(err) {
 		return lease, fmt.Errorf("read Lease %s: %w", lease.Name, err)
 	}
 	lease.Holder = object.Spec.HolderIdentity

@@ -18,13 +18,14 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// TestReadLease_VerifiesServerLikeTheComponent gives a scheduler a kubeconfig for the API server on its own node, as kubeadm
-// does. With --master, a load balancer may lead it to a server whose certificate does not list that node.
-func TestReadLease_VerifiesServerLikeTheComponent(t *testing.T) {
+// TestReadLease_VerifiesServer gives a scheduler a kubeconfig for the API server on its own node, as kubeadm does.
+// With --master, a load balancer may lead it to a server whose certificate does not list that node.
+func TestReadLease_VerifiesServer(t *testing.T) {
 	const nodeName = "cp-1"
 	ca := certtest.NewCA("kubernetes")
 	localServer := startLeaseServer(t, certtest.New(certtest.Leaf("kube-apiserver", nodeName), ca))
 	balancer := startLeaseServer(t, certtest.New(certtest.Leaf("kube-apiserver", "cp-2", "127.0.0.1"), ca))
+	otherNode := startLeaseServer(t, certtest.New(certtest.Leaf("kube-apiserver", "cp-2"), ca))
 	stranger := startLeaseServer(t, certtest.New(certtest.Leaf("kube-apiserver", "127.0.0.1"), certtest.NewCA("other")))
 	cluster := kubeconfig.Cluster{
 		Server: localServer, TLSServerName: nodeName, CertificateAuthorityData: []byte(ca.CertificatePEM()),
@@ -39,7 +40,9 @@ func TestReadLease_VerifiesServerLikeTheComponent(t *testing.T) {
 		{name: "server of the kubeconfig"},
 		{name: "load balancer", flags: []string{"--master=" + balancer}},
 		{name: "load balancer with a trailing slash", flags: []string{"--master=" + balancer + "/"}},
-		{name: "address that the certificate lacks", flags: []string{"--master=" + localServer}, isUntrusted: true},
+		// The scheduler cannot connect, and only its abandoned Lease shows that.
+		{name: "address that the certificate lacks", flags: []string{"--master=" + localServer}},
+		{name: "neither name", flags: []string{"--master=" + otherNode}, isUntrusted: true},
 		{name: "another CA", flags: []string{"--master=" + stranger}, isUntrusted: true},
 	}
 	for _, test := range tests {
