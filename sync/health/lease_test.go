@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -27,13 +28,11 @@ func TestReadLease_VerifiesServer(t *testing.T) {
 	balancer := startLeaseServer(t, certtest.New(certtest.Leaf("kube-apiserver", "cp-2", "127.0.0.1"), ca))
 	otherNode := startLeaseServer(t, certtest.New(certtest.Leaf("kube-apiserver", "cp-2"), ca))
 	stranger := startLeaseServer(t, certtest.New(certtest.Leaf("kube-apiserver", "127.0.0.1"), certtest.NewCA("other")))
-	cluster := kubeconfig.Cluster{
-		Server: localServer, TLSServerName: nodeName, CertificateAuthorityData: []byte(ca.CertificatePEM()),
-	}
 	leases := newTestNode(t, nil, &runtime{}, Config{}).Leases
 
 	tests := []struct {
 		name        string
+		server      string // The kubeconfig names the local server by default.
 		flags       []string
 		isUntrusted bool
 	}{
@@ -43,10 +42,16 @@ func TestReadLease_VerifiesServer(t *testing.T) {
 		// The scheduler cannot connect, and only its abandoned Lease shows that.
 		{name: "address that the certificate lacks", flags: []string{"--master=" + localServer}},
 		{name: "neither name", flags: []string{"--master=" + otherNode}, isUntrusted: true},
+		{name: "tls-server-name binds without the flag", server: balancer, isUntrusted: true},
 		{name: "another CA", flags: []string{"--master=" + stranger}, isUntrusted: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
+			cluster := kubeconfig.Cluster{
+				Server:                   cmp.Or(test.server, localServer),
+				TLSServerName:            nodeName,
+				CertificateAuthorityData: []byte(ca.CertificatePEM()),
+			}
 			lease, err := leases.ReadLease(t.Context(), newSchedulerWithKubeconfig(t, cluster, test.flags))
 			if test.isUntrusted {
 				if _, isRefused := errors.AsType[*tls.CertificateVerificationError](err); !isRefused {
