@@ -11,7 +11,7 @@ on:
 permissions: {contents: read}
 concurrency: promote
 env:
-  PERCH_VERSION: 0.10.0
+  PERCH_VERSION: 0.11.0
   PERCH_RELEASES: https://github.com/perch-gitops/perch/releases/download
 jobs:
   promote:

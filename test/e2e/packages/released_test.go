@@ -12,7 +12,7 @@ import (
 )
 
 // lastRelease and lastReleaseVersion are the commit and the version of the newest release.
-const lastRelease, lastReleaseVersion = "6225578a", "v0.9.0"
+const lastRelease, lastReleaseVersion = "5a0ddb4b", "v0.10.0"
 
 func TestPackage_UpgradesTheLastRelease(t *testing.T) {
 	released := buildReleasedDeb(t)
