@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -65,6 +66,39 @@ func (t *TemporaryPods) HasStarted(ctx context.Context, manifest render.Manifest
 		}
 	}
 	return false
+}
+
+// ObserveStart reports how far the start of one container has come. After an error, the caller asks again anyway, so
+// the result then only lacks that part.
+func (t *TemporaryPods) ObserveStart(ctx context.Context, manifest render.Manifest, container string) (progress kubelet.StartProgress) {
+	containers, _ := t.client.LatestContainers(ctx, &criv1.ContainerFilter{
+		LabelSelector: map[string]string{kubelet.LabelPodNamespace: manifest.Namespace, kubelet.LabelPodName: t.staticPodName(manifest)},
+	})
+	if progress.IsRunning = containers[container].GetState() == criv1.ContainerState_CONTAINER_RUNNING; progress.IsRunning {
+		return progress
+	}
+	sandboxes, _ := t.client.ListReadySandboxes(ctx)
+	progress.HasSandbox = len(t.filterSandboxes(manifest, sandboxes)) > 0
+	progress.LacksImage = progress.HasSandbox && t.describeMissingImage(ctx, manifest) != ""
+	pods, _, _ := t.client.DiscoverPods(ctx)
+	i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool {
+		return pod.Namespace == manifest.Namespace && pod.Name == t.staticPodName(manifest)
+	})
+	if progress.IsListed = i >= 0; !progress.IsListed {
+		return progress
+	}
+	status := pods[i].Status
+	if progress.IsRejected = status.Phase == corev1.PodFailed && len(status.ContainerStatuses) == 0; progress.IsRejected {
+		progress.Reason = status.Reason
+		progress.Message = status.Message
+	}
+	for _, found := range status.ContainerStatuses {
+		if found.Name == container && checkWaitingState(pods[i].Name, found) != nil {
+			progress.Reason = found.State.Waiting.Reason
+			progress.Message = logPrefixPattern.ReplaceAllString(strings.TrimSpace(found.State.Waiting.Message), "")
+		}
+	}
+	return progress
 }
 
 // createTimeout is how long the kubelet may take to create a container whose sandbox and image are ready.

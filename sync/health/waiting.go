@@ -53,16 +53,11 @@ var logPrefixPattern = regexp.MustCompile(`time="[^"]*" (level=\w+ )?`)
 // missingProgramTimeout covers two more attempts of the kubelet.
 const missingProgramTimeout = 30 * time.Second
 
-// missingProgramPattern matches the errors of runc (libcontainer/standard_init_linux.go, through Go's exec.LookPath) and of crun
-// (src/libcrun/container.c) for a program that is missing or not executable.
-var missingProgramPattern = regexp.MustCompile(`(?i)\bexec: .*(executable file not found|no such file or directory|permission denied|is a directory)|` +
-	`executable file .* not found|open executable`)
-
 // lacksProgram reports whether a container cannot be created because of its program. CRI-O runs `runc create` at that step, so
 // such a container never exits or restarts, as it does with containerd.
 func lacksProgram(container corev1.ContainerStatus) bool {
 	waiting := container.State.Waiting
-	return waiting != nil && waiting.Reason == "CreateContainerError" && missingProgramPattern.MatchString(waiting.Message)
+	return waiting != nil && waiting.Reason == "CreateContainerError" && kubelet.IsMissingProgram(waiting.Message)
 }
 
 // runAsRootPattern matches the kubelet's messages for a container that violates runAsNonRoot

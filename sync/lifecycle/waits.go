@@ -19,6 +19,7 @@ const (
 	CheckRegression  = "regression"  // The change cannot be undone, and a Pod has been failing since an earlier one.
 	CheckMaintenance = "maintenance" // The kubelet is not ready yet after a maintenance.
 	CheckHostFiles   = "hostFiles"   // A working Pod could not start again with the files on the host.
+	CheckRuntime     = "runtime"     // The node could not start a container, so a stopped Pod might not return.
 	CheckConnection  = "connection"  // Nothing listens at an address that the revision introduces.
 	CheckRestartable = "restart"     // The node differs from its confirmed revision, so no Pod is restarted.
 )
@@ -90,6 +91,11 @@ var WaitReasons = map[string]WaitReason{
 		NextStep: "repair the file on this node; perch tries again every hour, when a file in the Pod's flags changes, and after `perch retry`",
 		NeedsFix: true,
 	},
+	CheckRuntime: {
+		Summary:  "the node could not start a container, so it stops no Pod; run `perch status` on the node for details",
+		NextStep: RuntimeAdvice,
+		NeedsFix: true,
+	},
 	CheckConnection: {
 		Summary:  "nothing listens at an address that the commit introduces; run `perch status` on the node for details",
 		NextStep: "start the server at the address shown above, and the change continues automatically; if the address is wrong, push a fix",
@@ -105,3 +111,7 @@ var WaitReasons = map[string]WaitReason{
 
 // EtcdFixAdvice accompanies the waits for etcd that have no override.
 const EtcdFixAdvice = `if an earlier commit has harmed etcd, see "A fix waits for etcd" in docs/special-cases.md`
+
+// RuntimeAdvice accompanies the wait for a node that could not start a container.
+const RuntimeAdvice = "check that the container runtime has its pause image or can pull it, and that the disks have space; " +
+	"`journalctl -u kubelet -g perch-rehearsal` has the cause; perch tries again every few minutes, and after `perch retry`"

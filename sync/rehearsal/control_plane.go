@@ -74,6 +74,16 @@ func (p *controlPlane) startServer(ctx context.Context) (*temppod.Pod, error) {
 	return pod, nil
 }
 
+// omitUnstartedClients saves the wait for a client that could not even print its version.
+func (p *controlPlane) omitUnstartedClients(results Results) {
+	for _, name := range []string{controlplane.ControllerManager, controlplane.Scheduler} {
+		client, exists := p.checker.rehearser.findClient(p.change, name)
+		if exists && results.hasStartError(client.Manifest.String()) {
+			p.clientErrs[name] = temppod.NewVerdictError(temppod.Inconclusive, "its container did not start")
+		}
+	}
+}
+
 // startClient starts a controller manager or a scheduler, or records why that is not possible.
 func (p *controlPlane) startClient(ctx context.Context, name string) {
 	if p.clients[name] != nil || p.clientErrs[name] != nil {

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/keysurvey"
@@ -48,6 +49,13 @@ func (r Results) Failure() *Result {
 		return &r[i]
 	}
 	return nil
+}
+
+// hasStartError reports whether the runtime has refused a copy of a Pod's container, so that waiting for another is futile.
+func (r Results) hasStartError(pod string) bool {
+	return slices.ContainsFunc(r, func(result Result) bool {
+		return result.Pod == pod && result.FailedStart != nil && result.FailedStart.Obstacle == temppod.ManifestError
+	})
 }
 
 func (r Results) add(results ...temppod.Result) Results {
@@ -141,7 +149,7 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 	}
 	results = results.add(r.Await(ctx, pods, temppod.Timeout)...)
 	for _, m := range members {
-		if results.Failure() == nil {
+		if results.Failure() == nil && !results.hasStartError(m.Manifest.String()) {
 			r.checkMember(ctx, lock, change, m, results)
 		}
 	}
@@ -150,6 +158,7 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 	case results.Failure() != nil:
 		next.stop(ctx)
 	default:
+		next.omitUnstartedClients(results)
 		checker.run(ctx, next, results)
 	}
 	if r.Cluster != nil && results.Failure() == nil {
@@ -172,6 +181,10 @@ func (r *Rehearser) lockNode(ctx context.Context, installed render.Manifests) (*
 	if r.Cluster != nil {
 		timeout = temppod.LongLockTimeout
 	}
+	return r.lockNodeWithin(ctx, installed, timeout)
+}
+
+func (r *Rehearser) lockNodeWithin(ctx context.Context, installed render.Manifests, timeout time.Duration) (*manifestdir.RehearsalLock, error) {
 	lock, err := r.Lock(ctx, timeout)
 	if err != nil {
 		return nil, err

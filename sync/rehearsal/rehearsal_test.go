@@ -39,6 +39,8 @@ type machine struct {
 	readyz int
 	// running lists further containers that do not exit.
 	running []string
+	// progress is the state of a container that has not exited.
+	progress kubelet.StartProgress
 
 	// started holds the Pods that the kubelet has read from the manifest directory.
 	started map[string]*corev1.Pod
@@ -52,6 +54,10 @@ func (m *machine) AvailableMemory() (uint64, error)                       { retu
 func (m *machine) FreePort() (int, error)                                 { return 40000, nil }
 func (m *machine) IsMissing(path string) bool                             { return slices.Contains(m.missing, path) }
 func (m *machine) Get(context.Context, string) (int, error)               { return m.readyz, nil }
+
+func (m *machine) ObserveStart(context.Context, render.Manifest, string) kubelet.StartProgress {
+	return m.progress
+}
 
 func (m *machine) KillContainers(context.Context, render.Manifest) error {
 	m.killed++

@@ -60,6 +60,8 @@ type plan struct {
 	keySearch *keysurvey.Search
 	// leaderFiles lists the files whose Pods must have a working leader after the change.
 	leaderFiles []string
+	// hasTriedStart is true once a temporary container has started, or a control has had no objection.
+	hasTriedStart bool
 	// serverStart is nil until the installed API server has been rehearsed, and then the zero value unless it has started.
 	serverStart *ledger.RehearsedStart
 	// rehearsedStart is the result of rehearseInterruption.

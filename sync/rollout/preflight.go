@@ -132,6 +132,7 @@ func (pf *preflight) checksBeforeSlot() []preflightCheck {
 	return []preflightCheck{
 		{run: pf.checkEtcdBootstrap, hasSideEffects: true},
 		{run: pf.pullImages, hasSideEffects: true},
+		{run: pf.retryControl, hasSideEffects: true},
 		{run: pf.checkNotBlockedByFleet, hasSideEffects: true},
 		{run: pf.skew.checkClusterSkew, hasSideEffects: true},
 		{run: pf.checkNoRegression, hasSideEffects: true},
@@ -153,7 +154,9 @@ func (pf *preflight) checksWithSlot() []preflightCheck {
 		{run: pf.awaitTimeSlice, hasSideEffects: true},
 		{run: pf.checkSnapshotSpace, hasSideEffects: true},
 		{run: pf.takeSnapshots, hasSideEffects: true},
-		{run: pf.rehearseInterruption, hasSideEffects: true}, // Its result is not stored, so each retry of a later wait would repeat it.
+		// The results of these two are not stored, so each retry of a later wait would repeat them.
+		{run: pf.checkNodeStartsPods, hasSideEffects: true},
+		{run: pf.rehearseInterruption, hasSideEffects: true},
 	}
 }
 

@@ -28,6 +28,7 @@ const rehearsalWarningDuration = 30 * time.Minute
 type Rehearser interface {
 	Run(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error)
 	StartInstalled(ctx context.Context, pods, installed render.Manifests) (rehearsal.Results, error)
+	RunControl(ctx context.Context, installed render.Manifests, suspect string) (rehearsal.Control, error)
 	RemoveLeftovers()
 }
 
@@ -42,6 +43,11 @@ func (NoRehearser) Run(context.Context, rehearsal.Change) (rehearsal.Results, er
 // StartInstalled implements Rehearser.
 func (NoRehearser) StartInstalled(context.Context, render.Manifests, render.Manifests) (rehearsal.Results, error) {
 	return nil, errors.ErrUnsupported
+}
+
+// RunControl implements Rehearser.
+func (NoRehearser) RunControl(context.Context, render.Manifests, string) (rehearsal.Control, error) {
+	return rehearsal.Control{}, errors.ErrUnsupported
 }
 
 // RemoveLeftovers implements Rehearser.
@@ -75,6 +81,9 @@ func (pf *preflight) rehearse(ctx context.Context, p *plan) error {
 	var err error
 	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.runRehearsal(ctx, p.rehearsalChange()) })
 	if err != nil {
+		return err
+	}
+	if results, err = pf.judgeUnstarted(ctx, p, results); err != nil {
 		return err
 	}
 	if err := pf.checkCurrentPodsStart(ctx, p, results); err != nil {
@@ -121,14 +130,20 @@ func (rs *rehearsals) runRehearsal(ctx context.Context, change rehearsal.Change)
 
 // needsRehearsal reports whether a change must be rehearsed before it starts.
 func (rs *rehearsals) needsRehearsal(p *plan) bool {
-	stored := rs.store.State()
-	isConfirmed := stored.Confirmed != nil && stored.Confirmed.Digest == p.next.Digest
-	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !p.isHeldAtTarget(rs.store)
-	isRehearsed := stored.Rehearsal != nil && stored.Rehearsal.Digest == p.next.Digest && rs.findBackendRefusal(p.next) == ""
-	if !p.policy().NeedsRehearsal || !isNewCommit || isRehearsed || rs.skipsRehearsal(p.next) {
+	last := rs.store.State().Rehearsal
+	isRehearsed := last != nil && last.Digest == p.next.Digest && rs.findBackendRefusal(p.next) == ""
+	if !rs.isSubjectToRehearsal(p) || isRehearsed {
 		return false
 	}
 	return slices.ContainsFunc(p.rehearsalChange().Incoming, temppod.HasTest)
+}
+
+// isSubjectToRehearsal reports whether a plan is for a new commit whose rehearsal nothing has turned off.
+func (rs *rehearsals) isSubjectToRehearsal(p *plan) bool {
+	confirmed := rs.store.State().Confirmed
+	isConfirmed := confirmed != nil && confirmed.Digest == p.next.Digest
+	isNewCommit := p.next.Source == state.SourceGit && !isConfirmed && !p.isHeldAtTarget(rs.store)
+	return p.policy().NeedsRehearsal && isNewCommit && !rs.skipsRehearsal(p.next)
 }
 
 // skipsRehearsal reports whether the agent configuration or an override turns off the rehearsal of a revision.
@@ -264,5 +279,9 @@ func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (rehearsal.
 	if err := r.node.Pull(ctx, slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !temppod.HasTest(m) })); err != nil {
 		return nil, err
 	}
-	return r.rehearsals.runRehearsal(ctx, change)
+	results, err := r.rehearsals.runRehearsal(ctx, change)
+	if err != nil {
+		return nil, err
+	}
+	return r.rehearsals.previewUnstarted(ctx, change, results)
 }

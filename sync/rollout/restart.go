@@ -111,9 +111,11 @@ func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 			{run: pf.checkKubelet, hasSideEffects: true},
 			{run: pf.checkSecrets},
 			{run: pf.ensureRestartImages, hasSideEffects: true},
+			{run: pf.retryControl, hasSideEffects: true},
 			{run: pf.checkQuorum, hasSideEffects: true},
 			{run: pf.checkPeers, hasSideEffects: true},
 			{run: pf.rehearseRestart, hasSideEffects: true},
+			{run: pf.checkNodeStartsPods, hasSideEffects: true},
 			{run: pf.rehearseInterruption, hasSideEffects: true},
 			{run: pf.findLeaders, hasSideEffects: true},
 			{run: pf.awaitTimeSlice, hasSideEffects: true},
@@ -149,10 +151,14 @@ func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
 	if len(pods) == 0 {
 		return nil
 	}
-	if _, err := pf.rehearseInstalled(ctx, p, pods, ""); err != nil {
+	results, err := pf.rehearseInstalled(ctx, p, pods, "")
+	if err != nil {
 		return err
 	}
 	if err := p.omitFromRestart(pf.store.State().StartFailures.Select(pods)); err != nil {
+		return err
+	}
+	if err := pf.checkRestartedPodsStart(ctx, p, results); err != nil {
 		return err
 	}
 	return pf.checkKubelet(ctx, p) // A kubelet that has stopped makes every rehearsal inconclusive.

@@ -282,7 +282,7 @@ func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.images.EndBackoff()
 	r.preflight.fleetRefusal = fleetRefusal{}
 	r.clusterChecks.ForgetRefusal()
-	if err := errors.Join(r.etcd.ForgetCluster(digests), r.retryStartFailures()); err != nil {
+	if err := errors.Join(r.etcd.ForgetCluster(digests), r.retryStartFailures(), r.retryControlAtOnce()); err != nil {
 		return nil, err
 	}
 	stored := r.store.State()

@@ -120,9 +120,13 @@ func (pf *preflight) listProtectedPods(p *plan) render.Manifests {
 		}
 	}
 	return slices.DeleteFunc(manifestset.SelectFiles(p.inPlace, files), func(m render.Manifest) bool {
-		isFailing := slices.ContainsFunc(pf.store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
-		return isFailing || len(temppod.ListComponents(m.Pod)) == 0
+		return pf.isFailing(m) || len(temppod.ListComponents(m.Pod)) == 0
 	})
+}
+
+// isFailing reports whether the agent has seen an installed Pod fail for longer than a moment.
+func (pf *preflight) isFailing(m render.Manifest) bool {
+	return slices.ContainsFunc(pf.store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
 }
 
 // omitUnhealthyPods omits the Pods that are unhealthy now. A moment of that does not give up a Pod that is known not to return.

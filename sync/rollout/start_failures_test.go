@@ -169,7 +169,7 @@ func TestRestart_RehearsesTheInstalledPods(t *testing.T) {
 		for range 2 {
 			_ = h.restartPods(rollout.Restart{Trigger: state.Trigger{Kind: state.TriggerRestart}}, lifecycle.Confirmed)
 			h.wantReplaced("web")
-			h.wantRehearsals(1)
+			h.wantRehearsals(2) // The second one is the control.
 		}
 	})
 	runOnBrokenHost(t, "a restart alone proceeds, and ends the failure", func(h *brokenHost) {
@@ -180,16 +180,19 @@ func TestRestart_RehearsesTheInstalledPods(t *testing.T) {
 			h.t.Errorf("failures = %v, want none", failures)
 		}
 	})
-	runOnBrokenHost(t, "a Pod outside the control plane does not wait for a drill", func(h *brokenHost) {
+	runOnBrokenHost(t, "a Pod outside the control plane does not hold its slot for a drill", func(h *brokenHost) {
 		lock, err := h.Dir.LockRehearsal()
 		if err != nil {
 			h.t.Fatal(err)
 		}
 		started := time.Now()
-		_ = h.restartPods(rollout.Restart{Pods: []string{"kube-system/web"}}, lifecycle.Confirmed)
+		restart := rollout.Restart{Pods: []string{"kube-system/web"}}
+		wantErrorText(h.t, h.restartPods(restart, lifecycle.Held), "another rehearsal is running")
 		if err := lock.Unlock(); err != nil || time.Since(started) >= temppod.LockTimeout {
 			h.t.Errorf("the restart took %s of virtual time: %v", time.Since(started), err)
 		}
+		time.Sleep(2 * time.Minute)
+		_ = h.restartPods(restart, lifecycle.Confirmed)
 	})
 	runOnBrokenHost(t, "the slot comes first", func(h *brokenHost) {
 		h.among().answer = notNow
@@ -240,10 +243,12 @@ func TestRollout_TellsABrokenHostFileFromABadCommit(t *testing.T) {
 			h.t.Fatal(err)
 		}
 		started := time.Now()
-		_ = h.apply(h.newRevision("c2", "--v=1", ""), lifecycle.Confirmed)
+		wantErrorText(h.t, h.apply(h.newRevision("c2", "--v=1", ""), lifecycle.Held), "another rehearsal is running")
 		if err := lock.Unlock(); err != nil || time.Since(started) >= 2*temppod.LockTimeout {
 			h.t.Errorf("the commit waited for a drill for %s of virtual time: %v", time.Since(started), err)
 		}
+		time.Sleep(2 * time.Minute)
+		_ = h.apply(h.newRevision("c2", "--v=1", ""), lifecycle.Confirmed)
 	})
 	runOnBrokenHost(t, "a bad flag is blamed", func(h *brokenHost) {
 		_ = h.apply(h.newRevision("c2", fakes.HostFileFlag, fakes.BehaviorBadFlag), lifecycle.Refused)

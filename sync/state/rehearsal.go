@@ -78,3 +78,28 @@ func (s *Store) SaveStartFailures(failures StartFailures) error {
 	stored.StartFailures = failures
 	return s.Save(stored)
 }
+
+// ControlFailure records that the node could not start a container of an installed Pod.
+type ControlFailure struct {
+	// Pod is the namespace/name of the Pod if the cause may be in its manifest. It is empty if no Pod can start.
+	Pod    string    `json:"pod,omitempty"`
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"`
+	// WaitingDigest is the last revision that the failure has delayed, or empty.
+	WaitingDigest string `json:"waitingDigest,omitempty"`
+}
+
+// Summary describes the failure without its reason.
+func (f ControlFailure) Summary() string {
+	if f.Pod == "" {
+		return "this node could not start a temporary Pod"
+	}
+	return "this node could not start a copy of the running Pod " + f.Pod
+}
+
+func (f ControlFailure) String() string { return f.Summary() + ": " + f.Reason }
+
+// IsNewerThan reports whether there is a failure, and it is more recent than the given age.
+func (f *ControlFailure) IsNewerThan(age time.Duration) bool {
+	return f != nil && time.Since(f.Time).Abs() < age
+}

@@ -2,6 +2,7 @@ package temppod
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,9 @@ const (
 	minEtcdBytes = 160 << 20
 )
 
+// ErrNodeFull means that the node has no room for temporary Pods.
+var ErrNodeFull = errors.New("the node is full")
+
 // checkCapacity returns an error if the temporary Pods could displace others. The kubelet treats every static Pod as
 // critical, and evicts Pods to admit it (pkg/kubelet/preemption). Without resource requests, only maxPods can cause that.
 func (r *Runner) checkCapacity(ctx context.Context, pods []*Pod) error {
@@ -34,7 +38,7 @@ func (r *Runner) checkCapacity(ctx context.Context, pods []*Pod) error {
 		return err
 	}
 	if count+len(pods)+sparePods > r.MaxPods {
-		return fmt.Errorf("the node is full: it runs %d of at most %d Pods", count, r.MaxPods)
+		return fmt.Errorf("%w: it runs %d of at most %d Pods", ErrNodeFull, count, r.MaxPods)
 	}
 	switch {
 	case slices.ContainsFunc(pods, func(pod *Pod) bool { return pod.readyzURL != "" }):
@@ -61,7 +65,7 @@ func (r *Runner) CheckMemory(subject string, neededBytes uint64) error {
 	}
 	neededBytes += threshold - EvictionBytes
 	if available < neededBytes {
-		return fmt.Errorf("the node is full: %s %d MiB of memory, but only %d MiB are available", subject, neededBytes>>20, available>>20)
+		return fmt.Errorf("%w: %s %d MiB of memory, but only %d MiB are available", ErrNodeFull, subject, neededBytes>>20, available>>20)
 	}
 	return nil
 }

@@ -71,6 +71,9 @@ type Pod struct {
 	loweredLimits []int64
 	// lacksWebhooks is true if an API server runs without the admission webhooks that it may load from files.
 	lacksWebhooks bool
+	// isControl is true if the Pod only has to start; see NewControl.
+	isControl bool
+	start     startWatch
 
 	// Listeners lists the listeners of a started API server or etcd.
 	Listeners []Listener
@@ -130,6 +133,10 @@ func (r *Runner) NewPod(m render.Manifest) *Pod {
 // NewTest returns the Pod that tests a manifest for which HasTest is true. Even with an error, it can create a result.
 func (r *Runner) NewTest(m render.Manifest, env Environment) (*Pod, error) {
 	pod := r.NewPod(m)
+	pod.start.isEnabled = true
+	if pod.start.leavesHostNetwork = leavesHostNetwork(m, env.Installed); pod.start.leavesHostNetwork {
+		r.waitPatiently(pod)
+	}
 	return pod, pod.build(func() error { return r.addTests(pod, env) })
 }
 
@@ -232,6 +239,8 @@ func (pod *Pod) NewResult(verdict Verdict, message string) Result {
 
 // finish records and returns the result of a temporary Pod.
 func (pod *Pod) finish(result Result) Result {
+	result.HasRun = pod.start.hasRun
+	result.FailedStart = pod.describeFailedStart()
 	pod.Result = &result
 	pod.Duration = time.Since(pod.startedAt)
 	return result
@@ -287,6 +296,7 @@ func (r *Runner) copyContainer(pod *Pod, env Environment, source corev1.Containe
 		container.Env = append(container.Env, variable)
 	}
 	pod.copyMemoryLimit(env, source, &container)
+	pod.start.mayDiffer = pod.start.mayDiffer || r.mayDifferInStart(env, pod.Source, source)
 	var err error
 	container.VolumeMounts, err = r.copyMounts(pod, env, source)
 	return container, err

@@ -30,6 +30,9 @@ type Result struct {
 	HasBadArguments bool `json:"-"`
 	// HasLowMemoryLimit is true if a container was killed under a memory limit that the change introduces or lowers.
 	HasLowMemoryLimit bool `json:"-"`
+	// HasRun is true if the container of the first step was seen to start. FailedStart is not nil if it never did.
+	HasRun      bool         `json:"-"`
+	FailedStart *FailedStart `json:"-"`
 	// LacksOnlyServer is true if a drill on an etcd host has read all data, but could not test its encryption keys.
 	LacksOnlyServer bool `json:"-"`
 }

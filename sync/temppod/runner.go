@@ -49,6 +49,8 @@ type Node interface {
 	ExitedContainers(ctx context.Context, manifest render.Manifest) (map[string]kubelet.Exit, error)
 	// CheckCanStart returns an error if the kubelet has failed to create a container of a Pod.
 	CheckCanStart(ctx context.Context, manifest render.Manifest) error
+	// ObserveStart reports how far the start of a container has come.
+	ObserveStart(ctx context.Context, manifest render.Manifest, container string) kubelet.StartProgress
 	// KillContainers kills the running containers of a Pod.
 	KillContainers(ctx context.Context, manifest render.Manifest) error
 }
@@ -61,6 +63,8 @@ type Runner struct {
 	Log  logrus.FieldLogger
 	// EtcdImage is the image of a temporary etcd on a node without a member. It may be empty.
 	EtcdImage string
+	// HealthDeadline is how long a real Pod may take to become healthy. A longer one gives a control more time.
+	HealthDeadline time.Duration
 	// MaxPods is the number of Pods that the kubelet admits.
 	MaxPods int
 	// MemoryThresholds lists the kubelet's eviction thresholds for memory, such as "1Gi" or "5%".
@@ -134,10 +138,13 @@ func (r *Runner) Start(ctx context.Context, lock *manifestdir.RehearsalLock, pod
 	return nil
 }
 
-// Await polls the Pods until each has a verdict, one has failed, or the timeout expires.
+// Await polls the Pods until each has a verdict, one has failed, or the timeout expires. A Pod for which the lack of a
+// sandbox counts gets the time of a control instead, if that is longer.
 func (r *Runner) Await(ctx context.Context, pods []*Pod, timeout time.Duration) (results []Result) {
 	pending := slices.Clone(pods)
-	for deadline := time.Now().Add(timeout); len(pending) > 0 && time.Now().Before(deadline) && wait.Sleep(ctx, PollInterval); {
+	deadline := time.Now().Add(timeout)
+	hasTime := func(pod *Pod) bool { return time.Now().Before(deadline) || pod.needsMoreTime() }
+	for slices.ContainsFunc(pending, hasTime) && wait.Sleep(ctx, PollInterval) {
 		pending = slices.DeleteFunc(pending, func(pod *Pod) bool {
 			result, isDone := r.observe(ctx, pod)
 			if isDone {
@@ -150,6 +157,9 @@ func (r *Runner) Await(ctx context.Context, pods []*Pod, timeout time.Duration) 
 		}
 	}
 	for _, pod := range pending {
+		if failure := pod.describeFailedStart(); failure != nil && pod.start.progress.IsListed {
+			pod.waitingFor += ": " + failure.Reason
+		}
 		if err := r.Node.CheckCanStart(ctx, pod.Manifest); err != nil {
 			pod.waitingFor = sanitize.Message(err.Error(), maxErrorBytes)
 		}

@@ -36,6 +36,9 @@ func (r *Runner) observe(ctx context.Context, pod *Pod) (Result, bool) {
 		pod.waitingFor = err.Error()
 		return Result{}, false
 	}
+	if result, hasFailed := r.observeStart(ctx, pod, exits); hasFailed {
+		return result, true
+	}
 	var passed []string
 	for _, s := range pod.Steps {
 		exit, hasExited := exits[s.Container]

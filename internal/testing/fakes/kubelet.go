@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
@@ -43,6 +45,10 @@ type Kubelet struct {
 	// ExtraDelay is added to each wait. It must differ between nodes, because the order of simultaneous events is not
 	// deterministic.
 	ExtraDelay time.Duration
+	// SandboxDelay is how long each sandbox takes, and PodNetworkDelay is added unless it uses the host's network.
+	SandboxDelay, PodNetworkDelay time.Duration
+	// CannotCreate, if not nil, reports whether the creation of a temporary container fails.
+	CannotCreate func(corev1.Container) bool
 	// HasUniqueInodes is true if the file system never reuses an inode number. Only new files are then read.
 	HasUniqueInodes bool
 
@@ -82,6 +88,8 @@ type Kubelet struct {
 	admitted      render.Manifests
 	impairment    Impairment
 	impairedUntil time.Time
+	// noSandboxUntil is the end of the period in which no new Pod starts.
+	noSandboxUntil time.Time
 
 	activePulls       int
 	registryDownUntil time.Time
@@ -356,6 +364,7 @@ func (k *Kubelet) applyManifest(file, content string, portBefore hostPort, now t
 		}
 	}
 	if old == nil || old.uid != next.uid {
+		next.startsAt = k.delayUntilSandbox(manifest.Pod.Spec, next.startsAt)
 		k.releasePort(file, now)
 		k.terminatePod(old, now)
 	}

@@ -64,6 +64,8 @@ const (
 // temporaryPod is a static Pod that runs once.
 type temporaryPod struct {
 	render.Manifest
+	// readAt is when the kubelet has read the manifest.
+	readAt   time.Time
 	startsAt time.Time
 	// killedAt is the deadline of the Pod, unless its containers were killed earlier.
 	killedAt time.Time
@@ -115,6 +117,8 @@ func (k *Kubelet) startTemporaryPod(file, content string, now time.Time) error {
 	case k.isImpaired(Initializing):
 		p.startsAt = k.impairedUntil
 	}
+	p.readAt = p.startsAt
+	p.startsAt = k.delayUntilSandbox(spec, p.startsAt)
 	k.temporaryPods[file] = p
 	k.admitted = append(k.admitted, manifest)
 	return nil
@@ -160,7 +164,7 @@ func (k *Kubelet) CountPods(context.Context) (int, error) {
 	return len(k.pods) + len(k.temporaryPods), nil
 }
 
-// CheckCanStart implements temppod.Node. This kubelet creates every container.
+// CheckCanStart implements temppod.Node. Only ObserveStart reports the errors of this kubelet.
 func (k *Kubelet) CheckCanStart(context.Context, render.Manifest) error { return nil }
 
 // ExitedContainers implements temppod.Node.
@@ -175,7 +179,7 @@ func (k *Kubelet) ExitedContainers(_ context.Context, manifest render.Manifest) 
 	}
 	exits := map[string]kubelet.Exit{}
 	for _, container := range p.Pod.Spec.Containers {
-		if exit, hasExited := p.exitOf(container, time.Now()); hasExited {
+		if exit, hasExited := p.exitOf(container, time.Now()); hasExited && !k.cannotCreate(container) {
 			exits[container.Name] = exit
 		}
 	}

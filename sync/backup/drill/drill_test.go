@@ -66,6 +66,10 @@ type scriptedNode struct {
 	volumesDir string
 }
 
+func (*scriptedNode) ObserveStart(context.Context, render.Manifest, string) kubelet.StartProgress {
+	return kubelet.StartProgress{}
+}
+
 func (*scriptedNode) CheckReachable(context.Context, render.Manifests) error { return nil }
 func (*scriptedNode) CountPods(context.Context) (int, error)                 { return 4, nil }
 func (*scriptedNode) CheckCanStart(context.Context, render.Manifest) error   { return nil }

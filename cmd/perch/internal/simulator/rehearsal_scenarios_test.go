@@ -87,7 +87,7 @@ func TestFleet_StopsANodeThatRehearsesWhileAnotherRefuses(t *testing.T) {
 		w.arrive(w.newest)
 		time.Sleep(time.Minute)
 		slow := w.nodes[1]
-		slow.kubelet.Impair(fakes.Initializing, 10*time.Minute)
+		slow.kubelet.SandboxDelay = 40 * time.Second // This outlasts the rehearsal, but not the control.
 		w.pushAndSync(content{"etcd": "1", "kube-apiserver": "7:file:bad"}, w.nodes...)
 		time.Sleep(5 * time.Minute)
 

@@ -44,6 +44,7 @@ change at the same time, so check "perch fleet status" first. The flag waives:
   - the wait of an irreversible step while a commit is suspect
   - the wait for readable etcd data before a minor upgrade, and for the disk space
     that keeps a snapshot from causing evictions
+  - the wait until this node has shown that it can start a container
   - the checks of the control-plane endpoint and of admission after the change
   - on a degraded node, the rule that a commit that was already waiting is no fix
   - a rollback's wait for a third etcd member, so etcd is down during its restart

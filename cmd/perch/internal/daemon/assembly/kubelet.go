@@ -83,6 +83,7 @@ func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet temppod.Node) temppod.
 		MaxPods: c.Kubelet.Rules.MaxPods(),
 
 		EtcdImage:        c.Etcd.Image,
+		HealthDeadline:   c.Health.Deadline.Duration,
 		MemoryThresholds: c.Kubelet.Rules.MemoryThresholds,
 		RealVolumes:      volumes.New(c.State.Volumes, c.Secrets.Identities...),
 		// A directory inherits the SELinux label of its parent, and operators label only the volumes directory.

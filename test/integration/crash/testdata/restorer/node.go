@@ -193,3 +193,7 @@ func (n *node) restoreSnapshot(dir string, command []string) error {
 	member := filepath.Join(dir, "restored", "member")
 	return n.writeMember(member, filepath.Join(member, "wal"), c)
 }
+
+func (*node) ObserveStart(context.Context, render.Manifest, string) kubelet.StartProgress {
+	return kubelet.StartProgress{}
+}

@@ -134,3 +134,7 @@ func unhealthy(manifests render.Manifests) map[string]string {
 	}
 	return unhealthy
 }
+
+func (node) ObserveStart(context.Context, render.Manifest, string) kubelet.StartProgress {
+	return kubelet.StartProgress{}
+}

@@ -1,0 +1,185 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
+)
+
+// This file keeps a commit or a restart from replacing a working Pod on a node that has not just started a container.
+// Running Pods do not prove that: they outlive the loss of the pause image, for example, and no rollback would bring
+// one back. If no rehearsal has provided the evidence, a control does; see temppod.NewControl.
+
+const (
+	// controlRetryInterval is the pause after a control that never ran, in which the agent does its other work.
+	controlRetryInterval = 2 * time.Minute
+	// controlWarningDuration outlasts that pause and the next attempt, so the warning stays while a change waits.
+	controlWarningDuration = 15 * time.Minute
+)
+
+// checkNodeStartsPods delays a change, without blame, until a container has started on this node.
+func (pf *preflight) checkNodeStartsPods(ctx context.Context, p *plan) error {
+	if p.hasTriedStart || !pf.needsControl(ctx, p) {
+		return nil
+	}
+	_, err := pf.runControl(ctx, p, "")
+	return err
+}
+
+// retryControl repeats a control that never ran. It comes before the slot, so that the wait holds up no other node.
+func (pf *preflight) retryControl(ctx context.Context, p *plan) error {
+	failure := pf.findControlFailure(p)
+	if failure == nil || !pf.needsControl(ctx, p) {
+		return nil
+	}
+	if time.Since(failure.Time).Abs() < controlRetryInterval {
+		return newControlError(p, *failure)
+	}
+	_, err := pf.runControl(ctx, p, failure.Pod)
+	return err
+}
+
+// findControlFailure returns the stored failure if it applies to a plan. That of one Pod does not delay another commit,
+// which may remove the cause.
+func (pf *preflight) findControlFailure(p *plan) *state.ControlFailure {
+	failure := pf.store.State().ControlFailure
+	if failure == nil || failure.Pod == "" {
+		return failure
+	}
+	stopsPod := slices.ContainsFunc(p.listReplacedPods(), func(m render.Manifest) bool { return m.String() == failure.Pod })
+	if stopsPod && (p.restart != nil || failure.WaitingDigest == p.next.Digest) {
+		return failure
+	}
+	return nil
+}
+
+// needsControl reports whether a change replaces a working Pod, and has no reason to do so without evidence.
+func (pf *preflight) needsControl(ctx context.Context, p *plan) bool {
+	if !pf.canRunControl(ctx, p) {
+		return false
+	}
+	replaced := p.listReplacedPods()
+	return len(pf.listBrokenPods(ctx, p, replaced)) < len(replaced)
+}
+
+// canRunControl reports whether a change may wait for a control. The kubelet sends the mirror Pod before it starts a Pod
+// (pkg/kubelet, SyncPod), so an unhealthy API server may delay the control, and the change may be its repair.
+func (pf *preflight) canRunControl(ctx context.Context, p *plan) bool {
+	isRehearsed := pf.rehearsals.isSubjectToRehearsal(p)
+	if p.restart != nil {
+		isRehearsed = p.policy().NeedsRehearsal && !pf.rehearsals.areSkipped
+	}
+	if !isRehearsed || p.Caller.IsAlone() || len(temppod.ListControls(p.inPlace)) == 0 {
+		return false
+	}
+	server := manifestset.SelectFiles(p.inPlace, []string{manifestset.FindAPIServerFile(p.inPlace)})
+	return len(pf.listBrokenPods(ctx, p, server)) == 0
+}
+
+// listReplacedPods returns the installed Pods that a plan stops, unless it starts none.
+func (p *plan) listReplacedPods() (pods render.Manifests) {
+	if len(p.writtenManifests()) == 0 {
+		return nil
+	}
+	for _, change := range p.changes {
+		if change.Action != manifestdir.Add && change.Old != nil {
+			pods = append(pods, *change.Old)
+		}
+	}
+	return pods
+}
+
+// listBrokenPods returns the Pods that are unhealthy. Once a control has failed, a Pod must have been failing for a
+// while, because an unready moment is bound to occur during a long wait.
+func (pf *preflight) listBrokenPods(ctx context.Context, p *plan, pods render.Manifests) render.Manifests {
+	var unhealthy map[string]string
+	if len(pods) > 0 && !pf.findControlFailure(p).IsNewerThan(controlWarningDuration) {
+		unhealthy, _ = pf.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
+	}
+	return slices.DeleteFunc(slices.Clone(pods), func(m render.Manifest) bool {
+		return unhealthy[m.File] == "" && !pf.isFailing(m)
+	})
+}
+
+// runControl reports whether a control has run. If it never did, runControl stores that, and returns the wait.
+func (pf *preflight) runControl(ctx context.Context, p *plan, suspect string) (hasRun bool, err error) {
+	pf.waiter.ReportProgress("checking that this node can start a container")
+	var control rehearsal.Control
+	pf.waiter.RunBlocking(ctx, func() { control, err = pf.rehearsals.rehearser.RunControl(ctx, p.inPlace, suspect) })
+	if err != nil {
+		return false, err
+	}
+	p.hasTriedStart = true
+	stored := pf.store.State()
+	if control.Failure == "" {
+		return control.HasRun, pf.forgetControlFailure(p)
+	}
+	if err := pf.checkKubelet(ctx, p); err != nil { // A kubelet that has stopped has a better explanation.
+		return false, err
+	}
+	failure := state.ControlFailure{Pod: control.Pod, Reason: control.Failure, Time: time.Now().UTC()}
+	if p.restart == nil {
+		failure.WaitingDigest = p.next.Digest
+	} else if previous := stored.ControlFailure; previous != nil {
+		failure.WaitingDigest = previous.WaitingDigest
+	}
+	stored.ControlFailure = &failure
+	if err := pf.store.Save(stored); err != nil { // A full disk may be the cause of both.
+		pf.log.WithError(err).Error("failed to record that no container has started")
+	}
+	return false, newControlError(p, failure)
+}
+
+// forgetControlFailure removes the stored failure that a plan has just disproved.
+func (pf *preflight) forgetControlFailure(p *plan) error {
+	if pf.findControlFailure(p) == nil {
+		return nil
+	}
+	stored := pf.store.State()
+	stored.ControlFailure = nil
+	return pf.store.Save(stored)
+}
+
+func newControlError(p *plan, failure state.ControlFailure) error {
+	reason := fmt.Sprintf("the restart is waiting because %s\n%s; to restart anyway, run `perch restart --alone`",
+		failure, lifecycle.RuntimeAdvice)
+	if p.restart == nil {
+		override := formatOverrideAdvice("not even a rollback may bring a stopped Pod back; to proceed anyway",
+			guard.RehearsalOverride(p.next.ContentID))
+		reason = fmt.Sprintf("revision %s of commit %s is waiting because %s; nothing was changed\n%s\n%s",
+			p.next.Short(), p.next.ShortCommit(), failure, lifecycle.RuntimeAdvice, override)
+	}
+	wait := state.Wait{Check: lifecycle.CheckRuntime, Reason: reason, RetryAt: failure.Time.Add(controlRetryInterval)}
+	return &PreflightError{Wait: wait}
+}
+
+// retryControlAtOnce makes a failed control due.
+func (r *Rollout) retryControlAtOnce() error {
+	stored := r.store.State()
+	if !stored.ControlFailure.IsNewerThan(controlRetryInterval) {
+		return nil
+	}
+	failure := *stored.ControlFailure
+	failure.Time = time.Now().UTC().Add(-controlRetryInterval)
+	stored.ControlFailure = &failure
+	return r.store.Save(stored)
+}
+
+// controlWarnings reports a control that has recently failed. The reason is left out, because it names a temporary Pod.
+func (r *Rollout) controlWarnings() []state.Warning {
+	failure := r.store.State().ControlFailure
+	if !failure.IsNewerThan(controlWarningDuration) {
+		return nil
+	}
+	return state.NewWarnings(state.WarningRehearsal, lifecycle.Advice{Problem: failure.Summary(), Fix: lifecycle.RuntimeAdvice})
+}

@@ -1,0 +1,403 @@
+package rollout_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
+	"github.com/perch-gitops/perch/sync/volumes"
+)
+
+const (
+	schedulerName = "kube-scheduler"
+	balancerName  = "haproxy"
+	// controlPause is the time between two attempts of a control.
+	controlPause = 2 * time.Minute
+)
+
+// controlNode has an API server, a scheduler and a load balancer without a rehearsal, all on the host's network.
+type controlNode struct {
+	*restartMachine
+	runtime   *fakes.Kubelet
+	rehearser *rehearsal.Rehearser
+}
+
+// podEdit describes a new version of a Pod.
+type podEdit struct {
+	name, behavior string
+	usesPodNetwork bool
+}
+
+func runOnControlNode(t *testing.T, name string, test func(*controlNode)) {
+	t.Helper()
+	runInBubble(t, name, func(t *testing.T) {
+		n := &controlNode{restartMachine: &restartMachine{machine: newMachine(t)}}
+		n.runtime = fakes.NewKubelet(n.dir)
+		n.rehearser = &rehearsal.Rehearser{Runner: temppod.Runner{
+			Dir: n.Dir, Node: pollingKubelet{n.runtime}, Host: n.runtime, Log: n.Log, MaxPods: fakes.MaxPods,
+			RealVolumes: volumes.New(t.TempDir()), VolumesDir: filepath.Join(t.TempDir(), "volumes"), Heartbeat: func() {},
+		}}
+		n.Rehearser = n.rehearser
+		n.rebuild()
+		n.confirmed = n.commit("c1", podEdit{name: "kube-apiserver"}, podEdit{name: schedulerName}, podEdit{name: balancerName})
+		n.mustApply(n.confirmed, lifecycle.Confirmed)
+		n.recordReplacements()
+		test(n)
+	})
+}
+
+// commit returns the confirmed revision with new versions of some Pods.
+func (n *controlNode) commit(hash string, edits ...podEdit) state.Revision {
+	next := revision(hash)
+	for _, edit := range edits {
+		manifest, err := render.Parse(edit.name+".yaml", fmt.Appendf(nil, `apiVersion: v1
+kind: Pod
+metadata: {name: %[1]s, namespace: kube-system}
+spec:
+  hostNetwork: %[2]t
+  containers:
+  - name: main
+    image: %[1]s:v1.37.2
+    command: [%[1]s]
+    env: [{name: %[3]s, value: %[4]q}, {name: COMMIT, value: %[5]s}]
+`, edit.name, !edit.usesPodNetwork, fakes.BehaviorVariable, edit.behavior, hash))
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		next.Manifests = append(next.Manifests, manifest)
+	}
+	next.Manifests = manifestset.Union(next.Manifests, n.confirmed.Manifests)
+	next.Digest = next.Manifests.Digest()
+	next.ContentID = "0123456789" + hash
+	return next
+}
+
+func (n *controlNode) wantTemporaryPods(want int) {
+	n.t.Helper()
+	rehearsingMachine{n.machine, n.runtime}.requireRehearsals(want)
+}
+
+// wantWait checks that an error is the wait for the runtime, and that no Pod was replaced.
+func (n *controlNode) wantWait(err error, text string) {
+	n.t.Helper()
+	wait, isWait := errors.AsType[*rollout.PreflightError](err)
+	if !isWait || wait.Check != lifecycle.CheckRuntime || wait.Refusal != nil || time.Until(wait.RetryAt) > controlPause {
+		n.t.Fatalf("got %+v, want the wait for the runtime", err)
+	}
+	wantErrorText(n.t, err, text)
+	wantErrorText(n.t, err, "pause image")
+	n.wantReplaced()
+}
+
+func (n *controlNode) markFailing(file string) {
+	failing := []state.FailingPod{{File: file, Digest: n.read(file).Digest}}
+	if err := n.Store.SaveLastSync(state.LastSync{Pods: state.PodHealth{Failing: failing}}); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// breakInstalledContainers keeps the copies of the containers of commit c1 from being created.
+func (n *controlNode) breakInstalledContainers() {
+	n.runtime.CannotCreate = func(c corev1.Container) bool {
+		return slices.Contains(c.Env, corev1.EnvVar{Name: "COMMIT", Value: "c1"})
+	}
+}
+
+// replacement is a way to replace a working Pod.
+type replacement struct {
+	pod       string
+	isRestart bool
+}
+
+var replacements = map[string]replacement{
+	"a commit for a rehearsed Pod": {pod: schedulerName},
+	"a commit for another Pod":     {pod: balancerName},
+	"a restart of a rehearsed Pod": {pod: schedulerName, isRestart: true},
+	"a restart of another Pod":     {pod: balancerName, isRestart: true},
+}
+
+func (r replacement) attempt(n *controlNode, want lifecycle.Outcome) error {
+	n.t.Helper()
+	if r.isRestart {
+		return n.restartPods(rollout.Restart{Pods: []string{"kube-system/" + r.pod}}, want)
+	}
+	return n.apply(n.commit("c2", podEdit{name: r.pod}), want)
+}
+
+func TestRollout_WaitsUntilTheNodeStartsAContainer(t *testing.T) {
+	const noSandbox = "has created no sandbox"
+	for kind, r := range replacements {
+		runOnControlNode(t, kind+" waits without a slot, and continues by itself", func(n *controlNode) {
+			n.runtime.WithholdSandboxes(time.Hour)
+			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
+			n.runtime.TakeTemporaryPods()
+			fleet := n.among()
+			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
+			n.wantTemporaryPods(0)
+			time.Sleep(controlPause)
+			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
+			n.wantTemporaryPods(1)
+			fleet.were(n.t, "")
+			if warnings := n.Warnings(n.t.Context(), n.confirmed); len(warnings) != 1 || !strings.Contains(warnings[0].Fix, "pause image") {
+				n.t.Errorf("warnings = %v, want one about the pause image", warnings)
+			}
+
+			time.Sleep(time.Hour)
+			fleet.answer = notNow
+			_ = r.attempt(n, lifecycle.Held)
+			if stored := n.Store.State(); stored.ControlFailure != nil || len(stored.Rejected)+len(stored.Deferred) > 0 {
+				n.t.Errorf("state = %+v, want neither a failure nor a blame", stored)
+			}
+			fleet.answer = nil
+			_ = r.attempt(n, lifecycle.Confirmed)
+			n.wantReplaced(r.pod)
+		})
+		runOnControlNode(t, kind+" tries again at once on request", func(n *controlNode) {
+			n.runtime.WithholdSandboxes(time.Hour)
+			_ = r.attempt(n, lifecycle.Held)
+			n.runtime.WithholdSandboxes(0)
+			if _, err := n.Retry(nil); err != nil {
+				n.t.Fatal(err)
+			}
+			_ = r.attempt(n, lifecycle.Confirmed)
+		})
+		runOnControlNode(t, kind+" does not give a Pod up for an unready moment", func(n *controlNode) {
+			n.runtime.WithholdSandboxes(time.Hour)
+			_ = r.attempt(n, lifecycle.Held)
+			time.Sleep(controlPause)
+			n.reportUnhealthy("kube-apiserver.yaml", r.pod+".yaml")
+			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
+		})
+		runOnControlNode(t, kind+" is refused for a kubelet that stops meanwhile", func(n *controlNode) {
+			n.AcquireSlot = func(context.Context, state.Revision, bool) error {
+				n.runtime.Shutdown()
+				n.answers = func(context.Context) error { return errors.New("connection refused") }
+				return nil
+			}
+			_ = r.attempt(n, lifecycle.Refused)
+		})
+	}
+}
+
+func TestRollout_ProceedsWithoutAControl(t *testing.T) {
+	for kind, r := range replacements {
+		for name, exempt := range map[string]func(*controlNode){
+			"it is alone":                 func(n *controlNode) { n.IsAlone = alwaysAlone },
+			"rehearsals are off":          func(n *controlNode) { n.SkipRehearsals = true; n.rebuild() },
+			"the Pod is unhealthy":        func(n *controlNode) { n.reportUnhealthy(r.pod + ".yaml") },
+			"the API server is unhealthy": func(n *controlNode) { n.reportUnhealthy("kube-apiserver.yaml") },
+			"the node is full":            func(n *controlNode) { n.runtime.Impair(fakes.Full, time.Hour) },
+			"it has waited, and is now alone": func(n *controlNode) {
+				_ = r.attempt(n, lifecycle.Held)
+				n.IsAlone = alwaysAlone
+			},
+			"it has waited, and the Pod has begun to fail": func(n *controlNode) {
+				_ = r.attempt(n, lifecycle.Held)
+				n.markFailing(r.pod + ".yaml")
+			},
+			"it has waited, and the API server has begun to fail": func(n *controlNode) {
+				_ = r.attempt(n, lifecycle.Held)
+				n.markFailing("kube-apiserver.yaml")
+			},
+		} {
+			runOnControlNode(t, kind+" proceeds if "+name, func(n *controlNode) {
+				n.runtime.WithholdSandboxes(time.Hour)
+				exempt(n)
+				_ = r.attempt(n, lifecycle.Confirmed)
+				if failure := n.Store.State().ControlFailure; failure != nil {
+					n.t.Errorf("the confirmed change has left the failure %v", failure)
+				}
+			})
+		}
+	}
+	for name, change := range map[string]func(*controlNode){
+		"a commit with the printed override": func(n *controlNode) {
+			next := n.commit("c2", podEdit{name: balancerName})
+			next.Overrides = parsePrintedOverride(n.t, n.apply(next, lifecycle.Held))
+			n.mustApply(next, lifecycle.Confirmed)
+		},
+		"a commit that only adds a Pod": func(n *controlNode) {
+			n.mustApply(n.commit("c2", podEdit{name: "web"}), lifecycle.Confirmed)
+		},
+		"a commit that only removes a Pod": func(n *controlNode) {
+			next := n.commit("c2")
+			next.Manifests = manifestset.WithoutFiles(next.Manifests, []string{balancerName + ".yaml"})
+			next.Digest = next.Manifests.Digest()
+			n.mustApply(next, lifecycle.Confirmed)
+		},
+		"a drift repair": func(n *controlNode) {
+			n.write(balancerName+".yaml", pod(balancerName, "edited"))
+			n.mustApply(n.confirmed, lifecycle.Confirmed)
+		},
+		"a fix": func(n *controlNode) {
+			n.interruptAt(withPods(n.commit("c2"), "web=web:1"), "web:1")
+			n.mustApply(n.commit("c3", podEdit{name: schedulerName}), lifecycle.Confirmed)
+		},
+		"a node without a control plane on the host's network": func(n *controlNode) {
+			moved := n.commit("c2", podEdit{name: "kube-apiserver", usesPodNetwork: true}, podEdit{name: schedulerName, usesPodNetwork: true})
+			moved.Overrides = []nodeselect.Override{guard.RehearsalOverride(moved.ContentID)}
+			n.mustApply(moved, lifecycle.Confirmed)
+			n.confirmed = moved
+			n.mustApply(n.commit("c3", podEdit{name: balancerName}), lifecycle.Confirmed)
+			n.wantTemporaryPods(0)
+		},
+	} {
+		runOnControlNode(t, name, func(n *controlNode) {
+			n.runtime.WithholdSandboxes(time.Hour)
+			change(n)
+		})
+	}
+}
+
+func TestRollout_FinishesChangesOnANodeThatStartsContainers(t *testing.T) {
+	for kind, r := range replacements {
+		runOnControlNode(t, kind+" needs at most one control", func(n *controlNode) {
+			_ = r.attempt(n, lifecycle.Confirmed)
+			n.wantTemporaryPods(1)
+		})
+		runOnControlNode(t, kind+" outlasts a kubelet that reads late and is slow", func(n *controlNode) {
+			n.runtime.Impair(fakes.Slow, time.Hour)
+			n.runtime.SandboxDelay = 55 * time.Second
+			_ = r.attempt(n, lifecycle.Confirmed)
+		})
+		runOnControlNode(t, kind+" gets more time with a longer health deadline", func(n *controlNode) {
+			n.runtime.SandboxDelay = 3 * time.Minute
+			n.rehearser.HealthDeadline = 20 * time.Minute
+			_ = r.attempt(n, lifecycle.Confirmed)
+		})
+	}
+	runOnControlNode(t, "a restart needs no control after its rehearsal", func(n *controlNode) {
+		n.rehearser.EtcdImage = "etcd:3.6.11"
+		_ = n.restartPods(renewalOfServer, lifecycle.Confirmed)
+		n.wantTemporaryPods(1)
+	})
+	runOnControlNode(t, "an error of the borrowed manifest does not count", func(n *controlNode) {
+		n.runtime.CannotCreate = func(corev1.Container) bool { return true }
+		_ = replacement{pod: balancerName}.attempt(n, lifecycle.Confirmed)
+	})
+}
+
+func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
+	badScheduler := podEdit{name: schedulerName, behavior: fakes.BehaviorBadContainer}
+	runOnControlNode(t, "an error counts twice, and at once", func(n *controlNode) {
+		next, started := n.commit("c2", badScheduler), time.Now()
+		n.mustApply(next, lifecycle.Refused, fakes.CreateErrorMessage)
+		n.wantTemporaryPods(3)
+		n.wantFate(next, fateBlocked)
+		if took := time.Since(started); took > 10*time.Second {
+			n.t.Errorf("the refusal took %s of virtual time", took)
+		}
+	})
+	runOnControlNode(t, "a preview has the same verdict", func(n *controlNode) {
+		results, err := n.Rehearse(n.t.Context(), n.commit("c2", badScheduler))
+		if failure := results.Failure(); err != nil || failure == nil || !strings.Contains(failure.Message, fakes.CreateErrorMessage) {
+			n.t.Errorf("Rehearse() = %+v, %v", results, err)
+		}
+		n.breakInstalledContainers()
+		results, err = n.Rehearse(n.t.Context(), n.commit("c2", badScheduler))
+		if err != nil || results.Failure() != nil || !strings.Contains(results[0].Message, "does not start either") {
+			n.t.Errorf("with a broken current Pod, Rehearse() = %+v, %v", results, err)
+		}
+	})
+	runOnControlNode(t, "an error that does not recur leaves the verdict to the second attempt", func(n *controlNode) {
+		for behavior, want := range map[string]lifecycle.Outcome{"": lifecycle.Confirmed, fakes.BehaviorBadFlag: lifecycle.Refused} {
+			end := time.Now().Add(1100 * time.Millisecond)
+			n.runtime.CannotCreate = func(corev1.Container) bool { return time.Now().Before(end) }
+			n.mustApply(n.commit(string(want), podEdit{name: schedulerName, behavior: behavior}), want)
+			n.wantTemporaryPods(3)
+		}
+	})
+	runOnControlNode(t, "an error that only the second attempt has is inconclusive", func(n *controlNode) {
+		start := time.Now()
+		n.runtime.CannotCreate = func(c corev1.Container) bool {
+			isNew := slices.Contains(c.Env, corev1.EnvVar{Name: "COMMIT", Value: "c2"})
+			isEarly := time.Since(start) < 1100*time.Millisecond
+			return isNew && isEarly == (c.Command[0] == schedulerName)
+		}
+		n.mustApply(n.commit("c2", podEdit{name: schedulerName}, podEdit{name: "kube-apiserver"}), lifecycle.Confirmed)
+	})
+	runOnControlNode(t, "the commit waits if the current container has the error too, but its fix does not", func(n *controlNode) {
+		n.breakInstalledContainers()
+		next := n.commit("c2", badScheduler)
+		n.wantWait(n.apply(next, lifecycle.Held), "a copy of the running Pod kube-system/kube-scheduler")
+		n.wantWait(replacement{pod: schedulerName, isRestart: true}.attempt(n, lifecycle.Held), fakes.CreateErrorMessage)
+		time.Sleep(controlPause)
+		fleet := n.among()
+		n.wantWait(replacement{pod: schedulerName, isRestart: true}.attempt(n, lifecycle.Held), fakes.CreateErrorMessage)
+		n.wantWait(n.apply(next, lifecycle.Held), fakes.CreateErrorMessage)
+		fleet.were(n.t, "")
+		n.wantFate(next, fateFree)
+		n.mustApply(n.commit("c3", podEdit{name: schedulerName}), lifecycle.Confirmed)
+	})
+	runOnControlNode(t, "a restart waits only for a Pod whose own container has an error", func(n *controlNode) {
+		n.breakInstalledContainers()
+		n.wantWait(replacement{pod: schedulerName, isRestart: true}.attempt(n, lifecycle.Held), fakes.CreateErrorMessage)
+		_ = replacement{pod: balancerName, isRestart: true}.attempt(n, lifecycle.Confirmed)
+	})
+	for name, exempt := range map[string]func(*controlNode){
+		"it is alone":                 func(n *controlNode) { n.IsAlone = alwaysAlone },
+		"the Pod is unhealthy":        func(n *controlNode) { n.reportUnhealthy(schedulerName + ".yaml") },
+		"the API server is unhealthy": func(n *controlNode) { n.reportUnhealthy("kube-apiserver.yaml") },
+		"the node fills up before the control": func(n *controlNode) {
+			time.AfterFunc(500*time.Millisecond, func() { n.runtime.Impair(fakes.Full, time.Hour) })
+		},
+	} {
+		runOnControlNode(t, "an error is inconclusive if "+name, func(n *controlNode) {
+			exempt(n)
+			n.mustApply(n.commit("c2", badScheduler), lifecycle.Confirmed)
+			n.wantTemporaryPods(1)
+		})
+	}
+}
+
+func TestRollout_RefusesSilenceOnlyOutsideTheHostNetwork(t *testing.T) {
+	leaves := podEdit{name: schedulerName, usesPodNetwork: true}
+	runOnControlNode(t, "a Pod that twice gets no sandbox there is refused, until the override", func(n *controlNode) {
+		n.runtime.PodNetworkDelay = time.Hour
+		next := n.commit("c2", leaves)
+		err := n.apply(next, lifecycle.Refused)
+		wantErrorText(n.t, err, "leaves the host's network")
+		next.Overrides = parsePrintedOverride(n.t, err)
+		n.mustApply(next, lifecycle.Confirmed)
+
+		n.confirmed = next
+		n.mustApply(n.commit("c3", leaves), lifecycle.Confirmed) // The Pod has left already.
+	})
+	runOnControlNode(t, "a slow Pod network gets as much time as the control", func(n *controlNode) {
+		n.runtime.PodNetworkDelay = 55 * time.Second
+		n.mustApply(n.commit("c2", leaves), lifecycle.Confirmed)
+	})
+	runOnControlNode(t, "the commit waits if the control gets no sandbox either", func(n *controlNode) {
+		n.runtime.WithholdSandboxes(time.Hour)
+		n.wantWait(n.apply(n.commit("c2", leaves), lifecycle.Held), "no sandbox")
+	})
+	runOnControlNode(t, "silence on the host's network is inconclusive", func(n *controlNode) {
+		n.runtime.SandboxDelay = 40 * time.Second
+		n.mustApply(n.commit("c2", podEdit{name: schedulerName}), lifecycle.Confirmed)
+		n.wantTemporaryPods(2)
+	})
+	runOnControlNode(t, "a commit is rehearsed after its wait", func(n *controlNode) {
+		n.runtime.WithholdSandboxes(time.Hour)
+		next := n.commit("c2", podEdit{name: schedulerName, behavior: fakes.BehaviorBadFlag})
+		n.mustApply(next, lifecycle.Held)
+		time.Sleep(time.Hour)
+		n.mustApply(next, lifecycle.Refused, "rejected its arguments")
+	})
+}

@@ -1,0 +1,127 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/temppod"
+)
+
+// This file tells whether the node or the manifest is at fault for a container that never ran in its rehearsal.
+
+// judgeUnstarted returns the final results of a commit's rehearsal. It delays the commit if the control does not run
+// either. If the control runs, a Pod that has failed for its manifest gets a second attempt, and then fails.
+func (pf *preflight) judgeUnstarted(ctx context.Context, p *plan, results rehearsal.Results) (rehearsal.Results, error) {
+	p.noteStarts(results)
+	isUnstarted := func(result rehearsal.Result) bool { return result.FailedStart != nil }
+	if results.Failure() != nil || !slices.ContainsFunc(results, isUnstarted) {
+		return results, nil
+	}
+	suspects := listSuspects(results)
+	if len(suspects) == 0 || !pf.canRunControl(ctx, p) {
+		return results, pf.checkNodeStartsPods(ctx, p)
+	}
+	for _, broken := range pf.listBrokenPods(ctx, p, selectPods(p.inPlace, suspects)) {
+		suspects = slices.DeleteFunc(suspects, func(pod string) bool { return pod == broken.String() })
+	}
+	for _, suspect := range suspects {
+		if hasRun, err := pf.runControl(ctx, p, suspect); err != nil || !hasRun {
+			return results, err
+		}
+	}
+	var err error
+	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.rehearseAgain(ctx, p.rehearsalChange(), results, suspects) })
+	return results, err
+}
+
+// noteStarts records whether a rehearsal has shown that the node can start a container.
+func (p *plan) noteStarts(results rehearsal.Results) {
+	p.hasTriedStart = p.hasTriedStart || slices.ContainsFunc(results, func(result rehearsal.Result) bool {
+		return result.HasRun || result.Verdict == temppod.Passed
+	})
+}
+
+// listSuspects returns the namespace/name of each Pod whose manifest may have kept its container from running.
+func listSuspects(results rehearsal.Results) (pods []string) {
+	for _, result := range results {
+		if result.FailedStart.ImplicatesManifest() {
+			pods = append(pods, result.Pod)
+		}
+	}
+	return pods
+}
+
+func selectPods(set render.Manifests, pods []string) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return !slices.Contains(pods, m.String()) })
+}
+
+// rehearseAgain repeats a rehearsal after the controls of the suspects have run, and fails a suspect that still does
+// not start. Without suspects, the first results stand.
+func (rs *rehearsals) rehearseAgain(
+	ctx context.Context, change rehearsal.Change, first rehearsal.Results, suspects []string,
+) (rehearsal.Results, error) {
+	if len(suspects) == 0 {
+		return first, nil
+	}
+	results, err := rs.runRehearsal(ctx, change)
+	for i, result := range results {
+		if !result.FailedStart.ImplicatesManifest() || !slices.Contains(suspects, result.Pod) {
+			continue
+		}
+		message := "its container did not start in two attempts, although a current one does: " + result.FailedStart.Reason
+		if result.FailedStart.Obstacle == temppod.NoSandbox {
+			message = "it leaves the host's network, and got no sandbox in two attempts, although a current Pod does; " +
+				"if the network plugin only rejects temporary Pods, as Calico does, override the rehearsal"
+		}
+		results[i] = rehearsal.Result{Result: temppod.Result{Pod: result.Pod, Verdict: temppod.Failed, Message: message}}
+	}
+	return results, err
+}
+
+// checkRestartedPodsStart runs the control of each Pod that a restart replaces, unless that Pod has started in the
+// rehearsal with the given results.
+func (pf *preflight) checkRestartedPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
+	p.noteStarts(results)
+	var suspects []string
+	for _, result := range results {
+		if result.Verdict == temppod.Inconclusive {
+			suspects = append(suspects, result.Pod)
+		}
+	}
+	pods := selectPods(temppod.ListControls(p.listReplacedPods()), suspects)
+	if len(pods) == 0 || !pf.canRunControl(ctx, p) {
+		return nil
+	}
+	for _, m := range pods {
+		if _, err := pf.runControl(ctx, p, m.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// previewUnstarted is like judgeUnstarted, but records nothing. It adds the failure of a control to the message.
+func (rs *rehearsals) previewUnstarted(ctx context.Context, change rehearsal.Change, results rehearsal.Results) (rehearsal.Results, error) {
+	if results.Failure() != nil {
+		return results, nil
+	}
+	var suspects []string
+	for i, result := range results {
+		if result.FailedStart == nil {
+			continue
+		}
+		control, err := rs.rehearser.RunControl(ctx, change.Installed, result.Pod)
+		if control.Failure != "" {
+			results[i].Message += "; a current container does not start either: " + control.Failure
+		}
+		if err != nil || !control.HasRun {
+			return results, err
+		}
+		if result.FailedStart.ImplicatesManifest() {
+			suspects = append(suspects, result.Pod)
+		}
+	}
+	return rs.rehearseAgain(ctx, change, results, suspects)
+}
