@@ -52,6 +52,15 @@ var (
 	etcdProxyCommands = strings.Fields("gateway grpc-proxy")
 )
 
+// Executable returns the first word of a container's command, with the variables that the kubelet expands. It returns ""
+// if the container uses the entrypoint of its image.
+func Executable(c corev1.Container) string {
+	if len(c.Command) == 0 {
+		return ""
+	}
+	return Expand(c.Command[0], containerEnv(c), maxValueBytes)
+}
+
 // detectProgram returns the program that a container runs.
 func detectProgram(c corev1.Container) program {
 	r := commandParser{env: containerEnv(c), remainingBytes: maxScriptBytes}

@@ -58,7 +58,8 @@ func (c Change) checkPods() (introduced, preexisting []Objection) {
 }
 
 func (c Change) checkPod(m render.Manifest) []Objection {
-	return slices.Concat(checkPodFields(c, m), checkNodeAffinity(c, m), checkStandIn(c, m), checkEmulationOnlyFlags(m), checkMinCompatibilityRange(m))
+	return slices.Concat(checkPodFields(c, m), checkCommands(m), checkNodeAffinity(c, m), checkStandIn(c, m),
+		checkEmulationOnlyFlags(m), checkMinCompatibilityRange(m))
 }
 
 // checkPodFields objects to fields that the kubelet rejects or ignores, given its version and feature gates.

@@ -66,6 +66,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 		{"VersionSkew", "kube-system/api 1.37.2 without --api-audiences=a", replaceFlags("--api-audiences=a,b", "--api-audiences=b")},
 		{"VersionSkew", "kube-system/api 1.37.2 without --service-account-key-file=/pki/a.pub", replaceFlags("--service-account-key-file=/pki/a.pub", "")},
 		{"VersionSkew", "kube-system/api 1.37.2 without --encryption-provider-config", replaceFlags("--encryption-provider-config=/pki/e.yaml", "")},
+		{"KubeletNotReady", "kube-system/web without a program in container setup", Check(Change{After: withInitContainer(t, "i:1", `"command": ["-v"]`)})},
 		{"VersionSkew", "kube-system/api 1.37.2 without --etcd-prefix=/registry", replaceFlags("", "--etcd-prefix=/other")},
 	} {
 		t.Run(tt.of, func(t *testing.T) {
