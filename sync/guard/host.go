@@ -19,6 +19,8 @@ type Host interface {
 	LacksAddress(ctx context.Context, host string) bool
 	// Connect opens a TCP connection, and closes it again.
 	Connect(ctx context.Context, endpoint controlplane.Endpoint) Connection
+	// IsSocketAbandoned reports whether it is certain that no program listens on the Unix socket at a resolved path.
+	IsSocketAbandoned(path string) bool
 }
 
 // PathInfo describes a path on the host. Its zero value stands for a path that the agent cannot see.

@@ -110,16 +110,29 @@ func (c Change) explainMissingPath(host Host, m render.Manifest, name string) st
 // of that Pod itself do not count, because they start only once all of its volumes are set up.
 func (c Change) mayCreatePath(host Host, user render.Manifest, resolved string) bool {
 	for _, m := range c.listIncomingPods() {
-		isOther := m.File != user.File
-		if isOther && m.Pod.Spec.HostPID { // Its programs can enter the host's mount namespace.
-			return true
-		}
 		for _, volume := range listHostVolumes(m) {
 			source := host.InspectPath(volume.path).Resolved
 			createsDirectories := volume.pathType == corev1.HostPathUnset || volume.pathType == corev1.HostPathDirectoryOrCreate
 			createsFile := volume.pathType == corev1.HostPathFileOrCreate && source == resolved
-			mayWrite := isOther && volume.isWritable && controlplane.IsWithin(resolved, source)
-			if mayWrite || createsFile || (createsDirectories && controlplane.IsWithin(source, resolved)) {
+			if createsFile || (createsDirectories && controlplane.IsWithin(source, resolved)) {
+				return true
+			}
+		}
+	}
+	return c.mayOtherPodWrite(host, user, resolved)
+}
+
+// mayOtherPodWrite reports whether the programs of an incoming Pod other than user may write a resolved path.
+func (c Change) mayOtherPodWrite(host Host, user render.Manifest, resolved string) bool {
+	for _, m := range c.listIncomingPods() {
+		if m.File == user.File {
+			continue
+		}
+		if m.Pod.Spec.HostPID { // Its programs can enter the host's mount namespace.
+			return true
+		}
+		for _, volume := range listHostVolumes(m) {
+			if volume.isWritable && controlplane.IsWithin(resolved, host.InspectPath(volume.path).Resolved) {
 				return true
 			}
 		}

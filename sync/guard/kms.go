@@ -93,8 +93,8 @@ func checkKMSPlugins(c Change) (objections []Objection) {
 	return objections
 }
 
-// CheckKMSSockets objects to each new KMS socket of a replaced API server that is missing on the host, unless a sidecar or an
-// incoming Pod may create it. A Pod that has been written is no longer incoming, so a change repeats this check before it stops
+// CheckKMSSockets objects to each new KMS socket of a replaced API server at which nothing listens, unless a sidecar or an
+// incoming Pod may do so. A Pod that has been written is no longer incoming, so a change repeats this check before it stops
 // the API server.
 func CheckKMSSockets(c Change, host Host) (objections []Objection) {
 	m, _, isChanged := findAPIServer(c.listIncomingPods())
@@ -107,14 +107,19 @@ func CheckKMSSockets(c Change, host Host) (objections []Objection) {
 			continue
 		}
 		found := host.InspectPath(socket) // An abstract socket has no path, so it is unknown.
-		if found.Kind == PathUnknown || found.Kind == PathSocket || c.mayCreatePath(host, m, found.Resolved) {
+		mayHaveListener := found.Kind == PathUnknown || (found.Kind == PathSocket && !host.IsSocketAbandoned(found.Resolved))
+		if mayHaveListener || c.mayOtherPodWrite(host, m, found.Resolved) {
 			continue
+		}
+		description := string(found.Kind)
+		if found.Kind == PathSocket {
+			description = "a socket without a listener"
 		}
 		// Users copy the Of text into their fleet files. Do not change it.
 		objections = appendUnique(objections, Objection{
 			Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: fmt.Sprintf("%s without the KMS socket %s", m, socket),
 			Reason: fmt.Sprintf("this path is %s on this node, so the API server would not become ready; "+
-				"start the plugin, or make its socket and the endpoint in the encryption configuration agree", found.Kind),
+				"start the plugin, or make its socket and the endpoint in the encryption configuration agree", description),
 		})
 	}
 	return objections

@@ -50,7 +50,7 @@ func (pf *preflight) checkConnections(ctx context.Context, p *plan) error {
 	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckConnection, Reason: reason, RetryAt: time.Now().Add(connectionRetryInterval)}}
 }
 
-// awaitKMSSockets keeps a working API server until the plugins that the change has started so far have created the new sockets of
+// awaitKMSSockets keeps a working API server until the plugins that the change has started so far listen on the new sockets of
 // its successor. A plugin without a readiness probe is healthy before that, so it gets another health deadline.
 func (ins *installer) awaitKMSSockets(ctx context.Context, checker *healthChecker, change manifestdir.Change) error {
 	in := checker.in
@@ -77,7 +77,7 @@ func (ins *installer) awaitKMSSockets(ctx context.Context, checker *healthChecke
 			return context.Cause(ctx)
 		}
 	}
-	return &health.UnhealthyError{Reason: fmt.Sprintf("Pod %s was not changed, because no KMS plugin created its socket within %s; "+
+	return &health.UnhealthyError{Reason: fmt.Sprintf("Pod %s was not changed, because no KMS plugin listened on its socket within %s; "+
 		"push a fix, or run `perch retry` after a repair or an override:\n%s",
 		change.Pod(), window.FormatDuration(ins.settings.HealthTimeout), (&guard.Error{Objections: missing}).Details())}
 }

@@ -226,8 +226,20 @@ func TestRollout_WaitsForANewKMSSocket(t *testing.T) {
 	t.Run("until it exists", func(t *testing.T) {
 		n, server := newKMSHostNode(t, "DIR")
 		n.mustApply(n.newCommit(server), lifecycle.Held, n.expand("without the KMS socket DIR/kms.sock"), "is missing")
-		requireNoError(t, createSocket(n.path("kms.sock")))
+		requireNoError(t, createSocket(t, n.path("kms.sock")))
 		n.mustApply(n.newCommit(server), lifecycle.Confirmed)
+	})
+	t.Run("until it has a listener", func(t *testing.T) {
+		n, server := newKMSHostNode(t, "DIR")
+		requireNoError(t, createAbandonedSocket(n.path("kms.sock")))
+		n.mustApply(n.newCommit(server), lifecycle.Held, n.expand("the KMS socket DIR/kms.sock"), "without a listener")
+		requireNoError(t, os.Remove(n.path("kms.sock")), createSocket(t, n.path("kms.sock")))
+		n.mustApply(n.newCommit(server), lifecycle.Confirmed)
+	})
+	t.Run("also if the API server mounts only the socket", func(t *testing.T) {
+		n, server := newKMSHostNode(t, "DIR/socket")
+		n.writeKMSConfig("kms.yaml", "/v1")
+		n.mustApply(n.newCommit(server), lifecycle.Held, "without a listener")
 	})
 	t.Run("until it is overridden, and not again for the same socket", func(t *testing.T) {
 		n, server := newKMSHostNode(t, "DIR")
@@ -280,11 +292,22 @@ func TestRollout_KeepsTheAPIServerUntilANewPluginListens(t *testing.T) {
 			if n.read(old.File).Digest != old.Digest {
 				t.Error("the API server was replaced before the socket existed")
 			}
-			requireNoError(t, createSocket(n.path("kms.sock")))
+			requireNoError(t, createSocket(t, n.path("kms.sock")))
 		})
 		n.mustApply(next, lifecycle.Confirmed)
 		if _, err := os.Stat(n.path("kms.sock")); err != nil {
 			t.Errorf("the change has not waited: %v", err)
+		}
+	})
+	run("the plugin replaces a dead socket", func(t *testing.T, n *hostNode, next state.Revision) {
+		requireNoError(t, createAbandonedSocket(n.path("kms.sock")))
+		started := time.Now()
+		time.AfterFunc(time.Minute, func() {
+			requireNoError(t, os.Remove(n.path("kms.sock")), createSocket(t, n.path("kms.sock")))
+		})
+		n.mustApply(next, lifecycle.Confirmed)
+		if waited := time.Since(started); waited < time.Minute {
+			t.Errorf("the API server was replaced after %s, before the plugin listened", waited)
 		}
 	})
 	run("the plugin never listens", func(t *testing.T, n *hostNode, next state.Revision) {
@@ -307,7 +330,7 @@ func TestRollout_KeepsTheAPIServerUntilANewPluginListens(t *testing.T) {
 		n.mustApply(next, lifecycle.Confirmed)
 	})
 	run("the plugin listens at once", func(t *testing.T, n *hostNode, next state.Revision) {
-		requireNoError(t, createSocket(n.path("kms.sock")))
+		requireNoError(t, createSocket(t, n.path("kms.sock")))
 		started := time.Now()
 		n.mustApply(next, lifecycle.Confirmed)
 		if waited := time.Since(started); waited > 0 {
@@ -337,7 +360,7 @@ func TestRollout_KeepsTheAPIServerUntilANewPluginListens(t *testing.T) {
 		// The plugin listens only once the new helper runs, so the change must not wait before it has written the helper.
 		n.judge = func(context.Context, health.DesiredState) error {
 			if n.read("plugin-helper.yaml").Digest == next.Manifests.Of("plugin-helper.yaml").Digest {
-				_ = createSocket(n.path("kms.sock")) // It exists after the first call.
+				_ = createSocket(t, n.path("kms.sock")) // It exists after the first call.
 			}
 			return nil
 		}

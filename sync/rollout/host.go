@@ -154,6 +154,16 @@ func (h LocalHost) Connect(ctx context.Context, endpoint controlplane.Endpoint) 
 	}
 }
 
+// IsSocketAbandoned implements guard.Host. Only a refused connection is evidence (unix(7)). The agent lacks the permission
+// for a socket of another user, and a listener whose backlog is full causes EAGAIN, so the call never blocks.
+func (LocalHost) IsSocketAbandoned(path string) bool {
+	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path, Net: "unix"})
+	if err == nil {
+		_ = conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
+
 // UnknownHost is the guard.Host of an agent that cannot see the machine of its Pods.
 type UnknownHost struct{}
 
@@ -167,3 +177,6 @@ func (UnknownHost) LacksAddress(context.Context, string) bool { return false }
 func (UnknownHost) Connect(context.Context, controlplane.Endpoint) guard.Connection {
 	return guard.ConnectionUnknown
 }
+
+// IsSocketAbandoned implements guard.Host.
+func (UnknownHost) IsSocketAbandoned(string) bool { return false }

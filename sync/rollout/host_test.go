@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -92,7 +93,7 @@ func newHostNode(t *testing.T) *hostNode {
 	n.host = rollout.LocalHost{IsHidden: func(path string) bool { return path == n.path("hidden") }, Heartbeat: func() {}}
 	requireNoError(t,
 		os.Mkdir(n.path("directory"), 0o700), os.Mkdir(n.path("hidden"), 0o700), os.Mkdir(n.path("masked"), 0),
-		os.WriteFile(n.path("file"), nil, 0o600), syscall.Mkfifo(n.path("pipe"), 0o600), createSocket(n.path("socket")),
+		os.WriteFile(n.path("file"), nil, 0o600), syscall.Mkfifo(n.path("pipe"), 0o600), createAbandonedSocket(n.path("socket")),
 		os.Symlink("directory/../file", n.path("to-file")), os.Symlink(n.path("directory"), n.path("to-directory")),
 		os.Symlink("hidden/file", n.path("to-hidden")), os.Symlink("missing", n.path("dangling")), os.Symlink("loop", n.path("loop")),
 	)
@@ -102,7 +103,17 @@ func newHostNode(t *testing.T) *hostNode {
 	return n
 }
 
-func createSocket(path string) error { return syscall.Mknod(path, syscall.S_IFSOCK|0o600, 0) }
+// createSocket listens on a Unix socket until the test ends.
+func createSocket(t *testing.T, path string) error {
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
+	if err == nil {
+		t.Cleanup(func() { _ = listener.Close() })
+	}
+	return err
+}
+
+// createAbandonedSocket creates the file that a dead program leaves behind.
+func createAbandonedSocket(path string) error { return syscall.Mknod(path, syscall.S_IFSOCK|0o600, 0) }
 
 func (n *hostNode) path(name string) string { return filepath.Join(n.dir, name) }
 
