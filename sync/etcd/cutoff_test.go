@@ -25,6 +25,9 @@ type splitCluster struct {
 	learner       uint64
 	isUnconfirmed bool
 	alarms        []string
+	// storageVersion and isDowngrading are the same for all members.
+	storageVersion string
+	isDowngrading  bool
 	// errs holds the error with which all requests to a member fail.
 	errs map[uint64]error
 	// lagging is the ID of a member that is far behind the others.
@@ -60,6 +63,8 @@ func (m splitMember) Invoke(_ context.Context, _ string, request, response any, 
 		response.Header = &etcdserverpb.ResponseHeader{MemberId: m.id}
 		response.Leader = c.leaders[m.id]
 		response.Version = "3.6.16"
+		response.StorageVersion = c.storageVersion
+		response.DowngradeInfo = &etcdserverpb.DowngradeInfo{Enabled: c.isDowngrading}
 		response.Errors = c.alarms
 		if m.id != c.lagging {
 			response.RaftIndex = 2 * maxLagEntries

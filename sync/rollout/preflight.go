@@ -117,6 +117,7 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{run: pf.checkEndpointIsBack, hasSideEffects: true},
 			{run: pf.checkEtcdData},
 			{run: pf.checkEtcdDataIsReadable},
+			{run: pf.checkEtcdDowngrade},
 			{run: pf.checkSecrets},
 			{run: pf.standInChecker.checkStandIns},
 			{run: pf.checkEtcdBootstrapAllowed},
@@ -166,6 +167,7 @@ func (pf *preflight) rechecks() []preflightCheck {
 		{run: pf.recheckFleet, hasSideEffects: true},
 		{run: pf.checkNoRegression, hasSideEffects: true},
 		{run: pf.checkQuorum, hasSideEffects: true},
+		{run: pf.checkEtcdDowngrade, hasSideEffects: true},
 		{run: pf.awaitTimeSlice, hasSideEffects: true}, // A snapshot may have outlasted the time slice.
 		{run: pf.standInChecker.checkStandIns, hasSideEffects: true},
 		{run: checkStillDesired, hasSideEffects: true},

@@ -128,6 +128,7 @@ type etcdHooks struct {
 	// LacksQuorum describes the member. ExternalQuorum, if not nil, reports whether some endpoints show a quorum.
 	LacksQuorum    bool
 	ExternalQuorum func(endpoints []string) bool
+	DataFormat     etcd.DataFormat
 
 	RunningVersion        func(ctx context.Context, member render.Manifest) (string, error)
 	DatabaseSize          func(ctx context.Context, member render.Manifest) int64
@@ -168,6 +169,10 @@ func (m hookedMember) DatabaseSize(ctx context.Context, member render.Manifest) 
 		return m.Disconnected.DatabaseSize(ctx, member)
 	}
 	return m.hooks.DatabaseSize(ctx, member)
+}
+
+func (m hookedMember) DataFormat(context.Context, render.Manifest) etcd.DataFormat {
+	return m.hooks.DataFormat
 }
 
 func (m hookedMember) LastSnapshotTime(old render.Manifest) time.Time {

@@ -34,6 +34,11 @@ func (Disconnected) LacksExternalQuorum(context.Context, etcd.Storage) bool { re
 // DatabaseSize implements Member.
 func (Disconnected) DatabaseSize(context.Context, render.Manifest) int64 { return 0 }
 
+// DataFormat implements Member.
+func (Disconnected) DataFormat(context.Context, render.Manifest) etcd.DataFormat {
+	return etcd.DataFormat{}
+}
+
 // LastSnapshotTime implements Member.
 func (Disconnected) LastSnapshotTime(render.Manifest) time.Time { return time.Time{} }
 

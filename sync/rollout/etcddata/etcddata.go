@@ -30,6 +30,8 @@ type Member interface {
 	LacksExternalQuorum(ctx context.Context, s etcd.Storage) bool
 	// DatabaseSize returns the size that the member reports, or zero.
 	DatabaseSize(ctx context.Context, member render.Manifest) int64
+	// DataFormat returns the format that the member reports, or the zero value.
+	DataFormat(ctx context.Context, member render.Manifest) etcd.DataFormat
 
 	// LastSnapshotTime returns the time of the member's last snapshot, or zero if there is none.
 	LastSnapshotTime(old render.Manifest) time.Time

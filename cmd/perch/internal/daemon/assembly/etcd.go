@@ -79,6 +79,11 @@ func (m etcdMember) RunningVersion(ctx context.Context, member render.Manifest) 
 	return m.Client.RunningVersion(ctx, member.Pod)
 }
 
+func (m etcdMember) DataFormat(ctx context.Context, member render.Manifest) etcd.DataFormat {
+	m.node.heartbeat()
+	return m.Client.DataFormat(ctx, member)
+}
+
 func (m etcdMember) IsDown(ctx context.Context, member render.Manifest) bool {
 	m.node.heartbeat()
 	return m.Client.IsDown(ctx, member)
