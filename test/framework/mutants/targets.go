@@ -31,7 +31,7 @@ var targets = []target{
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
 		"saveStartFailures", "retryStartFailures", "endsIndirectly", "isBystander",
 		// Checks that ask the node
-		"asksHost", "checkConnections", "awaitKMSSockets",
+		"asksHost", "checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
 		// Members without data
 		"FindBootstrappingMember",
 		// Admission and the endpoint
@@ -51,7 +51,9 @@ var targets = []target{
 		// Checks that ask the node
 		"checkHostPaths", "hadVolume", "explainUnusablePath", "explainMissingPath", "mayCreatePath", "checkListenAddresses", "mayProvideAddress",
 		"checkProbeListeners", "checkEtcdServers", "mayReachEtcd", "connectsLikeAgent", "CheckKMSSockets", "sharesNetwork",
-		"findReadOnlyEtcdData",
+		"findReadOnlyEtcdData", "mayOtherPodWrite",
+		// Commands
+		"checkContainerCommands",
 		// Removals
 		"checkClientRemoval",
 	}},
