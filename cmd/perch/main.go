@@ -95,7 +95,7 @@ Exit codes:
   2  invalid usage or configuration
   3  rolled back
   4  refused, held, or waiting for a maintenance window, a rollout slot or etcd
-  5  degraded; the node is unhealthy even on its last good revision
+  5  degraded; the node has not recovered from a failed change
   6  changes found (plan, diff and setup only)`,
 		Example: `  # Configure this node and start the agent, without restarting a Pod
   perch setup --url https://git.example.com/fleet.git

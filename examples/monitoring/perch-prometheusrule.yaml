@@ -15,7 +15,7 @@ spec:
       labels: {severity: critical}
       annotations:
         runbook_url: https://github.com/perch-gitops/perch/blob/main/docs/runbook.md#a-node-is-degraded
-        summary: Node {{ $labels.instance }} is unhealthy even with its last good revision
+        summary: Node {{ $labels.instance }} has not recovered from a failed change
         description: >-
           perch rolled back to the last good revision, or has none, and the node is still unhealthy, so the revision is
           not the only cause. Run `perch status` on the node to find the failing Pod and the reason. Inspect the Pod with

@@ -83,11 +83,11 @@ func Create(path string, data []byte, setPermissions func(*os.File) error) error
 	return writeAndClose(file, data, setPermissions)
 }
 
-// writeAndClose fills and syncs a new file. setPermissions may be nil.
-func writeAndClose(file *os.File, data []byte, setPermissions func(*os.File) error) error {
+// writeAndClose fills and syncs a file. beforeSync may be nil.
+func writeAndClose(file *os.File, data []byte, beforeSync func(*os.File) error) error {
 	_, err := file.Write(data)
-	if err == nil && setPermissions != nil {
-		err = setPermissions(file)
+	if err == nil && beforeSync != nil {
+		err = beforeSync(file)
 	}
 	if err == nil {
 		err = file.Sync()
@@ -106,12 +106,17 @@ func CreateNoSync(path string, write func(*os.File) error) error {
 }
 
 // WriteJSON writes value as indented JSON using WriteFile.
-func WriteJSON(path string, value any) error {
+func WriteJSON(path string, value any) error { return writeJSON(path, value, WriteFileIf) }
+
+// WriteReservedJSON is like WriteJSON, but uses WriteReservedIf.
+func WriteReservedJSON(path string, value any) error { return writeJSON(path, value, WriteReservedIf) }
+
+func writeJSON(path string, value any, write func(string, []byte, func() error) error) error {
 	data, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", filepath.Base(path), err)
 	}
-	return WriteFile(path, append(data, '\n'))
+	return write(path, append(data, '\n'), nil)
 }
 
 // WriteJSONNoSync atomically replaces path with value encoded as JSON, without syncing. Use it for data that may be
@@ -189,7 +194,7 @@ func RemoveTempFiles(dir string, names ...string) error {
 	}
 	for _, entry := range entries {
 		for _, name := range names {
-			if !entry.Type().IsRegular() || !IsTemporary(entry.Name(), name) {
+			if !entry.Type().IsRegular() || !IsTemporary(entry.Name(), name) || IsReserve(entry.Name()) {
 				continue
 			}
 			if err := Remove(filepath.Join(dir, entry.Name())); err != nil {

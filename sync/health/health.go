@@ -87,6 +87,8 @@ type Config struct {
 	Healthz string
 	// PodsAPI is the path of the kubelet's pods-api.sock.
 	PodsAPI string
+	// KubeletDirs lists the directories in which the kubelet creates files for each Pod.
+	KubeletDirs []string
 	// KubeletAPI configures the /pods endpoint, the fallback before Kubernetes 1.37. The zero value disables it.
 	KubeletAPI kubelet.APIConfig
 	// StaticPodURL is the kubelet's staticPodURL, if it has one.

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -144,4 +147,15 @@ func (c *Client) Exec(ctx context.Context, containerID string, command []string,
 		return 0, "", fmt.Errorf("execute command in container: %w", err)
 	}
 	return response.GetExitCode(), string(response.GetStdout()) + string(response.GetStderr()), nil
+}
+
+// ListRuntimeDirs returns the directories in which the runtime creates files for each Pod, as far as it tells. The CRI has no
+// field for the volatile state, which containerd and CRI-O keep below /run, beside their sockets.
+func (c *Client) ListRuntimeDirs(ctx context.Context) []string {
+	dirs := []string{filepath.Dir(strings.TrimPrefix(c.config.CRI, "unix://"))}
+	info, _ := criv1.NewImageServiceClient(c.cri).ImageFsInfo(ctx, &criv1.ImageFsInfoRequest{}) // The health check reports the error.
+	for _, usage := range slices.Concat(info.GetImageFilesystems(), info.GetContainerFilesystems()) {
+		dirs = append(dirs, usage.GetFsId().GetMountpoint())
+	}
+	return dirs
 }

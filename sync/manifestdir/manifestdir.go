@@ -62,6 +62,10 @@ func (d *Dir) ApplyIf(change Change, attempt int, check func() error) error {
 	if change.Early {
 		attempt = earlyAttempt
 	}
+	write := durable.WriteFileIf
+	if change.UsesReserve {
+		write = durable.WriteReservedIf
+	}
 	var err error
 	switch {
 	case change.Action == Remove:
@@ -69,15 +73,24 @@ func (d *Dir) ApplyIf(change Change, attempt int, check func() error) error {
 			err = durable.Remove(path)
 		}
 	case change.UID != "":
-		err = durable.WriteFileIf(path, change.New.Update(attempt, change.UID), check)
+		err = write(path, change.New.Update(attempt, change.UID), check)
 	default:
-		err = durable.WriteFileIf(path, d.Encode(*change.New, attempt), check)
+		err = write(path, d.Encode(*change.New, attempt), check)
 	}
 	if err != nil {
 		return fmt.Errorf("%s manifest %s: %w", change.Action, path, err)
 	}
 	return nil
 }
+
+// Reserve keeps the space for count writes of a file with up to size bytes. The kubelet ignores the reserved files, because
+// their names start with a dot.
+func (d *Dir) Reserve(file string, count, size int) error {
+	return durable.Reserve(filepath.Join(d.path, file), count, int64(size))
+}
+
+// RemoveReserves gives back all space that Reserve has kept.
+func (d *Dir) RemoveReserves() error { return durable.RemoveReserves(d.path) }
 
 // RemoveTempFiles removes the temporary files that an interrupted Apply left behind for the given files. The kubelet
 // ignores them, because their names start with a dot.

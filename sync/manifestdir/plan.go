@@ -35,6 +35,9 @@ type Change struct {
 	// sets it; see CanUpdateInPlace.
 	UID string
 
+	// UsesReserve lets the write use the space from Dir.Reserve if the disk is full. Plan never sets it.
+	UsesReserve bool
+
 	wave int
 	// advance is the number of waves by which the Pod is ahead of its own; see WithPrerequisites.
 	advance int

@@ -33,6 +33,11 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 	if err := r.volumes.Write(p.incomingManifests()); err != nil { // finishChange writes the other volumes.
 		return nil, fmt.Errorf("%w; nothing was changed on this node", err)
 	}
+	if p.kind == state.KindUpdate { // Any other kind may be the way back itself, so finishChange only tries.
+		if err := r.reserve.acquire(p.from.Manifests, p.set); err != nil {
+			return nil, fmt.Errorf("%w; nothing was changed on this node, because a rollback would need that space", err)
+		}
+	}
 	var baseline state.UnhealthyPods
 	if p.policy().NeedsBaseline {
 		baseline = r.takeBaseline(ctx, p)

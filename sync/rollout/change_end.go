@@ -108,8 +108,16 @@ func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Out
 	postponed, isPostponed := errors.AsType[*postponedError](healthErr)
 	isOnlyWaiting := isPostponed && postponed.isRestHealthy
 	hasOnlyWaited := isOnlyWaiting && (isFirstFailure || t.IsPostponed())
-	t.Rollback.AwaitsImages = hasOnlyWaited && postponed.lacksImages()
-	t.Rollback.AwaitsQuorum = hasOnlyWaited && !postponed.lacksImages()
+	t.Rollback.Obstacle = ""
+	if isPostponed {
+		t.Rollback.Obstacle = postponed.obstacle()
+	} else if writeErr := r.explainFailedWrites(t, healthErr); writeErr != nil {
+		t.Rollback.Obstacle = state.ObstacleWrite
+		healthErr = writeErr
+	}
+	t.Rollback.AwaitsImages = hasOnlyWaited && t.Rollback.Obstacle == state.ObstacleImages
+	t.Rollback.AwaitsQuorum = hasOnlyWaited && t.Rollback.Obstacle == state.ObstacleQuorum
+	t.Rollback.AwaitsSpace = hasOnlyWaited && t.Rollback.Obstacle == state.ObstacleSpace
 	if !isOnlyWaiting {
 		t.PendingBlocks = nil // The node is unhealthy without these revisions too, so its recovery proves nothing about them.
 	}
@@ -127,8 +135,8 @@ func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Out
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
 		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
 		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Reason)
-	if isPostponed {
-		degradedErr = newIncompleteRollbackError(t.Transaction, postponed.lacksImages())
+	if t.Rollback.Obstacle != "" {
+		degradedErr = newIncompleteRollbackError(t.Transaction)
 	}
 	return lifecycle.Degraded, errors.Join(degradedErr, saveErr)
 }

@@ -75,7 +75,7 @@ func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	}
 	if held := holds.FilterHeld(affectedPods(changes)); len(held) > 0 {
 		description, hint := holds.DescribePods(held)
-		if change.IsPostponed() {
+		if change.RollbackObstacle() != "" {
 			return fmt.Errorf("degraded: %s; the rollback has yet to restore Pod %s; %s", change.Problem(), description, hint)
 		}
 		return fmt.Errorf("degraded: %s; found a manual edit of Pod %s; perch will not modify the manifests; %s", change.Problem(), description, hint)

@@ -160,6 +160,7 @@ func (ins *installer) applyChanges(ctx context.Context, in installation, checker
 		if err != nil {
 			return postponed, err
 		}
+		change.UsesReserve = in.IsRollingBack() || in.Kind == state.KindRevert
 		change.UID = ins.updater.findUpdatableUID(ctx, in, change)
 		err = ins.applyChange(ctx, in.Change, change, attempt)
 		switch {

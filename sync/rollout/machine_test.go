@@ -11,6 +11,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
@@ -130,6 +131,12 @@ func (m *machine) apply(revision state.Revision, want lifecycle.Outcome) error {
 	if outcome != want {
 		m.t.Fatalf("outcome %s, want %s (%v)", outcome, want, err)
 	}
+	entries, _ := os.ReadDir(m.dir) // Some tests remove the directory.
+	for _, entry := range entries {
+		if durable.IsReserve(entry.Name()) && m.Store.State().InProgress == nil {
+			m.t.Errorf("%s has outlasted the change", entry.Name())
+		}
+	}
 	return err
 }
 
@@ -149,6 +156,9 @@ func (m *machine) files() string {
 	}
 	var all []string
 	for _, entry := range entries {
+		if durable.IsReserve(entry.Name()) {
+			continue
+		}
 		all = append(all, entry.Name()+"="+image(m.read(entry.Name())))
 	}
 	return strings.Join(all, " ")

@@ -146,6 +146,7 @@ func New(d Dependencies, s Settings) *Rollout {
 // buildComponents builds the components that the preflight checks and the installation share. Each depends only on earlier ones.
 func (r *Rollout) buildComponents(d Dependencies, s Settings) {
 	r.edits = keptEdits{Keeper: edits.NewKeeper(d.Store, d.Volumes, d.Log), dir: d.Dir, ledger: r.ledger}
+	r.reserve = &reserve{dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log}
 	r.planner = &planner{dir: d.Dir, store: d.Store, ledger: r.ledger, edits: r.edits, readFile: newFileReader(d.Store, d.Volumes)}
 	r.repairer = upgraderepair.New(d.Dir, d.Store, r.ledger, r.edits.Keeper, d.Log, s.ReportDrift)
 	r.volumes = mounts.NewManager(mounts.Config{

@@ -45,6 +45,8 @@ type Node interface {
 	ObserveKubelet(ctx context.Context, inPlace render.Manifests)
 	// ProbeAPIServer reports whether the kubelet and the API server in a Pod are healthy, and when the latter has started.
 	ProbeAPIServer(ctx context.Context, installed render.Manifest) (startedAt time.Time, isHealthy bool)
+	// FindFullDisk returns a directory in which the kubelet or the runtime has no room to start a Pod, or an empty string.
+	FindFullDisk(ctx context.Context) string
 	// KillContainers kills a Pod's containers, which the kubelet then restarts.
 	KillContainers(ctx context.Context, manifest render.Manifest) error
 	// StopPod stops all sandboxes with the name of a Pod.
@@ -102,6 +104,9 @@ func (UncheckedNode) ReadKubeletView(context.Context, render.Manifests) *kubeapi
 func (UncheckedNode) VolumesInUse(context.Context) ([]string, error) {
 	return nil, mounts.ErrUseUnknown
 }
+
+// FindFullDisk implements Node.
+func (UncheckedNode) FindFullDisk(context.Context) string { return "" }
 
 // StopPod implements Node.
 func (UncheckedNode) StopPod(context.Context, render.Manifest) error { return nil }

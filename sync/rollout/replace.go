@@ -45,8 +45,8 @@ func (r *Rollout) checkReplaceable(next state.Revision, o Options) (lifecycle.Ou
 	if err := r.checkDegradedHolds(*change); err != nil { // The hold would also delay a fix, so it is reported first.
 		return lifecycle.Degraded, err
 	}
-	if change.IsPostponed() {
-		return lifecycle.Degraded, newIncompleteRollbackError(*change, change.Rollback.AwaitsImages)
+	if change.RollbackObstacle() != "" {
+		return lifecycle.Degraded, newIncompleteRollbackError(*change)
 	}
 	if isTarget && change.Kind == state.KindRestart {
 		return lifecycle.Degraded, fmt.Errorf("the node is still unhealthy after a restart. Cause: %s", change.Problem())

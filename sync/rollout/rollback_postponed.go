@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
@@ -28,7 +29,7 @@ const (
 
 // postponedError reports that a rollback has left a Pod in place.
 type postponedError struct {
-	// cause is a *missingImageError, unless the write waits to stop an etcd member.
+	// cause is a *missingImageError or a *fullDiskError, unless the write waits to stop an etcd member.
 	cause error
 	// isRestHealthy is true if all other Pods are restored and healthy.
 	isRestHealthy bool
@@ -37,7 +38,23 @@ type postponedError struct {
 func (e *postponedError) Error() string { return e.cause.Error() }
 func (e *postponedError) Unwrap() error { return e.cause }
 
-func (e *postponedError) lacksImages() bool { return errors.As(e.cause, new(*missingImageError)) }
+func (e *postponedError) obstacle() state.Obstacle {
+	switch {
+	case errors.As(e.cause, new(*missingImageError)):
+		return state.ObstacleImages
+	case errors.As(e.cause, new(*fullDiskError)):
+		return state.ObstacleSpace
+	default:
+		return state.ObstacleQuorum
+	}
+}
+
+// fullDiskError reports that a working Pod was left in place because its successor would have no space to start.
+type fullDiskError struct{ pod, dir string }
+
+func (e *fullDiskError) Error() string {
+	return fmt.Sprintf("the manifest of Pod %s was left unchanged, because no Pod can start while the disk of %s is full", e.pod, e.dir)
+}
 
 // postponedWrites holds the writes that one pass of a rollback has left out.
 type postponedWrites struct {
@@ -58,6 +75,9 @@ func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthC
 		return postponed.err
 	}
 	successors := findSuccessors(changes)
+	if err := ins.checkSpaceToStart(ctx, checker, change, successors); err != nil {
+		return err
+	}
 	missing, _ := ins.node.FindMissingImages(ctx, successors) // An unreachable runtime must not stop a rollback.
 	lackedImages := len(missing) > 0
 	// An unhealthy Pod is restored immediately, and the kubelet pulls its images.
@@ -81,7 +101,22 @@ func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthC
 	if current, _ := ins.node.FindMissingImages(ctx, successors); hasWaited && len(current) > len(missing) {
 		return &postponedError{cause: &missingImageError{pod: change.Pod(), cause: errors.New("the kubelet has removed it during the wait for etcd")}}
 	}
+	if err := ins.checkSpaceToStart(ctx, checker, change, successors); err != nil { // The pull may have filled the disk.
+		return err
+	}
 	return ins.prepareWrite(ctx, checker.in, change) // etcd may have migrated its data in the meantime.
+}
+
+// checkSpaceToStart returns a *postponedError if a change would stop a working Pod for one that has no space to start.
+func (ins *installer) checkSpaceToStart(ctx context.Context, checker *healthChecker, change manifestdir.Change, successors render.Manifests) error {
+	if len(successors) == 0 {
+		return nil
+	}
+	dir := ins.node.FindFullDisk(ctx)
+	if dir == "" || !checker.stopsWorkingPod(ctx, change) {
+		return nil
+	}
+	return &postponedError{cause: &fullDiskError{pod: change.Pod(), dir: dir}}
 }
 
 // waitToStopMember returns once a rollback may stop the etcd member of a change, if that has one, or a *postponedError.
@@ -148,14 +183,4 @@ func (ins *installer) isHealthyWithout(ctx context.Context, in installation, pos
 		return slices.ContainsFunc(postponed, etcddata.StopsMember)
 	}
 	return ins.newHealthChecker(in).checkWithExemptions(ctx, health.DesiredState{Running: in.set}) == nil
-}
-
-// newIncompleteRollbackError describes a rollback that is waiting for images, or else for etcd.
-func newIncompleteRollbackError(change state.Transaction, lacksImages bool) error {
-	condition := "etcd can spare this node's member; bring the missing member back, replace it, or push a fix that leaves etcd as it is"
-	if lacksImages {
-		condition = "its images are available; restore access to the registry, load the images manually or push a fix"
-	}
-	return fmt.Errorf("degraded: the rollback to revision %s is incomplete and continues when %s. Cause: %s\nReason for the rollback: %s",
-		change.From.Short(), condition, change.Rollback.DegradedReason, change.Rollback.Reason)
 }

@@ -58,6 +58,7 @@ type Rollout struct {
 	rehearsals *rehearsals
 	updater    inPlaceUpdater
 	edits      keptEdits
+	reserve    *reserve
 
 	etcd     *etcddata.Protector
 	images   *pulls.Manager
@@ -79,6 +80,7 @@ func (r *Rollout) Apply(ctx context.Context, next state.Revision, o Options) (li
 		return lifecycle.Failed, fmt.Errorf("apply revision %s: invalid source %q", next.Short(), next.Source)
 	}
 	defer r.waiter.useCaller(o.Caller)()
+	defer r.reserve.releaseIfUnused()
 	if err := errors.Join(r.ledger.RestageRevision(next), r.LiftOverriddenBlock(next)); err != nil {
 		return lifecycle.Failed, err
 	}
@@ -178,6 +180,7 @@ func (r *Rollout) RepairDrift(ctx context.Context, o Options) (lifecycle.Outcome
 
 // Resume finishes a change that a crash or a shutdown has interrupted. It is called before each poll.
 func (r *Rollout) Resume(ctx context.Context, o Options) (lifecycle.Outcome, error) {
+	defer r.reserve.releaseIfUnused()
 	change := r.ledger.OpenChange()
 	if change == nil {
 		return lifecycle.Unchanged, nil
@@ -208,6 +211,7 @@ func (r *Rollout) finishChange(ctx context.Context, t *ledger.Change, o Options)
 	if err := r.ledger.LoadManifests(t); err != nil {
 		return lifecycle.Degraded, err
 	}
+	r.reserve.renew(t)
 	r.volumes.WriteForChange(t)
 	t.StopMeter = r.node.MeasureAPIServerDowntime(ctx, t.Downtime != nil, t.FromManifests, t.ToManifests)
 	defer t.StopMeter()

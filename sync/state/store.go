@@ -146,13 +146,34 @@ func (s *Store) write(state State) error {
 	state.Kind = stateKind
 	state.Node = cmp.Or(s.node, state.Node)
 	s.Limits.trim(&state)
-	if err := durable.WriteJSON(filepath.Join(s.dir, stateFile), state); err != nil {
+	write := durable.WriteReservedJSON
+	if change := state.InProgress; change != nil && !change.IsRollingBack() { // No change goes on with a full disk.
+		write = durable.WriteJSON
+	}
+	if err := write(filepath.Join(s.dir, stateFile), state); err != nil {
 		return fmt.Errorf("save state: %w", err)
 	}
 	s.state = state
 	s.backUpFacts()
 	return nil
 }
+
+// Reserve keeps the space to record the start, the progress and the end of a rollback.
+func (s *Store) Reserve() error {
+	const (
+		writes      = 4
+		growthBytes = 64 << 10
+	)
+	path := filepath.Join(s.dir, stateFile)
+	size := int64(growthBytes)
+	if info, err := os.Stat(path); err == nil {
+		size += info.Size()
+	}
+	return durable.Reserve(path, writes, size)
+}
+
+// RemoveReserves gives back the space that Reserve has kept.
+func (s *Store) RemoveReserves() error { return durable.RemoveReserves(s.dir) }
 
 func readJSON(path string, target any) error {
 	data, err := os.ReadFile(path)

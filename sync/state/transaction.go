@@ -110,9 +110,38 @@ type Rollback struct {
 	AwaitsImages bool `json:"awaitsImages,omitempty"`
 	// AwaitsQuorum is like AwaitsImages for an etcd member that keeps running until its cluster can spare it.
 	AwaitsQuorum bool `json:"awaitsQuorum,omitempty"`
+	// AwaitsSpace is like AwaitsImages for a Pod that keeps running until the kubelet has the space to start another one.
+	AwaitsSpace bool `json:"awaitsSpace,omitempty"`
+	// Obstacle is what has kept the last attempt from making all its writes, even if another Pod is unhealthy too.
+	Obstacle Obstacle `json:"obstacle,omitempty"`
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
 	// manual upgrade caused the rollback.
 	Blameless bool `json:"asked,omitempty"`
+}
+
+// Obstacle is the reason why a rollback is incomplete. Its values are stored.
+type Obstacle string
+
+// These are the possible obstacles.
+const (
+	ObstacleImages Obstacle = "images" // An old image is unavailable.
+	ObstacleQuorum Obstacle = "quorum" // etcd cannot spare the member.
+	ObstacleSpace  Obstacle = "space"  // The kubelet has no space to start a Pod.
+	ObstacleWrite  Obstacle = "write"  // A manifest could not be written.
+)
+
+// RollbackObstacle returns why a part of the failed revision is still in place, or an empty string.
+func (t Transaction) RollbackObstacle() Obstacle {
+	switch {
+	case t.Rollback == nil:
+		return ""
+	case t.Rollback.AwaitsImages: // Releases up to 0.10.0 store no obstacle.
+		return ObstacleImages
+	case t.Rollback.AwaitsQuorum:
+		return ObstacleQuorum
+	default:
+		return t.Rollback.Obstacle
+	}
 }
 
 // Clone returns a copy that can be modified without affecting the original.
@@ -148,7 +177,7 @@ func (t Transaction) IsRestoring() bool { return t.IsRollingBack() && t.Rollback
 
 // IsPostponed reports whether a rollback is waiting to make a write, and the restored Pods have been healthy at each check.
 func (t Transaction) IsPostponed() bool {
-	return t.IsRollingBack() && (t.Rollback.AwaitsImages || t.Rollback.AwaitsQuorum)
+	return t.IsRollingBack() && (t.Rollback.AwaitsImages || t.Rollback.AwaitsQuorum || t.Rollback.AwaitsSpace)
 }
 
 // IsDegraded reports whether the node has been unhealthy even after the rollback.

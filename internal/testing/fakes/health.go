@@ -240,3 +240,6 @@ func (k *Kubelet) ReplaceAndAwaitTermination(ctx context.Context, old render.Man
 		return k.CheckReachable(ctx, nil) == nil, nil
 	}
 }
+
+// FindFullDisk fakes health.Node.FindFullDisk. This kubelet needs no disk.
+func (k *Kubelet) FindFullDisk(context.Context) string { return "" }

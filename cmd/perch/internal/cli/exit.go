@@ -16,7 +16,7 @@ const (
 	exitRolledBack = 3
 	// ExitRefused means that the change was refused or has to wait.
 	ExitRefused = 4
-	// ExitDegraded means that the node is unhealthy even on its last good revision.
+	// ExitDegraded means that the node has not recovered from a failed change.
 	ExitDegraded = 5
 	// ExitChanges means that plan or diff found changes.
 	ExitChanges = 6

@@ -22,6 +22,8 @@ type PodRules struct {
 	Features map[string]bool
 	// StaticPodURL is the kubelet's staticPodURL, if it has one.
 	StaticPodURL string
+	// PodLogsDir is where the kubelet creates a directory for each Pod's logs.
+	PodLogsDir   string
 	Verification images.VerificationConfig
 	// DiskThresholds and MemoryThresholds list the amounts of free disk space and memory below which the kubelet evicts Pods.
 	DiskThresholds, MemoryThresholds []string
@@ -46,6 +48,7 @@ func newPodRules(file kubeletv1beta1.KubeletConfiguration, flags map[string]stri
 		Labels:       controlplane.ParsePairs(flags["node-labels"]),
 		Features:     map[string]bool{},
 		StaticPodURL: cmp.Or(flags["manifest-url"], file.StaticPodURL),
+		PodLogsDir:   cmp.Or(file.PodLogsDir, "/var/log/pods"),
 		Verification: images.VerificationConfig{
 			Policy:    string(file.ImagePullCredentialsVerificationPolicy),
 			Allowlist: file.PreloadedImagesVerificationAllowlist,

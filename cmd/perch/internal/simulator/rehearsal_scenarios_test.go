@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/sync/state"
 )
 

@@ -81,6 +81,9 @@ func (v statusView) describePhase() string {
 		if v.Confirmed == nil && v.InProgress.Rollback == nil {
 			return "the node is unhealthy on its first revision, and has no revision to roll back to"
 		}
+		if v.InProgress.RollbackObstacle() != "" {
+			return "the rollback is incomplete, so a part of the failed revision still runs"
+		}
 		return "the node is unhealthy even on its last good revision"
 	}
 	var text string
@@ -175,6 +178,10 @@ func (v statusView) suggestNextStep() string {
 		return "check why the container runtime is not responding" + suggestRuntimeLog(v.Live.Runtime.Address)
 	case isDegraded && v.InProgress != nil && v.InProgress.IsRollingBack() && (v.InProgress.Rollback.AwaitsQuorum || v.InProgress.KeepsMember):
 		return "bring the missing etcd member back or replace it, and the rollback continues by itself; if only two members are to remain, remove it, and run `perch sync --alone` here"
+	case isDegraded && v.InProgress != nil && v.InProgress.RollbackObstacle() == state.ObstacleSpace:
+		return "free up space on the disk shown above, and the rollback continues by itself"
+	case isDegraded && v.InProgress != nil && v.InProgress.RollbackObstacle() == state.ObstacleWrite:
+		return "free up space on the disk of the file shown above, or make it writable, and the rollback continues by itself"
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}

@@ -153,6 +153,7 @@ func HealthConfig(c config.AgentConfiguration) health.Config {
 		NodeIP:       c.Kubelet.NodeIP,
 		Healthz:      c.Kubelet.Healthz,
 		PodsAPI:      filepath.Join(c.Kubelet.RootDir, "pods-api", "pods-api.sock"),
+		KubeletDirs:  []string{c.Kubelet.RootDir, c.Kubelet.Rules.PodLogsDir},
 		KubeletAPI:   c.Kubelet.API,
 		StaticPodURL: c.Kubelet.Rules.StaticPodURL,
 

@@ -29,7 +29,7 @@ var failureMessages = map[lifecycle.Outcome]string{
 	lifecycle.Failed:     "the last sync failed: see the last error in perch status",
 	lifecycle.Refused:    "this node refused the desired revision: see the last error in perch status",
 	lifecycle.RolledBack: "the desired revision was rolled back on this node: see perch status and push a fix",
-	lifecycle.Degraded:   "the node is unhealthy even with its last good revision: see perch status and inspect the node",
+	lifecycle.Degraded:   "the node has not recovered from a failed change: see perch status and inspect the node",
 }
 
 // isSuccessful reports whether an outcome means that the node runs the desired revision, or is only waiting for an

@@ -19,7 +19,7 @@ const (
 	Confirmed Kind = "Confirmed"
 	// RolledBack means that a revision failed its health check and was rolled back.
 	RolledBack Kind = "RolledBack"
-	// Degraded means that the node is unhealthy even with its last good revision or, with the reason "pod", that a Pod is
+	// Degraded means that the node has not recovered from a failed change or, with the reason "pod", that a Pod is
 	// failing.
 	Degraded Kind = "Degraded"
 	// Recovered means that the node is no longer degraded or, with the reason "pod", that no Pod is failing any longer.

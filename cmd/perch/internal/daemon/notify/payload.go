@@ -81,7 +81,7 @@ func escapeMentions(text string) string {
 var slackHeadlines = map[Kind]string{
 	Confirmed:  "is running a new revision",
 	RolledBack: "rolled back a revision",
-	Degraded:   "is unhealthy even with its last good revision",
+	Degraded:   "has not recovered from a failed change",
 	Recovered:  "is no longer degraded",
 	Refused:    "refused the desired revision; nothing was changed",
 	Stale:      "has not fetched an acceptable commit recently",

@@ -105,7 +105,7 @@ const (
 	// StateRefused means that the node cannot apply the latest commit in Git, whichever commit it is running.
 	// Node.Message explains why.
 	StateRefused = "refused"
-	// StateDegraded means that the node is unhealthy even on its last good revision, or has a failing Pod.
+	// StateDegraded means that the node has not recovered from a failed change, or has a failing Pod.
 	StateDegraded = "degraded"
 )
 

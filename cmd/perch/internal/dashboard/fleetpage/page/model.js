@@ -4,7 +4,7 @@ import { abbreviateCommit, formatTime, isTime } from './dom.js';
 
 // kinds lists the kinds of node cell, most urgent first. The marks make them distinguishable without color.
 export const kinds = [
-  { kind: 'degraded', mark: '!', label: 'degraded', hint: 'has a failing Pod, or is unhealthy even on its last good revision' },
+  { kind: 'degraded', mark: '!', label: 'degraded', hint: 'has a failing Pod, or has not recovered from a failed change' },
   { kind: 'condemned', mark: '✕', label: 'rolled back', hint: 'the commit failed on this node' },
   { kind: 'refused', mark: '=', label: 'refused', hint: 'cannot apply the latest commit, and keeps running its previous revision' },
   { kind: 'gone', mark: '⊘', label: 'not ready', hint: 'the Node is not Ready and counts as unavailable' },
