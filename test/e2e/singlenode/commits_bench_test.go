@@ -35,6 +35,12 @@ func TestCommits_SlowMistakesAndUnusualChanges(t *testing.T) {
 	checkGoodCommits(t, b.playGoodCommits(r, unusualCommits))
 }
 
+func TestCommits_FieldMistakesAndHardening(t *testing.T) {
+	r, b := newCommitBench(t, "fields")
+	checkMistakes(t, b.playMistakes(r, slices.Concat(unstartedMistakes, fieldMistakes)))
+	checkGoodCommits(t, b.playGoodCommits(r, slices.Concat(hardeningCommits, unstartedGoodCommits)))
+}
+
 // checkMistakes checks that each mistake is stopped where its row says, and that none is confirmed without a warning.
 func checkMistakes(t *testing.T, results []commitResult) {
 	t.Helper()
