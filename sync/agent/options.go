@@ -52,6 +52,7 @@ func (c caller) IsAlone() bool { return c.isAlone() }
 func (c caller) CheckWhileBlocked(ctx context.Context) time.Time {
 	return c.agent.checkWhileBlocked(ctx)
 }
+func (c caller) WarnBeforeStop(ctx context.Context) { c.agent.warnBeforeStop(ctx) }
 func (c caller) PublishRollback(ctx context.Context) func() {
 	return c.agent.fleet.publishRollback(ctx)
 }

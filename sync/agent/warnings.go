@@ -59,6 +59,11 @@ func (s *warningSource) replace(lists ...[]state.Warning) {
 	s.current = next
 }
 
+// add is like replace, but keeps the current warnings.
+func (s *warningSource) add(list []state.Warning) {
+	s.replace(s.current, slices.DeleteFunc(list, func(w state.Warning) bool { return slices.ContainsFunc(s.current, w.IsSame) }))
+}
+
 func containsAll(list, wanted []state.Warning) bool {
 	return !slices.ContainsFunc(wanted, func(w state.Warning) bool { return !slices.ContainsFunc(list, w.IsSame) })
 }
@@ -103,6 +108,17 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 	a.endpoint.refresh(ctx)
 	a.contact.check(ctx)
 	a.warnings.isComplete = true
+}
+
+// warnBeforeStop logs and records the warnings about the images, keys and paths that the installed Pods need. The end of the sync
+// sends them.
+func (a *Agent) warnBeforeStop(ctx context.Context) {
+	a.imageWarnings.replace(a.Rollout.Images().Warnings())
+	a.syncWarnings.add(a.Rollout.Volumes().Warnings(state.Revision{}))
+	a.files.check(ctx)
+	if stored := a.Store.LastSync(); a.warnings.record(&stored) {
+		a.Store.SaveLastSync(stored) //nolint:errcheck // saveRecord reports the error at the end of the sync.
+	}
 }
 
 // warnAboutFaults raises a warning for each part of the agent that keeps failing.

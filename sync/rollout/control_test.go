@@ -401,3 +401,41 @@ func TestRollout_RefusesSilenceOnlyOutsideTheHostNetwork(t *testing.T) {
 		n.mustApply(next, lifecycle.Refused, "rejected its arguments")
 	})
 }
+
+// warnedCaller reports each call of WarnBeforeStop.
+type warnedCaller struct {
+	rollout.NoCaller
+	onWarning func()
+}
+
+func (c warnedCaller) WarnBeforeStop(context.Context) { c.onWarning() }
+
+func TestRollout_WarnsBeforeItStopsAPodWithoutItsImage(t *testing.T) {
+	for kind, change := range map[string]func(*machine, rollout.Options) (lifecycle.Outcome, error){
+		"a commit": func(m *machine, o rollout.Options) (lifecycle.Outcome, error) {
+			return m.Rollout.Apply(m.t.Context(), revision("c2", "web=web:2"), o)
+		},
+		"a restart": func(m *machine, o rollout.Options) (lifecycle.Outcome, error) {
+			return m.Rollout.Restart(m.t.Context(), rollout.Restart{}, o)
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			m := newMachine(t)
+			runtime := addImageNode(m)
+			m.mustApply(revision("c1", "web=web:1"), lifecycle.Confirmed)
+			runtime.collect("web:1")
+			before, options := m.read("web.yaml").Stamp, rollout.Standalone()
+			var calls []string
+			options.Caller = warnedCaller{onWarning: func() {
+				calls = append(calls, fmt.Sprint(m.read("web.yaml").Stamp == before, m.Rollout.Images().Warnings()))
+			}}
+			if outcome, err := change(m, options); outcome != lifecycle.Confirmed {
+				t.Fatalf("outcome = %s, %v; a warning must not delay the change", outcome, err)
+			}
+			isPulled := kind == "a restart" // A restart pulls its images first.
+			if len(calls) != 1 || !strings.HasPrefix(calls[0], "true") || strings.Contains(calls[0], "web:1 is not on this node") == isPulled {
+				t.Errorf("calls = %q, want one before the write", calls)
+			}
+		})
+	}
+}

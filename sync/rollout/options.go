@@ -70,6 +70,9 @@ type Caller interface {
 	// CheckWhileBlocked is called while the change blocks. It checks the stand-ins and the Pods that are starting if that is
 	// due, and returns the time of the next check, or zero if there are none.
 	CheckWhileBlocked(ctx context.Context) time.Time
+	// WarnBeforeStop is called shortly before an update or a restart stops a Pod. It reports what has disappeared of the things
+	// that a rollback needs. That does not delay the change, which may be the repair.
+	WarnBeforeStop(ctx context.Context)
 	// PublishRollback is called when a rollback starts. The function that it returns is called when the rollback ends.
 	PublishRollback(ctx context.Context) (stop func())
 }
@@ -85,6 +88,9 @@ func (NoCaller) IsAlone() bool { return false }
 
 // CheckWhileBlocked implements Caller.
 func (NoCaller) CheckWhileBlocked(context.Context) time.Time { return time.Time{} }
+
+// WarnBeforeStop implements Caller.
+func (NoCaller) WarnBeforeStop(context.Context) {}
 
 // PublishRollback implements Caller.
 func (NoCaller) PublishRollback(context.Context) (stop func()) { return func() {} }

@@ -155,6 +155,7 @@ func (pf *preflight) checksWithSlot() []preflightCheck {
 		{run: pf.awaitTimeSlice, hasSideEffects: true},
 		{run: pf.checkSnapshotSpace, hasSideEffects: true},
 		{run: pf.takeSnapshots, hasSideEffects: true},
+		{run: pf.warnBeforeStop, hasSideEffects: true},
 		// The results of these two are not stored, so each retry of a later wait would repeat them.
 		{run: pf.checkNodeStartsPods, hasSideEffects: true},
 		{run: pf.rehearseInterruption, hasSideEffects: true},

@@ -115,6 +115,7 @@ func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 			{run: pf.checkQuorum, hasSideEffects: true},
 			{run: pf.checkPeers, hasSideEffects: true},
 			{run: pf.rehearseRestart, hasSideEffects: true},
+			{run: pf.warnBeforeStop, hasSideEffects: true},
 			{run: pf.checkNodeStartsPods, hasSideEffects: true},
 			{run: pf.rehearseInterruption, hasSideEffects: true},
 			{run: pf.findLeaders, hasSideEffects: true},

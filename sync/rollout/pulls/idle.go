@@ -67,6 +67,22 @@ func (i *Manager) Maintain(ctx context.Context) (hasPulled bool) {
 	return hasPulled
 }
 
+// CheckNow adds the warnings about the images of some running Pods, without any pull. The next Maintain is due at once, and
+// replaces them.
+func (i *Manager) CheckNow(ctx context.Context, running render.Manifests) {
+	known := i.Warnings()
+	for _, m := range running {
+		missing, _ := i.config.Runtime.FindMissingImages(ctx, render.Manifests{m}) // The health checks report an unreachable runtime.
+		for _, warning := range state.NewWarnings(state.WarningImages, describeMissingImages(m, missing)...) {
+			if !slices.ContainsFunc(known, warning.IsSame) {
+				known = append(known, warning)
+				i.warnings = known
+				i.checkedAt = time.Now().Add(-imageCheckInterval)
+			}
+		}
+	}
+}
+
 // Warnings returns the warnings of the last Maintain, which may have run in another process.
 func (i *Manager) Warnings() []state.Warning {
 	if !i.checkedAt.IsZero() {

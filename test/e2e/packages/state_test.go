@@ -15,6 +15,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
@@ -142,6 +143,9 @@ func (r *rig) readManifests() map[string]string {
 	for _, entry := range entries {
 		if strings.HasSuffix(entry.Name(), manifestdir.RehearsalExtension) {
 			files[entry.Name()] = "" // It may be gone before it can be read.
+			continue
+		}
+		if durable.IsReserve(entry.Name()) { // The agent removes it just after it has recorded the end of a change.
 			continue
 		}
 		info, err := entry.Info()

@@ -21,6 +21,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/fleet"
@@ -307,6 +308,9 @@ func (r *rig) manifests() map[string]string {
 	}
 	files := map[string]string{}
 	for _, entry := range entries {
+		if durable.IsReserve(entry.Name()) {
+			continue
+		}
 		data, err := os.ReadFile(filepath.Join(r.n.ManifestDir, entry.Name()))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			r.Fatal(err)

@@ -30,6 +30,11 @@ var targets = []target{
 		// Pods that could not start again
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
 		"saveStartFailures", "retryStartFailures", "endsIndirectly", "isBystander",
+		// Controls
+		"checkNodeStartsPods", "retryControl", "findControlFailure", "needsControl", "canRunControl", "listReplacedPods", "listBrokenPods",
+		"runControl", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart",
+		// Full disks
+		"checkSpaceToStart", "explainFailedWrites",
 		// Checks that ask the node
 		"asksHost", "checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
 		// Members without data
@@ -70,8 +75,11 @@ var targets = []target{
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
 	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun"}},
-	{dir: "sync/rehearsal", conditions: []string{"judgeAdmission", "isBackendRefusal"}},
-	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal"}, conditions: []string{"findClientPanic"}},
+	{dir: "sync/rehearsal", conditions: []string{"judgeAdmission", "isBackendRefusal", "judgeControl"}},
+	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
+		"findClientPanic", "ImplicatesManifest", "classifyError", "needsMoreTime", "leavesHostNetwork", "mayDifferInStart", "needsMountPoint",
+		"CanBeControl",
+	}},
 	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "cmd/perch/internal/node/restore", conditions: []string{"locateData", "buildData", "runDrill", "installFiles", "newUndoJournal"}},

@@ -91,6 +91,15 @@ func nodeShards() []Shard {
 			full: variant{nodes: 1, exclusive: true},
 		},
 		Shard{
+			Name: "node-commits-fields", tests: []string{"TestCommits_FieldMistakesAndHardening"},
+			full: variant{nodes: 1, exclusive: true},
+		},
+		Shard{
+			Name: "node-way-back", setup: []string{buildComponents + " sops"},
+			tests: []string{"TestWayBack_IsCheckedBeforeTheWrite", "TestWayBack_IsReportedTrulyAfterTheWrite"},
+			full:  variant{nodes: 1},
+		},
+		Shard{
 			Name: "node-backup", tests: []string{"TestBackup_NewestEtcd"},
 			full: variant{nodes: 1, exclusive: true},
 		},

@@ -48,3 +48,15 @@ func TestStatusView_PrefersAKnownRemedyToARevert(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusView_SaysThatARollbackIsIncomplete(t *testing.T) {
+	for obstacle, want := range map[state.Obstacle]string{
+		state.ObstacleSpace: "free up space on the disk shown", state.ObstacleWrite: "make it writable", state.ObstacleImages: "push a fix",
+	} {
+		change := &state.Transaction{Rollback: &state.Rollback{DegradedReason: "the cause", Obstacle: obstacle}}
+		view := statusView{Node: status.Node{State: lifecycle.PhaseDegraded, InProgress: change}}
+		if phase, next := view.describePhase(), view.suggestNextStep(); !strings.Contains(phase, "still runs") || !strings.Contains(next, want) {
+			t.Errorf("with the obstacle %s, the phase is %q, and the next step is %q; want %q", obstacle, phase, next, want)
+		}
+	}
+}

@@ -203,15 +203,19 @@ func (v statusView) printChange() {
 	if change == nil {
 		return
 	}
+	rollbackLabel, problemLabel := "Rolled back", "Unhealthy"
+	if change.RollbackObstacle() != "" {
+		rollbackLabel, problemLabel = "Failed", "Incomplete"
+	}
 	if change.Rollback != nil {
-		v.PrintField("Rolled back", v.formatTime(change.Rollback.Time)+": "+change.Rollback.Reason)
+		v.PrintField(rollbackLabel, v.formatTime(change.Rollback.Time)+": "+change.Rollback.Reason)
 		v.PrintField("Output", change.Rollback.Output)
 	}
 	for _, file := range slices.Sorted(maps.Keys(change.Baseline)) {
 		v.PrintField("Baseline", file+" was already unhealthy: "+change.Baseline[file])
 	}
 	if problem := change.Problem(); problem != "" {
-		v.PrintColoredField("Unhealthy", problem, v.colors.Red)
+		v.PrintColoredField(problemLabel, problem, v.colors.Red)
 	}
 }
 
