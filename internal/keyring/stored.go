@@ -179,6 +179,23 @@ func (s *Survey) Check() error {
 	return nil
 }
 
+// FindUnreadable returns a sample that only the current configuration can read, or false. It is stricter than Check, because
+// it also serves when both configurations have been in use: an object whose key has the same name in both may have been
+// written with either secret, and plaintext is older than a configuration that encrypts its resource.
+func (s *Survey) FindUnreadable() (Sample, bool) {
+	for _, sample := range s.samples {
+		isOldPlaintext := sample.prefix == "" && selectKeys(s.current.encryption, sample.resource)[0].Prefix != ""
+		hasName := func(key controlplane.EncryptionKey) bool { return key.Prefix == sample.prefix }
+		if !isOldPlaintext && !slices.ContainsFunc(selectKeys(s.next.encryption, sample.resource), hasName) {
+			return sample, true
+		}
+	}
+	return Sample{}, false
+}
+
+// Reset forgets all objects that have been added.
+func (s *Survey) Reset() { s.samples = nil }
+
 // ReadableSamples returns the encrypted samples that any API server can be asked for at their APIPath.
 func (s *Survey) ReadableSamples() []Sample { return filterReadable(s.samples) }
 

@@ -25,7 +25,7 @@ func (a *Agent) applyPinnedRevision(ctx context.Context, req *request) (result R
 		return Result{Outcome: lifecycle.Failed, Err: fmt.Errorf("%w; roll back to another revision, or run `perch release`", err)}
 	}
 	revision.Overrides = holds.Node.Overrides
-	if revision, err = a.keepKeys(revision); err != nil {
+	if revision, err = a.keepKeys(ctx, revision); err != nil {
 		return Result{Outcome: lifecycle.Failed, Err: err}
 	}
 	a.record.last.Commit = revision.Commit
@@ -34,8 +34,8 @@ func (a *Agent) applyPinnedRevision(ctx context.Context, req *request) (result R
 }
 
 // keepKeys moves the pin to a revision with the node's present encryption keys, if the pinned one lacks one of them.
-func (a *Agent) keepKeys(pinned state.Revision) (state.Revision, error) {
-	kept, err := a.Rollout.KeepKeys(pinned)
+func (a *Agent) keepKeys(ctx context.Context, pinned state.Revision) (state.Revision, error) {
+	kept, err := a.Rollout.KeepKeys(ctx, pinned)
 	if err != nil || kept.Digest == pinned.Digest {
 		return kept, err
 	}

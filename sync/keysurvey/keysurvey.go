@@ -36,7 +36,8 @@ func (Disconnected) VisitStorage(context.Context, etcd.Storage, string, string, 
 // Search is a survey that can be interrupted and continued.
 type Search struct {
 	*keyring.Survey
-	prefix string
+	prefix      string
+	directories []directory
 	// remaining lists the directories that have not been read to their end, and lastKey is the position in the first one.
 	remaining []directory
 	lastKey   string
@@ -51,18 +52,38 @@ type directory struct {
 // installed holds all manifests of the node.
 func New(volumeDir *volumes.Dir, installed render.Manifests, current, next render.Manifest) *Search {
 	survey := keyring.NewSurvey(volumeDir.ReadKeyring(current), volumeDir.ReadKeyring(next))
+	return newSearch(survey, volumeDir, installed, current)
+}
+
+// NewForUndo is like New for the replacement of an API server that has failed. It reaches etcd as the next API server does,
+// because the addresses and certificates of the failed one may be the cause.
+func NewForUndo(volumeDir *volumes.Dir, installed render.Manifests, failed, next render.Manifest) *Search {
+	survey := keyring.NewSurvey(volumeDir.ReadKeyring(failed), volumeDir.ReadKeyring(next))
+	return newSearch(survey, volumeDir, installed, next)
+}
+
+// newSearch returns a search of the storage that the API server in client uses, or nil if there is no survey.
+func newSearch(survey *keyring.Survey, volumeDir *volumes.Dir, installed render.Manifests, client render.Manifest) *Search {
 	if survey == nil {
 		return nil
 	}
-	server, _ := controlplane.Find(current.Pod, controlplane.APIServer)
+	server, _ := controlplane.Find(client.Pod, controlplane.APIServer)
 	s := &Search{Survey: survey, prefix: temppod.EtcdPrefix(server)}
-	readFile := func(file string) ([]byte, error) { return volumeDir.ReadMountedFile(current, server.Container, file) }
+	readFile := func(file string) ([]byte, error) { return volumeDir.ReadMountedFile(client, server.Container, file) }
 	for _, storage := range etcd.ListStorage(installed.ListPods(), server, readFile) {
 		for _, dir := range survey.Directories() {
-			s.remaining = append(s.remaining, directory{storage: storage, path: s.prefix + dir})
+			s.directories = append(s.directories, directory{storage: storage, path: s.prefix + dir})
 		}
 	}
+	s.remaining = s.directories
 	return s
+}
+
+// Restart forgets the objects that have been read, so that Continue starts at the beginning.
+func (s *Search) Restart() {
+	s.Reset()
+	s.remaining = s.directories
+	s.lastKey = ""
 }
 
 // Continue reads etcd from where the last call has ended, and returns nil once it has read everything. It calls onProgress for

@@ -207,6 +207,7 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 		Outcome:  outcome,
 		Downtime: measureDowntime(t),
 		Trigger:  t.Trigger,
+		Reason:   t.Caveat,
 	}
 	record.Restarts = t.Starts
 	if t.Rollback != nil {

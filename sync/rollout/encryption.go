@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -15,15 +14,18 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
 // This file keeps a rollback from dropping an encryption configuration with which an API server has served. The objects
 // that it has written cannot be read without that configuration, and one such Secret keeps an API server from starting.
 // The server's own /readyz decides whether it has served, because one with a broken probe still writes.
+// key_recovery.go covers a server that has never been ready.
 
 // readinessTimeout limits the last look at a new API server before a write of a rollback.
 const readinessTimeout = 2 * time.Second
@@ -35,6 +37,11 @@ type encryptionKeeper struct {
 	ledger    *ledger.Ledger
 	waiter    *waiter
 	log       logrus.FieldLogger
+	store     *state.Store
+	storage   keysurvey.Reader
+
+	// inquiry is the latest search of etcd for the change in progress, or nil. After a crash, the search starts again.
+	inquiry *keyInquiry
 }
 
 // watchEncryption returns the callback that records that the new API server of a change is ready. It returns nil if the
@@ -57,10 +64,19 @@ func (k *encryptionKeeper) watchEncryption(t *ledger.Change) func() {
 	}
 }
 
+// pinEncryption is called before each write of a rollback, and reports whether it has changed the rollback target.
+func (k *encryptionKeeper) pinEncryption(ctx context.Context, t *ledger.Change, change manifestdir.Change) bool {
+	// An API server can be ready without a key that stored objects need, and must not take that key away again.
+	if !t.Rollback.KeepsNeededKey && k.pinServedEncryption(ctx, t) {
+		return true
+	}
+	return k.pinNeededKey(ctx, t, change)
+}
+
 // pinServedEncryption makes a rollback keep the encryption configuration of an API server that has been ready, and the KMS
 // plugins that it names. It reports whether the rollback target has changed. It is called before every write, because the
 // new API server may become ready only once an earlier Pod has been restored.
-func (k *encryptionKeeper) pinServedEncryption(ctx context.Context, t *ledger.Change, change manifestdir.Change) bool {
+func (k *encryptionKeeper) pinServedEncryption(ctx context.Context, t *ledger.Change) bool {
 	old := manifestset.FindAPIServer(t.FromManifests)
 	scan, err := k.dir.Scan()
 	if old == nil || err != nil {
@@ -72,26 +88,29 @@ func (k *encryptionKeeper) pinServedEncryption(ctx context.Context, t *ledger.Ch
 		t.ServedDigest = t.To.Digest
 	}
 	served := k.ledger.LoadServedRevision(t.Transaction)
-	server := manifestset.FindAPIServer(served)
-	if !manifestset.ChangesEncryption(old, server) {
-		if isNewInstalled && change.File == installed.File && ctx.Err() == nil {
-			k.reportDroppedEncryption(t, *installed)
-		}
+	if !manifestset.ChangesEncryption(old, manifestset.FindAPIServer(served)) {
 		return false
 	}
-	merged, plugins := k.separateEncryption(*old, *server, served)
+	k.keepEncryption(t, served, scan.Pods(), "it has been ready and may have written objects with it")
+	return true
+}
+
+// keepEncryption adds the encryption configuration of a revision to the target of a rollback, with those of its KMS plugins
+// that have been installed.
+func (k *encryptionKeeper) keepEncryption(t *ledger.Change, set, installed render.Manifests, cause string) {
+	old := manifestset.FindAPIServer(t.FromManifests)
+	merged, plugins := k.separateEncryption(*old, *manifestset.FindAPIServer(set), set)
 	kept := render.Manifests{merged}
 	explanation := "the API server keeps its new encryption configuration"
 	for _, plugin := range plugins {
-		isUntouched := len(t.ReplacedDigests) == 0 && !manifestset.Contains(scan.Pods(), plugin)
+		isUntouched := len(t.ReplacedDigests) == 0 && !manifestset.Contains(installed, plugin)
 		if !isUntouched && !manifestset.Contains(t.FromManifests, plugin) {
 			kept = append(kept, plugin)
 			explanation += " and the KMS plugin " + plugin.String()
 		}
 	}
 	t.ServedDigest = ""
-	k.ledger.KeepInRollback(t, kept, explanation+", because it has been ready and may have written objects with it")
-	return true
+	k.ledger.KeepInRollback(t, kept, explanation+", because "+cause)
 }
 
 // separateEncryption returns an old API server with the encryption configuration of a newer one, and the KMS plugins that this
@@ -116,22 +135,6 @@ func (k *encryptionKeeper) isAPIServerReady(ctx context.Context, server render.M
 		cancel()
 	}})
 	return isReady || err == nil
-}
-
-// reportDroppedEncryption adds to the reason of a rollback where the configuration is that it drops. An API server accepts
-// writes a moment before it is ready, and perch does not see it while the agent is down.
-func (k *encryptionKeeper) reportDroppedEncryption(t *ledger.Change, server render.Manifest) {
-	config := manifestset.LocateEncryptionConfig(&server)
-	note := fmt.Sprintf("the new API server was never seen ready, so its encryption configuration is dropped; if objects turn out to be unreadable, "+
-		"their key is in %s on this node, as commit %s configures it", config, t.To.ShortCommit())
-	if config == "" || strings.Contains(t.Rollback.Reason, note) {
-		return
-	}
-	ledger.WithOrigin(k.log, t.To).Warn(note)
-	t.Rollback.Reason += "; " + note
-	if err := k.ledger.SaveChange(t); err != nil {
-		k.log.WithError(err).Error("failed to record the location of the encryption key; continuing the rollback")
-	}
 }
 
 // findKMSSockets returns the paths in the new API server's container at which it reaches KMS plugins. If its configuration

@@ -258,11 +258,12 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		want.CheckCluster = combineChecks(c.watchClients(want.Running), c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout)))
 		want.MinSoak = longestProbeDelay(c.in.Change, want.Running)
 	}
+	checkKeys := c.encryption.watchNeededKeys(c.in.Change)
 	want.OnUnhealthy = func(ctx context.Context) error {
 		if canRollBack {
 			c.outage.sampleIfDue(ctx, scan.Pods())
 		}
-		return c.checkStamps(want.Running)
+		return cmp.Or(c.checkStamps(want.Running), checkKeys(ctx))
 	}
 	healthErr := c.waiter.waitForHealth(waitCtx, want)
 	if canRollBack {

@@ -194,9 +194,12 @@ func (ins *installer) prepareWrite(ctx context.Context, in installation, change 
 		if err := ins.recordServingPlugins(ctx, t); err != nil {
 			return err
 		}
+		if err := ins.encryption.recordEncryptionChange(t, change); err != nil {
+			return err
+		}
 		return ins.waitToWrite(ctx, in, change)
 	}
-	keepsEncryption := ins.encryption.pinServedEncryption(ctx, t, change) || ins.pinServingPlugin(ctx, in, change)
+	keepsEncryption := ins.encryption.pinEncryption(ctx, t, change) || ins.pinServingPlugin(ctx, in, change)
 	if keepsEncryption || (isEtcdChange(change) && ins.etcd.PinUpgradedEtcd(ctx, t)) {
 		return ledger.ErrPodPinned
 	}
@@ -314,5 +317,5 @@ func (ins *installer) installTarget(ctx context.Context, t *ledger.Change, o Opt
 		exemptFiles:      findExemptFiles(t),
 	}
 	in.unobservableErr = ins.checkNewKubelet(ctx, in)
-	return ins.installWithStandIns(ctx, in)
+	return ins.encryption.checkDroppedKeys(ctx, t, ins.installWithStandIns(ctx, in))
 }

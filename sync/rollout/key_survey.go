@@ -41,6 +41,11 @@ type keySurvey struct {
 // surveyKeys delays a commit that drops an encryption key until all of etcd has been read, and blocks it if an object needs the key.
 func (pf *preflight) surveyKeys(ctx context.Context, p *plan) error {
 	next := manifestset.FindAPIServer(manifestset.SelectFiles(p.set, manifestset.Files(p.writtenManifests())))
+	if next != nil && !mayDropKeys(p.next) {
+		if err := pf.checkKeysOfReplacedChange(ctx, p, *next); err != nil {
+			return err
+		}
+	}
 	isRepair := p.isTargetConfirmed || p.kind.IsRestore()
 	if next == nil || p.next.Source != state.SourceGit || isRepair || isSurveyOverridden(p.next) {
 		return nil
@@ -63,6 +68,41 @@ func (pf *preflight) surveyKeys(ctx context.Context, p *plan) error {
 		p.keySearch = search
 	}
 	return nil
+}
+
+// checkKeysOfReplacedChange refuses a fix, a revert or an operator's rollback that lacks a key with which the API server of
+// the replaced change has written. The replaced change then continues, and its rollback keeps that key.
+func (pf *preflight) checkKeysOfReplacedChange(ctx context.Context, p *plan, next render.Manifest) error {
+	var reason string
+	if need := pf.encryption.askEtcdBriefly(ctx, p, next); need != nil {
+		reason = need.Error()
+	} else if p.kind == state.KindRevert && pf.dropsServedKey(p, next) { // Unlike a fix, a revert has no survey.
+		reason = "the API server has been ready with a new key, and may have written objects with it"
+	} else {
+		return nil
+	}
+	override := guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, p.next.ContentID)
+	if p.next.Source != state.SourceGit {
+		override = guard.DropKeysOverride
+	}
+	return newRefusalError(lifecycle.CheckGuard, p.newGuardError([]guard.Objection{{
+		Guard: override.Guard, Of: override.Of, BorrowsGuard: true,
+		Reason: reason + "; this revision lacks that key, so push a fix that keeps it",
+	}}))
+}
+
+// dropsServedKey reports whether an API server lacks a key with which that of the replaced change has been ready.
+func (pf *preflight) dropsServedKey(p *plan, next render.Manifest) bool {
+	served := manifestset.FindAPIServer(pf.ledger.FindServedAPIServer(*p.replaces))
+	return served != nil && pf.volumeDir.ReadKeyring(*served).LosesKeyTo(pf.volumeDir.ReadKeyring(next))
+}
+
+// mayDropKeys reports whether an override lets a revision lack keys that stored objects need.
+func mayDropKeys(next state.Revision) bool {
+	if next.Source == state.SourceGit {
+		return isSurveyOverridden(next)
+	}
+	return slices.Contains(next.Overrides, guard.DropKeysOverride)
 }
 
 func isSurveyOverridden(next state.Revision) bool {
@@ -133,8 +173,9 @@ func newSurveyWaitError(p *plan, cause error, hasAdvanced bool) error {
 
 // KeepKeys returns the revision to which an operator's rollback may go. If the requested one lacks an encryption key of the
 // node's API server, that is a new revision with the present encryption configuration. A rollback must work without etcd, so it
-// cannot ask whether the key is in use. A revision without any configuration is left to the guards.
-func (r *Rollout) KeepKeys(requested state.Revision) (state.Revision, error) {
+// asks only about the keys of an API server that has never been ready. A revision without any configuration is left to the
+// preflight checks.
+func (r *Rollout) KeepKeys(ctx context.Context, requested state.Revision) (state.Revision, error) {
 	old := manifestset.FindAPIServer(requested.Manifests)
 	if old == nil || manifestset.LocateEncryptionConfig(old) == "" || slices.Contains(requested.Overrides, guard.DropKeysOverride) {
 		return requested, nil
@@ -144,7 +185,11 @@ func (r *Rollout) KeepKeys(requested state.Revision) (state.Revision, error) {
 		return requested, nil
 	}
 	keys := r.preflight.volumeDir.ReadKeyring(r.store.WithVolumes(render.Manifests{*old})[0])
-	for _, server := range slices.Backward(r.preflight.listWritingAPIServers(p)) {
+	writers := r.preflight.listWritingAPIServers(p)
+	if need := r.preflight.encryption.askEtcdBriefly(ctx, p, *old); need != nil {
+		writers = append(writers, need.server.manifest)
+	}
+	for _, server := range slices.Backward(writers) {
 		if !r.preflight.volumeDir.ReadKeyring(server).LosesKeyTo(keys) {
 			continue
 		}

@@ -141,7 +141,7 @@ func TestRollout_KeepsKeysInAnOperatorsRollback(t *testing.T) {
 				t.Fatal(err)
 			}
 			target.Overrides = overrides
-			if target, err = n.KeepKeys(target); err != nil {
+			if target, err = n.KeepKeys(t.Context(), target); err != nil {
 				t.Fatal(err)
 			}
 			n.mustApply(target, lifecycle.Confirmed)

@@ -128,9 +128,12 @@ func New(d Dependencies, s Settings) *Rollout {
 		scan, err := d.Dir.Scan()
 		return scan.Pods().ListPods(), err
 	}
+	encryption := &encryptionKeeper{
+		dir: d.Dir, volumeDir: d.Volumes, store: d.Store, storage: d.Storage, ledger: r.ledger, waiter: r.waiter, log: d.Log,
+	}
 	r.preflight = &preflight{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks, member: d.Etcd,
-		storage: d.Storage, volumeDir: d.Volumes, updater: r.updater, host: d.Host,
+		storage: d.Storage, encryption: encryption, volumeDir: d.Volumes, updater: r.updater, host: d.Host,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
 		rehearsals: r.rehearsals, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
 	}
@@ -138,7 +141,7 @@ func New(d Dependencies, s Settings) *Rollout {
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks,
 		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater, edits: r.edits,
 		member: d.Etcd, readFile: r.planner.readFile, host: d.Host,
-		encryption: &encryptionKeeper{dir: d.Dir, volumeDir: d.Volumes, ledger: r.ledger, waiter: r.waiter, log: d.Log},
+		encryption: encryption,
 	}
 	return r
 }

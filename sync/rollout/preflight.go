@@ -77,6 +77,7 @@ type preflight struct {
 	etcd           *etcddata.Protector
 	images         *pulls.Manager
 	volumes        *mounts.Manager
+	encryption     *encryptionKeeper
 	repairer       upgraderepair.Repairer
 	rehearsals     *rehearsals
 	updater        inPlaceUpdater

@@ -20,11 +20,15 @@ const (
 )
 
 // restoreOldRevision installs the old revision, but keeps concurrent manual upgrades, an etcd whose data may have
-// been migrated or moved, and encryption that has served. If that leaves nothing to roll back, the transaction is no longer marked for rollback.
+// been migrated or moved, and encryption that has served or that stored objects need. If that leaves
+// nothing to roll back, the transaction is no longer marked for rollback.
 func (ins *installer) restoreOldRevision(ctx context.Context, t *ledger.Change, o Options) error {
 	for {
 		ins.repairer.AdoptConcurrentUpgrades(t)
 		err := ins.installRollbackTarget(ctx, t, o)
+		if t.IsRollingBack() {
+			err = ins.encryption.recoverNeededKey(ctx, t, err)
+		}
 		if ctx.Err() != nil {
 			return err
 		}

@@ -219,6 +219,7 @@ func (r *Rollout) finishChange(ctx context.Context, t *ledger.Change, o Options)
 		installErr := r.installer.installTarget(ctx, t, o)
 		upgrades := r.repairer.FindConcurrentUpgrades(t)
 		waitErr := toWaitError(installErr)
+		neededKey := r.installer.encryption.findKeyToKeep(t, installErr)
 		switch {
 		case installErr == nil:
 			return r.confirmChange(t)
@@ -230,12 +231,15 @@ func (r *Rollout) finishChange(ctx context.Context, t *ledger.Change, o Options)
 			return r.postponeChange(t, installErr)
 		case waitErr != nil && t.Policy().CanBeAbandoned && t.IsInstalling():
 			return r.postponeChange(t, waitErr)
-		case !r.ledger.CanRollBack(t):
+		case !r.ledger.CanRollBack(t) && neededKey == nil:
 			return r.markStuck(t, installErr)
 		case len(upgrades) > 0: // The upgrade is the cause, regardless of the result of the health check.
 			installErr = upgraderepair.NewConcurrentError(upgrades)
 		}
 		r.startRollback(t, installErr)
+		if neededKey != nil {
+			r.installer.encryption.keepNeededKey(t, neededKey)
+		}
 		r.volumes.WriteForChange(t)
 	}
 	outcome, err := r.finishRollback(ctx, t, o)

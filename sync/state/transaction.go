@@ -57,6 +57,8 @@ type Transaction struct {
 	Endpoint *kubeapi.Endpoint `json:"endpoint,omitempty"`
 	// NeedsAdmission is true if the API server gave a verdict on a Pod before the change, and must do so afterward.
 	NeedsAdmission bool `json:"needsAdmission,omitempty"`
+	// MayDropKeys is true if an override lets the target lack encryption keys that stored objects need.
+	MayDropKeys bool `json:"mayDropKeys,omitempty"`
 }
 
 // Inherited holds the facts that outlast a change, such as what it may have done to the cluster's data. A change that replaces
@@ -73,6 +75,11 @@ type Inherited struct {
 	EtcdCluster *EtcdCluster `json:"etcdCluster,omitempty"`
 	// ServedDigest is the revision whose API server has been ready with another encryption configuration than that of From.
 	ServedDigest string `json:"servedDigest,omitempty"`
+	// HasChangedEncryption is true from just before an API server gets another encryption configuration than that of From.
+	HasChangedEncryption bool `json:"hasChangedEncryption,omitempty"`
+	// NeededKeys describes the stored objects for whose sake a rollback has kept an encryption configuration, as in "secrets
+	// that need the aescbc key first". It is never modified.
+	NeededKeys []string `json:"neededKeys,omitempty"`
 	// ServedPlugins lists the files of the changed KMS plugins that an API server has used. It is never modified.
 	ServedPlugins []string `json:"servedPlugins,omitempty"`
 	// HadExternalQuorum is true if the node has no etcd member, and its API server's endpoints showed a quorum before the change.
@@ -103,6 +110,8 @@ type Rollback struct {
 	KubeletRestarted bool `json:"revived,omitempty"`
 	// RestoresPlugins is true once the restored API server has stayed unready with the KMS plugins that the rollback has kept.
 	RestoresPlugins bool `json:"restoresPlugins,omitempty"`
+	// KeepsNeededKey is true once the rollback has kept an encryption configuration because etcd has objects that need it.
+	KeepsNeededKey bool `json:"keepsNeededKey,omitempty"`
 	// DegradedReason explains why the old revision is also unhealthy. It is empty until its health check fails.
 	DegradedReason string `json:"degraded,omitempty"`
 	// AwaitsImages is true if unavailable images have been the only reason for DegradedReason, so that the restored Pods

@@ -27,6 +27,8 @@ type Change struct {
 	ReplacesActiveChange bool
 	// SharedAdmissionFailure is the error with which admission has failed here and on another node, or nil.
 	SharedAdmissionFailure error
+	// Caveat is what perch could not verify before the end of the change, for the history. It is usually empty.
+	Caveat string
 	// StopMeter stops measuring the downtime of the API server. It is nil if nothing is being measured.
 	StopMeter func() health.Downtime
 	// RehearsedStart is the zero value unless the change may kill the API server. It is not stored, so a crash ends that permission.

@@ -182,6 +182,9 @@ func (v statusView) suggestNextStep() string {
 		return "free up space on the disk shown above, and the rollback continues by itself"
 	case isDegraded && v.InProgress != nil && v.InProgress.RollbackObstacle() == state.ObstacleWrite:
 		return "free up space on the disk of the file shown above, or make it writable, and the rollback continues by itself"
+	case isDegraded && v.InProgress != nil && len(v.InProgress.NeededKeys) > 0:
+		return "etcd has " + strings.Join(v.InProgress.NeededKeys, " and ") + ", so a revert is refused: " +
+			"push a fix that keeps that key and repairs or removes what fails, such as a KMS provider, and run `perch sync`"
 	case isDegraded:
 		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
 	}

@@ -60,3 +60,12 @@ func TestStatusView_SaysThatARollbackIsIncomplete(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusView_NamesTheKeyThatAFixMustKeep(t *testing.T) {
+	change := &state.Transaction{Rollback: &state.Rollback{DegradedReason: "the API server is not ready"}}
+	change.NeededKeys = []string{"secrets that need the aescbc key first"}
+	got := statusView{Node: status.Node{State: lifecycle.PhaseDegraded, InProgress: change}}.suggestNextStep()
+	if !strings.Contains(got, "the aescbc key first") || !strings.Contains(got, "push a fix that keeps that key") {
+		t.Errorf("next step = %q", got)
+	}
+}

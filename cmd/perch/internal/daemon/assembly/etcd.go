@@ -29,9 +29,20 @@ func (n *Node) newEtcdClient(log logrus.FieldLogger) *etcd.Client {
 // newStorageReader returns the access to the objects in etcd.
 func (n *Node) newStorageReader() keysurvey.Reader {
 	if members := n.newEtcdClient(nil); members != nil {
-		return members
+		return storageReader{Reader: members, node: n}
 	}
 	return keysurvey.Disconnected{}
+}
+
+// storageReader feeds the watchdog before each step of a search, which may take many steps.
+type storageReader struct {
+	keysurvey.Reader
+	node *Node
+}
+
+func (r storageReader) VisitStorage(ctx context.Context, s etcd.Storage, dir, after string, visit func(string, []byte)) error {
+	r.node.heartbeat()
+	return r.Reader.VisitStorage(ctx, s, dir, after, visit)
 }
 
 // wireEtcd makes a rollout check the etcd cluster before it changes a member, and wait for that member afterward.
