@@ -33,6 +33,9 @@ var targets = []target{
 		// Controls
 		"checkNodeStartsPods", "retryControl", "findControlFailure", "needsControl", "canRunControl", "listReplacedPods", "listBrokenPods",
 		"runControl", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart",
+		// Encryption keys
+		"recordEncryptionChange", "pinEncryption", "pinNeededKey", "loadInquiry", "listDroppedServers", "checkDroppedKeys", "finishInquiry",
+		"recoverNeededKey", "findKeyToKeep", "checkCanKeep", "isCleared", "reportInquiry", "checkKeysOfReplacedChange", "mayDropKeys",
 		// Full disks
 		"checkSpaceToStart", "explainFailedWrites",
 		// Checks that ask the node
