@@ -45,8 +45,30 @@ func (pf *preflight) retryControl(ctx context.Context, p *plan) error {
 	if time.Since(failure.Time).Abs() < controlRetryInterval {
 		return newControlError(p, *failure)
 	}
-	_, err := pf.runControl(ctx, p, failure.Pod)
+	suspect := failure.Pod
+	if p.omitFromAutomaticRestart(suspect) {
+		suspect = "" // The other Pods need to know whether the node is at fault.
+	}
+	_, err := pf.runControl(ctx, p, suspect)
 	return err
+}
+
+// omitFromAutomaticRestart removes a Pod from a restart that nobody watches, so that the other Pods still load their
+// renewed certificates. It does nothing, and returns false, unless the restart has both that Pod and others.
+func (p *plan) omitFromAutomaticRestart(pod string) bool {
+	omitted := selectPods(p.inPlace, []string{pod})
+	if p.restart == nil || p.restart.trigger.Kind == state.TriggerRestart || len(omitted) == 0 {
+		return false
+	}
+	remaining := slices.DeleteFunc(slices.Clone(p.changes), func(change manifestdir.Change) bool {
+		return change.File == omitted[0].File || endsIndirectly(change, omitted[0])
+	})
+	if len(remaining) == 0 {
+		return false
+	}
+	p.changes = remaining
+	p.restart.files = manifestset.Files(p.writtenManifests())
+	return true
 }
 
 // findControlFailure returns the stored failure if it applies to a plan. That of one Pod does not delay another commit,
@@ -81,6 +103,9 @@ func (pf *preflight) canRunControl(ctx context.Context, p *plan) bool {
 	}
 	if !isRehearsed || p.Caller.IsAlone() || len(temppod.ListControls(p.inPlace)) == 0 {
 		return false
+	}
+	if pf.node.CheckReachable(ctx, p.inPlace) != nil && pf.checkKubelet(ctx, p) == nil {
+		return false // An override has accepted this kubelet, on which no control could run.
 	}
 	server := manifestset.SelectFiles(p.inPlace, []string{manifestset.FindAPIServerFile(p.inPlace)})
 	return len(pf.listBrokenPods(ctx, p, server)) == 0
@@ -122,6 +147,9 @@ func (pf *preflight) runControl(ctx context.Context, p *plan, suspect string) (h
 	p.hasTriedStart = true
 	stored := pf.store.State()
 	if control.Failure == "" {
+		if !control.HasRun {
+			pf.log.Warn("continuing, although no control could show that this node can start a container")
+		}
 		return control.HasRun, pf.forgetControlFailure(p)
 	}
 	if err := pf.checkKubelet(ctx, p); err != nil { // A kubelet that has stopped has a better explanation.

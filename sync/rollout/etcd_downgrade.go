@@ -6,6 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
@@ -27,11 +29,12 @@ func (pf *preflight) checkEtcdDowngrade(ctx context.Context, p *plan) error {
 		successor := manifestset.FindEtcd(next)
 		from, to := manifestset.FindEtcd(*old).Version(), successor.Version()
 		mayDowngrade := to != nil && (from == nil || etcd.IsNewerMinor(from, to))
-		if !mayDowngrade {
+		if !mayDowngrade || locateEtcdData(*old) != locateEtcdData(next) { // Other data may come from an older backup.
 			continue
 		}
 		format := pf.member.DataFormat(ctx, *old)
-		if format.StorageVersion == nil || !etcd.IsNewerMinor(format.StorageVersion, to) {
+		// A tag with another major version is that of a vendor, and says nothing about etcd's.
+		if format.StorageVersion == nil || format.StorageVersion.Major() != to.Major() || !etcd.IsNewerMinor(format.StorageVersion, to) {
 			continue
 		}
 		return newEtcdWaitError(fmt.Sprintf("%s is waiting because the image %s in %s cannot start on the data of Pod %s, "+
@@ -40,6 +43,13 @@ func (pf *preflight) checkEtcdDowngrade(ctx context.Context, p *plan) error {
 			adviseOnEtcdDowngrade(format, to), p.adviseOnKeepingEtcd()))
 	}
 	return nil
+}
+
+// locateEtcdData returns the host path of a member's data directory, or an empty string if it has none.
+func locateEtcdData(m render.Manifest) string {
+	member := manifestset.FindEtcd(m)
+	dir, _ := controlplane.HostFile(m.Pod, member.Container, member.Get("data-dir"))
+	return dir
 }
 
 // adviseOnEtcdDowngrade returns the next step toward an older version. etcd accepts only the previous minor version as a

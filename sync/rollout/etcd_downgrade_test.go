@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -50,6 +51,7 @@ func TestRollout_KeepsAnEtcdWhoseDataIsTooNewForItsSuccessor(t *testing.T) {
 		"the member is down":           {from: "3.7.3", to: "3.6.16"},
 		"an older patch release":       {from: "3.7.3", storageVersion: "3.7.0", to: "3.7.1"},
 		"the new tag is no version":    {from: "3.7.3", storageVersion: "3.7.0", to: "latest"},
+		"the new tag is a vendor's":    {from: "3.7.3", storageVersion: "3.7.0", to: "1.4.0"},
 		"the minor version is not new": {from: "3.6.15", storageVersion: "3.7.0", to: "3.6.16"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -113,6 +115,19 @@ func TestRollout_WaitsForAnEtcdDowngrade(t *testing.T) {
 		rollback := next
 		rollback.Source = state.SourceOperator
 		m.mustApply(rollback, lifecycle.Held, "downgrade enable", "perch release")
+	})
+	run("unless the older etcd gets other data", func(t *testing.T, m *machine) {
+		moved := next
+		moved.Manifests = render.Manifests{manifestOf(t, "etcd.yaml", `apiVersion: v1
+kind: Pod
+metadata: {name: etcd, namespace: kube-system}
+spec:
+  containers:
+  - {name: c, image: "etcd:3.6.16", command: [etcd, --data-dir=/data], volumeMounts: [{name: data, mountPath: /data}]}
+  volumes: [{name: data, hostPath: {path: /var/lib/etcd-restored}}]
+`)}
+		moved.Digest = moved.Manifests.Digest()
+		m.mustApply(moved, lifecycle.Confirmed)
 	})
 	run("and a plan shows that", func(t *testing.T, m *machine) {
 		preview, err := m.Preview(t.Context(), next, false)

@@ -32,7 +32,7 @@ func (r *Rollout) explainFailedWrites(t *ledger.Change, cause error) error {
 	if len(files) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the rollback could not write %s, so the failed version still runs; free up space or repair that disk: %w",
+	return fmt.Errorf("the rollback could not write %s, so the failed version still runs; if a write has failed, free up space or repair that disk: %w",
 		strings.Join(files, " and "), cause)
 }
 

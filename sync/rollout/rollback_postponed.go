@@ -116,6 +116,10 @@ func (ins *installer) checkSpaceToStart(ctx context.Context, checker *healthChec
 	if dir == "" || !checker.stopsWorkingPod(ctx, change) {
 		return nil
 	}
+	// A kubelet that is down must find the old manifests when it starts, or it would start the failed version.
+	if _, err := ins.node.UnhealthyPods(ctx, nil); err != nil {
+		return context.Cause(ctx)
+	}
 	return &postponedError{cause: &fullDiskError{pod: change.Pod(), dir: dir}}
 }
 

@@ -2,8 +2,10 @@ package rollout_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -65,5 +67,24 @@ func TestRollback_KeepsWorkingPodsWhileTheKubeletHasNoSpace(t *testing.T) {
 	t.Run("a Pod that works is still removed", func(t *testing.T) {
 		m, _, _ := setUp(t)
 		m.mustApply(revision("c2", "added=added:1", "db=db:1", "web=web:bad"), lifecycle.RolledBack)
+	})
+}
+
+func TestRollback_RestoresTheManifestsIfAFullDiskHasStoppedTheKubelet(t *testing.T) {
+	runInBubble(t, "the failed version is replaced", func(t *testing.T) {
+		m := newMachine(t)
+		node := &fullNode{Node: m.Node}
+		m.Node = node
+		m.rebuild()
+		m.mustApply(revision("c1", "web=web:1"), lifecycle.Confirmed)
+		m.judge = unhealthyWith("web:bad")
+		m.onceInPlace("web:bad", func() {
+			node.dir = "/var/lib/kubelet"
+			down := errors.New("connection refused")
+			m.answers = func(context.Context) error { return down }
+			m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) { return nil, down }
+		})
+		_, _ = m.Rollout.Apply(t.Context(), revision("c2", "web=web:bad"), rollout.Standalone())
+		m.wantFiles("web.yaml=web:1")
 	})
 }

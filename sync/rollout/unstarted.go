@@ -94,8 +94,13 @@ func (pf *preflight) checkRestartedPodsStart(ctx context.Context, p *plan, resul
 	if len(pods) == 0 || !pf.canRunControl(ctx, p) {
 		return nil
 	}
+	hasAnotherStarted := p.hasTriedStart
 	for _, m := range pods {
-		if _, err := pf.runControl(ctx, p, m.String()); err != nil {
+		hasRun, err := pf.runControl(ctx, p, m.String())
+		hasAnotherStarted = hasAnotherStarted || hasRun
+		failure := pf.findControlFailure(p)
+		isOnlyThisPod := hasAnotherStarted && failure != nil && failure.Pod == m.String()
+		if err != nil && (!isOnlyThisPod || !p.omitFromAutomaticRestart(m.String())) {
 			return err
 		}
 	}

@@ -1,0 +1,77 @@
+package rollout_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+// initializingKubelet has not reached its API server since it started.
+type initializingKubelet struct{ pollingKubelet }
+
+func (initializingKubelet) CheckReachable(context.Context, render.Manifests) error {
+	return health.ErrKubeletInitializing
+}
+
+func TestRollout_NeedsNoControlOnAKubeletThatAnOverrideAccepts(t *testing.T) {
+	for _, pod := range []string{balancerName, "kube-apiserver"} {
+		runOnControlNode(t, "the commit changes "+pod, func(n *controlNode) {
+			n.rehearser.Node = initializingKubelet{pollingKubelet{n.runtime}}
+			n.answers = func(context.Context) error { return health.ErrKubeletInitializing }
+			next := n.commit("c2", podEdit{name: pod})
+			next.Overrides = parsePrintedOverrides(n.t, n.apply(next, lifecycle.Refused))
+			n.mustApply(next, lifecycle.Confirmed)
+		})
+	}
+}
+
+func TestRestart_OmitsAPodWhoseControlFails(t *testing.T) {
+	renewal := rollout.Restart{
+		Pods:    []string{"kube-system/" + schedulerName, "kube-system/" + balancerName},
+		Trigger: state.Trigger{Kind: state.TriggerCertificates},
+	}
+	all := renewal
+	all.Pods = append([]string{"kube-system/kube-apiserver"}, renewal.Pods...)
+	breakScheduler := func(n *controlNode) {
+		n.runtime.CannotCreate = func(c corev1.Container) bool { return slices.Contains(c.Command, schedulerName) }
+	}
+	runOnControlNode(t, "at once if another Pod has started", func(n *controlNode) {
+		breakScheduler(n)
+		_ = n.restartPods(all, lifecycle.Confirmed)
+		n.wantReplaced(balancerName) // The scheduler would exit without its API server.
+	})
+	runOnControlNode(t, "otherwise once the node has started a container", func(n *controlNode) {
+		breakScheduler(n)
+		_ = n.restartPods(renewal, lifecycle.Held)
+		time.Sleep(controlPause)
+		_ = n.restartPods(renewal, lifecycle.Confirmed)
+		n.wantReplaced(balancerName)
+	})
+	for name, test := range map[string]struct {
+		restart rollout.Restart
+		prepare func(*controlNode)
+	}{
+		"unless it is the only one": {rollout.Restart{Pods: renewal.Pods[:1], Trigger: renewal.Trigger}, breakScheduler},
+		"unless an operator has asked for it": {
+			rollout.Restart{Pods: all.Pods, Trigger: state.Trigger{Kind: state.TriggerRestart}}, breakScheduler,
+		},
+		"unless no Pod starts": {all, func(n *controlNode) { n.runtime.WithholdSandboxes(time.Hour) }},
+	} {
+		runOnControlNode(t, name, func(n *controlNode) {
+			test.prepare(n)
+			for range 3 {
+				n.wantWait(n.restartPods(test.restart, lifecycle.Held), "could not start")
+				time.Sleep(controlPause)
+			}
+		})
+	}
+}
