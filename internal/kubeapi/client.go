@@ -39,6 +39,12 @@ type Client struct {
 	address string
 }
 
+// rawResponse receives a response, whatever its status.
+type rawResponse struct {
+	status int
+	body   []byte
+}
+
 // StatusError is a response with a status other than 2xx.
 type StatusError struct {
 	Code int
@@ -115,8 +121,9 @@ func (c Client) do(ctx context.Context, method, path string, body []byte, out an
 		return err
 	}
 	defer response.Body.Close() //nolint:errcheck // The body is only read.
-	if raw, isRaw := out.(*rawBody); isRaw {
-		*raw, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	if raw, isRaw := out.(*rawResponse); isRaw {
+		raw.status = response.StatusCode
+		raw.body, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 		return err
 	}
 	content := json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes))

@@ -21,13 +21,22 @@ const (
 	maxCrashBackoff     = 5 * time.Minute
 )
 
-// noteStarting records that a container is running, has not crashed, and has yet to pass its startup probe. The defaults are from
-// SetDefaults_Probe in pkg/apis/core/v1.
+// StartupAllowance returns how long a container's startup probe lets it start, up to maxStartupAllowance. The defaults are
+// from SetDefaults_Probe in pkg/apis/core/v1.
+func StartupAllowance(container corev1.Container) time.Duration {
+	probe := container.StartupProbe
+	if probe == nil {
+		return 0
+	}
+	seconds := int64(probe.InitialDelaySeconds) + int64(cmp.Or(probe.PeriodSeconds, 10))*int64(cmp.Or(probe.FailureThreshold, 3))
+	return time.Duration(min(seconds, int64(maxStartupAllowance/time.Second))) * time.Second
+}
+
+// noteStarting records that a container is running, has not crashed, and has yet to pass its startup probe.
 func (o *observer) noteStarting(manifest render.Manifest, container string) {
 	for _, component := range controlplane.Detect(manifest.Pod) {
-		if probe := component.Container.StartupProbe; probe != nil && component.Container.Name == container {
-			seconds := int64(probe.InitialDelaySeconds) + int64(cmp.Or(probe.PeriodSeconds, 10))*int64(cmp.Or(probe.FailureThreshold, 3))
-			o.startupAllowance = max(o.startupAllowance, time.Duration(min(seconds, int64(maxStartupAllowance/time.Second)))*time.Second)
+		if component.Container.Name == container {
+			o.startupAllowance = max(o.startupAllowance, StartupAllowance(component.Container))
 		}
 	}
 }

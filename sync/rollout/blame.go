@@ -20,7 +20,7 @@ import (
 //	(neither)  A full disk, a lost image, a crashing agent      other errors                 backs off
 //	           Unhealthy Pods while etcd had no quorum          outageWatch.excuse
 //	           The first failure of the endpoint or admission   package clusterchecks
-//	Blamed     Any other failed health check                    assignBlame                  is blocked if isToBlame,
+//	Blamed     A spent start budget, any other failed check     assignBlame                  is blocked if isToBlame,
 //	           The same check of the cluster has failed twice   assignBlame                  and otherwise backs off
 //	           The rollback has brought the endpoint back       BlameIfEndpointReturns
 //

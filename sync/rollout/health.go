@@ -52,11 +52,13 @@ type healthChecker struct {
 	// isLastCheck is true once all manifests are in place.
 	isLastCheck bool
 	outage      outageWatch
+	start       startWatch
 }
 
 func (ins *installer) newHealthChecker(in installation) *healthChecker {
 	return &healthChecker{in: in, timeout: ins.settings.HealthTimeout, dir: ins.dir, log: ins.log, node: ins.node, leases: ins.leases,
 		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer,
+		start:   ins.newStartWatch(in),
 		clients: ins.clusterChecks.NewWatch(in.Transaction), outage: outageWatch{etcd: ins.member, change: in.Change, readFile: ins.readFile, sampledAt: time.Now()}}
 }
 
@@ -190,7 +192,7 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	err := c.checkHealth(ctx, want)
 	required := manifestset.WithoutFiles(want.Running, c.in.exemptFiles)
 	unhealthy, isUnhealthy := errors.AsType[*health.UnhealthyError](err)
-	if !isUnhealthy || isClientFailure(unhealthy) || len(required) == len(want.Running) {
+	if !isUnhealthy || isClientFailure(unhealthy) || unhealthy.Check == state.CheckStart || len(required) == len(want.Running) {
 		return err
 	}
 	reduced := want
@@ -258,17 +260,22 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		want.CheckCluster = combineChecks(c.watchClients(want.Running), c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout)))
 		want.MinSoak = longestProbeDelay(c.in.Change, want.Running)
 	}
+	c.start.beginCheck(&want, canRollBack)
 	checkKeys := c.encryption.watchNeededKeys(c.in.Change)
 	want.OnUnhealthy = func(ctx context.Context) error {
 		if canRollBack {
 			c.outage.sampleIfDue(ctx, scan.Pods())
 		}
-		return cmp.Or(c.checkStamps(want.Running), checkKeys(ctx))
+		if err := cmp.Or(c.checkStamps(want.Running), checkKeys(ctx)); err != nil {
+			return err
+		}
+		return c.start.sampleStart(ctx, want.Running, scan.Pods(), c.outage.isLacking)
 	}
 	healthErr := c.waiter.waitForHealth(waitCtx, want)
 	if canRollBack {
 		healthErr = c.outage.excuse(ctx, scan.Pods(), healthErr)
 	}
+	healthErr = c.start.explain(ctx, want.Running, healthErr)
 	if healthErr == nil {
 		healthErr = c.etcd.CheckCluster(ctx, c.in.Change, want.Running)
 	}

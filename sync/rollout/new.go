@@ -95,6 +95,8 @@ type Settings struct {
 	RestartKubeletCommand []string
 	// HealthTimeout is the timeout of a health check. Progress messages omit it if it is zero.
 	HealthTimeout time.Duration
+	// IsHealthTimeoutSet is true if the operator has chosen HealthTimeout, which no start budget then shortens.
+	IsHealthTimeoutSet bool
 	// VolumeCheckInterval, if not zero, replaces the interval in which a blocked change checks for missing volumes.
 	VolumeCheckInterval time.Duration
 }

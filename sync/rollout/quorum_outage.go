@@ -58,6 +58,8 @@ type outageWatch struct {
 	readFile guard.FileReader
 
 	sampledAt, lackedQuorumAt time.Time
+	// isLacking is the result of the last sample.
+	isLacking bool
 }
 
 // sampleIfDue is called with the Pods in the manifest directory while the node is unhealthy.
@@ -68,7 +70,7 @@ func (w *outageWatch) sampleIfDue(ctx context.Context, installed render.Manifest
 }
 
 func (w *outageWatch) sample(ctx context.Context, installed render.Manifests) {
-	if w.lacksQuorum(ctx, installed) {
+	if w.isLacking = w.lacksQuorum(ctx, installed); w.isLacking {
 		w.lackedQuorumAt = time.Now()
 	}
 	w.sampledAt = time.Now()

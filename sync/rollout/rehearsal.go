@@ -225,6 +225,7 @@ func (rs *rehearsals) recordRehearsal(p *plan, results rehearsal.Results) error 
 		summary = "rehearsal was inconclusive; waiting: "
 	}
 	for _, result := range results {
+		record.ServerStart = max(record.ServerStart, result.ServerStart)
 		if result.Verdict == temppod.Passed {
 			ledger.WithOrigin(rs.log, p.next.Origin).WithField("pod", result.Pod).Info("rehearsal passed: " + result.Message)
 			continue

@@ -24,6 +24,7 @@ func (l Limits) trim(state *State) {
 	state.Records = keepLast(state.Records, l.Records)
 	state.Rejected = keepLast(state.Rejected, l.Rejections)
 	state.Deferred = keepLast(state.Deferred, l.Rejections)
+	state.Retried = keepLast(state.Retried, l.Rejections)
 	if l.RevisionFacts > 0 {
 		state.Facts.trimRevisions(state.Confirmed, l.RevisionFacts)
 	}

@@ -18,6 +18,8 @@ type Rehearsal struct {
 	// BackendRefusal is the denial of a Pod by the new API server, if its admission backend has refused the connection. The
 	// revision then waits for another rehearsal.
 	BackendRefusal string `json:"backendRefusal,omitempty"`
+	// ServerStart is how long the new API server took to become ready. It is zero if there is none, or it did not.
+	ServerStart time.Duration `json:"serverStart,omitempty"`
 }
 
 // InconclusivePod explains why a rehearsal gave no verdict on a Pod.

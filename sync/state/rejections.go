@@ -106,5 +106,9 @@ func (s *State) Retry(digest string, now time.Time) []Origin {
 			}
 		}
 	}
+	for _, origin := range unblocked {
+		others := slices.DeleteFunc(slices.Clone(s.Retried), func(digest string) bool { return digest == origin.Digest })
+		s.Retried = keepLast(append(others, origin.Digest), maxRejections)
+	}
 	return unblocked
 }

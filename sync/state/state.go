@@ -85,6 +85,9 @@ type State struct {
 	Evidence string `json:"evidence,omitempty"`
 	// Attempt is the highest perch/attempt that has been issued. Every write of a manifest gets a new one.
 	Attempt int `json:"attempt"`
+	// Retried holds the digests of the latest revisions that an operator has retried, oldest first. It is replaced and never
+	// modified.
+	Retried []string `json:"retried,omitempty"`
 	// Rehearsal is the last rehearsal that did not fail. It is replaced and never modified.
 	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
 	// StartFailures lists the working Pods that perch does not stop, because they could not start again.
@@ -126,6 +129,7 @@ const (
 	CheckEndpoint  = "endpoint"  // The control-plane endpoint has stopped answering.
 	CheckAdmission = "admission" // The API server gets no verdict on a Pod.
 	CheckQuorum    = "quorum"    // The node was unhealthy while its etcd had no quorum.
+	CheckStart     = "start"     // The only API server has not become ready within its budget.
 )
 
 // Rejection describes a revision that was rolled back on this node, or that failed its rehearsal.

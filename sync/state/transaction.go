@@ -43,6 +43,8 @@ type Transaction struct {
 	// Downtime is the downtime of the API server so far.
 	Downtime *Downtime `json:"away,omitempty"`
 	Trigger  Trigger   `json:"trigger,omitzero"`
+	// ServerStart is how far the new API server has used its start budget.
+	ServerStart ServerStart `json:"serverStart,omitzero"`
 	// FromStore is true unless Source is SourceGit. Older releases read it instead of Source.
 	FromStore bool `json:"kept,omitempty"`
 	// Overrides lists the guard overrides with which the change was started.
@@ -90,6 +92,15 @@ type Inherited struct {
 	OldPluginsDigest string `json:"oldPluginsDigest,omitempty"`
 }
 
+// ServerStart describes the start of a new API server.
+type ServerStart struct {
+	// Unready is how long the server has run in the sandbox with this ID without becoming ready, and without an excuse.
+	Sandbox string        `json:"sandbox,omitempty"`
+	Unready time.Duration `json:"unready,omitempty"`
+	// HasWholeDeadline is true once the server has been ready, or another one has been found to be.
+	HasWholeDeadline bool `json:"hasWholeDeadline,omitempty"`
+}
+
 // UnhealthyPods maps the file name of each unhealthy Pod to the reason. A Pod that was unhealthy before a change that does
 // not modify it does not count against the change.
 type UnhealthyPods map[string]string
@@ -99,7 +110,7 @@ type Rollback struct {
 	Reason string `json:"reason"`
 	// Output is the failing program's own output; see Rejection.Output.
 	Output string `json:"output,omitempty"`
-	// Check is CheckEndpoint, CheckAdmission or CheckQuorum if one of those has failed, and empty otherwise.
+	// Check is CheckEndpoint or another check of the cluster if that has failed, and empty otherwise.
 	Check string `json:"check,omitempty"`
 	// Blamed is true if the failure counts against the revision. sync/rollout/blame.go explains it together with Blameless.
 	Blamed bool `json:"blame"`

@@ -241,8 +241,11 @@ func (pod *Pod) NewResult(verdict Verdict, message string) Result {
 func (pod *Pod) finish(result Result) Result {
 	result.HasRun = pod.start.hasRun
 	result.FailedStart = pod.describeFailedStart()
-	pod.Result = &result
 	pod.Duration = time.Since(pod.startedAt)
+	if pod.readyzURL != "" && result.Verdict == Passed {
+		result.ServerStart = pod.Duration
+	}
+	pod.Result = &result
 	return result
 }
 

@@ -3,6 +3,7 @@ package temppod
 import (
 	"errors"
 	"fmt"
+	"time"
 )
 
 // Verdict is the outcome of a test, a check or a drill. Its values appear in JSON output.
@@ -35,6 +36,8 @@ type Result struct {
 	FailedStart *FailedStart `json:"-"`
 	// LacksOnlyServer is true if a drill on an etcd host has read all data, but could not test its encryption keys.
 	LacksOnlyServer bool `json:"-"`
+	// ServerStart is how long a temporary API server took to become ready, or zero.
+	ServerStart time.Duration `json:"-"`
 }
 
 // VerdictError ends a check without success. Any other error of a probe may pass with time.

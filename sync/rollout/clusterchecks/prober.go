@@ -12,6 +12,7 @@ import (
 
 // Prober sends the requests of the checks; see health.ClusterProber.
 type Prober interface {
+	ReadinessProber
 	FindEndpoint(ctx context.Context, installed render.Manifests) (health.Endpoint, error)
 	CheckEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error
 	CheckAdmission(ctx context.Context, installed render.Manifests) error

@@ -32,7 +32,10 @@ var targets = []target{
 		"saveStartFailures", "retryStartFailures", "endsIndirectly", "isBystander",
 		// Controls
 		"checkNodeStartsPods", "retryControl", "findControlFailure", "needsControl", "canRunControl", "listReplacedPods", "listBrokenPods",
-		"runControl", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart",
+		"runControl", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart", "omitFromAutomaticRestart",
+		// The start of the only API server
+		"newStartBudget", "writesOnlyWithOnePlugin", "isSpentBy", "selectPrerequisites", "beginCheck", "sampleStart", "spend",
+		"arePrerequisitesHealthy",
 		// Encryption keys
 		"recordEncryptionChange", "pinEncryption", "pinNeededKey", "loadInquiry", "listDroppedServers", "checkDroppedKeys", "finishInquiry",
 		"recoverNeededKey", "findKeyToKeep", "checkCanKeep", "isCleared", "reportInquiry", "checkKeysOfReplacedChange", "mayDropKeys",

@@ -144,7 +144,10 @@ type Health struct {
 	// Mode is HealthFull or HealthNone.
 	Mode string `json:"mode,omitempty"`
 	// Deadline is how long a Pod may take to become healthy. It defaults to 5m.
+	// Setting it, even to 5m, also gives the only API server of a cluster that long to start.
 	Deadline metav1.Duration `json:"deadline,omitempty"`
+	// IsDeadlineSet is false if Deadline is the default.
+	IsDeadlineSet bool `json:"-"`
 	// Soak is how long a Pod must stay healthy. It defaults to 30s.
 	Soak metav1.Duration `json:"soak,omitempty"`
 	// APIServer is the URL of the API server. It defaults to the API server among this node's Pods.
@@ -280,6 +283,7 @@ func parse(path string, data []byte, checkHost func(*AgentConfiguration) stricty
 	}
 	isEmpty := reflect.ValueOf(c).IsZero()
 	c.Raw = data
+	c.Health.IsDeadlineSet = c.Health.Deadline.Duration != 0
 	c.setDefaults()
 	if c.Path, err = filepath.Abs(path); err != nil {
 		return c, err

@@ -55,6 +55,9 @@ func (n *simNode) loadConfig() (config.AgentConfiguration, error) {
 	}
 	path := filepath.Join(n.configDir(), "perch.yaml")
 	text := fmt.Sprintf(agentConfiguration, n.world.begin.path, n.name, n.folder(), !n.skipsRehearsals, n.state(), n.volumes(), n.keyFile(), kubernetes)
+	if isDefault := n.world.begin.hasDefaultDeadline; isDefault != nil && isDefault() {
+		text = strings.Replace(text, "deadline: 2m, ", "", 1)
+	}
 	if n.world.begin.maintenance != nil {
 		text += maintenanceConfiguration
 	}

@@ -114,6 +114,9 @@ type start struct {
 	// checkHost, if not nil, returns an error if a Pod cannot work on a node.
 	checkHost func(*simNode, render.Manifest) error
 
+	// hasDefaultDeadline, if not nil, reports whether the configuration of the next agent omits health.deadline.
+	hasDefaultDeadline func() bool
+
 	usesSlotsAlone bool // This is true if even a single node uses rollout slots.
 
 	isTraced          bool

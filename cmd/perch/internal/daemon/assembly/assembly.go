@@ -197,6 +197,7 @@ func newRolloutSettings(c config.AgentConfiguration) rollout.Settings {
 		settings.InterruptAPIServer = c.Runtime.InterruptAPIServer
 		settings.RestartKubeletCommand = c.Kubelet.Restart
 		settings.HealthTimeout = c.Health.Deadline.Duration
+		settings.IsHealthTimeoutSet = c.Health.IsDeadlineSet
 	}
 	return settings
 }
