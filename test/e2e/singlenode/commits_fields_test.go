@@ -52,7 +52,10 @@ var fieldMistakes = []benchCommit{
 		name: "no host network", want: rehearsalRefuses, reason: "leaves the host's network",
 		edit: editsSpec(managerPod, func(spec *corev1.PodSpec) { spec.HostNetwork = false }),
 	},
-	{name: "a blocking audit webhook that is down", want: nodeRollsBack, costsDowntime: true, edit: addDeadAuditWebhook},
+	{
+		name: "a blocking audit webhook that is down", want: nodeRollsBack, reason: "the only API server was not ready",
+		costsDowntime: true, edit: addDeadAuditWebhook,
+	},
 	{
 		name: "a strict liveness probe from the start", want: nodeConfirms, costsDowntime: true, mayPassSilently: true,
 		edit: editsContainer(apiServerPod, func(c *corev1.Container) {

@@ -117,7 +117,7 @@ var costlyMistakes = []benchCommit{
 	// The plugin listens, but reports an empty key ID, which the API server rejects (k8s.io/apiserver/pkg/server/options/
 	// encryptionconfig, isKMSv2ProviderHealthyAndMaybeRotateDEK).
 	{
-		name: "an API server that is never ready", want: nodeRollsBack, reason: "not healthy after", costsDowntime: true,
+		name: "an API server that is never ready", want: nodeRollsBack, reason: "/readyz fails kms-providers", costsDowntime: true,
 		setUp: balanceByReadiness, edit: runsKMSPlugin(0, ""),
 	},
 }
