@@ -104,6 +104,7 @@ func (c *checker) run(ctx context.Context, next *controlPlane, results Results) 
 		}
 	}
 	c.judgeFailures(ctx, slices.DeleteFunc(probes, func(check check) bool { return !isFailure(c.outcomes[check.name]) }))
+	c.judgeAuthorizers(results)
 	c.judgeAdmission(ctx, results)
 	for _, check := range c.checks {
 		owner, _ := c.findOwner(check)

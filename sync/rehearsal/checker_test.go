@@ -48,6 +48,8 @@ type scriptedCluster struct {
 	mutex    sync.Mutex
 	ports    int
 	requests []string
+	// hasBinding is true once the ordinary user has got its role from a server with the fault failsOpen.
+	hasBinding bool
 	// mounted holds the generated files of each temporary container.
 	mounted map[string]map[string]string
 	pods    []*corev1.Pod
@@ -94,7 +96,10 @@ func (c *scriptedCluster) ServeHTTP(w http.ResponseWriter, request *http.Request
 		fault = c.faults[c.ports-1]
 	}
 	body := "{}"
+	status := c.authorize(fault, request.URL.Path)
 	switch path := request.URL.Path; {
+	case status != 0:
+		w.WriteHeader(status)
 	case strings.HasSuffix(path, "/secrets") && fault != CheckAuthorization:
 		w.WriteHeader(http.StatusForbidden)
 	case strings.HasSuffix(path, "/pods") && request.Method == http.MethodPost && admissionFaults[fault] != 0:
@@ -288,7 +293,7 @@ func TestRehearser_ReportsChecksThatCannotRun(t *testing.T) {
 		change := c.newChange(parse(t, apiServerYAML))
 		change.Installed = change.Installed[1:]
 		wantResult(t, runChecks(t, r, change), temppod.Passed,
-			"skipped authorization, kubelet-credential, kubelet-connection, new-tokens, probes, new-pods, controllers, scheduling, root-ca, because etcd does not run on this node")
+			"skipped authorization, authorizers, kubelet-credential, kubelet-connection, new-tokens, probes, new-pods, controllers, scheduling, root-ca, because etcd does not run on this node")
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 const (
 	CheckAdvertisedAddress  = "advertised-address"
 	CheckAuthorization      = "authorization"
+	CheckAuthorizers        = "authorizers"
 	CheckKubeletCredential  = "kubelet-credential" //nolint:gosec // This is the name of a check.
 	CheckKubeletConnection  = "kubelet-connection"
 	CheckNewTokens          = "new-tokens"
@@ -90,6 +91,7 @@ var checks = []check{
 		success: "the advertised address is unchanged or belongs to this node", impact: "Pods could not reach this API server through the kubernetes Service",
 	},
 	authorizationCheck,
+	authorizersCheck,
 	{
 		name: CheckKubeletCredential, probe: (*controlPlane).probeKubeletCredential,
 		success: "the kubelet's credential and CA get to its Node", impact: "Nodes would become NotReady",

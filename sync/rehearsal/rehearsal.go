@@ -35,6 +35,10 @@ type Result struct {
 	HasAdmissionVerdict bool `json:"-"`
 	// BackendRefusal is the denial of a new API server whose admission backend has refused the connection, or empty.
 	BackendRefusal string `json:"-"`
+	// HasWorkingAuthorizers is true if a new API server has allowed or denied the requests of an ordinary user.
+	HasWorkingAuthorizers bool `json:"-"`
+	// AuthorizerFailure is the error that such a user got twice, and only from the new API server, or empty.
+	AuthorizerFailure string `json:"-"`
 }
 
 // HasStarted reports whether the Pod's programs have started, even if another check has no verdict.

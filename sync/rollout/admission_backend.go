@@ -21,17 +21,23 @@ const backendRetryInterval = 5 * time.Minute
 // checkAdmissionBackend delays a revision whose last rehearsal has met a refused connection, until it is due for another.
 func (pf *preflight) checkAdmissionBackend(_ context.Context, p *plan) error {
 	refusal := pf.rehearsals.findBackendRefusal(p.next)
-	if refusal == "" || !pf.rehearsals.needsRehearsal(p) {
-		return nil
-	}
-	rehearsedAt := pf.store.State().Rehearsal.Time
-	if time.Since(rehearsedAt).Abs() >= backendRetryInterval {
+	if refusal == "" {
 		return nil
 	}
 	override := guard.RehearsalCheckOverride(rehearsal.CheckNewPods, p.next.ContentID)
 	reason := fmt.Sprintf("revision %s of commit %s is waiting because its API server cannot reach an admission backend: %s\n"+
 		"start the backend, or push its correct address; perch tries again every five minutes, and after `perch retry`\n%s",
 		p.next.Short(), p.next.ShortCommit(), refusal, formatOverrideAdvice("to apply it anyway, and get no new Pods for now", override))
+	return pf.awaitNextRehearsal(p, reason)
+}
+
+// awaitNextRehearsal delays a revision whose stored rehearsal has found a backend down, unless another one is due, or the
+// revision needs none.
+func (pf *preflight) awaitNextRehearsal(p *plan, reason string) error {
+	rehearsedAt := pf.store.State().Rehearsal.Time
+	if !pf.rehearsals.needsRehearsal(p) || time.Since(rehearsedAt).Abs() >= backendRetryInterval {
+		return nil
+	}
 	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckConnection, Reason: reason, RetryAt: rehearsedAt.Add(backendRetryInterval)}}
 }
 

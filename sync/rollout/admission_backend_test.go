@@ -50,22 +50,34 @@ type policyRuntime struct {
 
 func (r policyRuntime) FreePort() (int, error) { return r.port, nil }
 
-func (h *policyHost) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+func (h *policyHost) isRehearsing(flag string) bool {
 	manifests, _ := filepath.Glob(filepath.Join(h.dir, "*perch-rehearsal*"))
-	hasPolicy := slices.ContainsFunc(manifests, func(file string) bool {
+	return slices.ContainsFunc(manifests, func(file string) bool {
 		data, _ := os.ReadFile(file) // A directory has no flags.
-		return strings.Contains(string(data), imagePolicyFlag)
+		return strings.Contains(string(data), flag)
 	})
+}
+
+func (h *policyHost) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	denial := h.denial.Load()
-	deniesPod := strings.HasSuffix(request.URL.Path, "/pods") && hasPolicy && denial != ""
+	deniesPod := strings.HasSuffix(request.URL.Path, "/pods") && h.isRehearsing(imagePolicyFlag) && denial != ""
 	if deniesPod || strings.HasSuffix(request.URL.Path, "/secrets") {
 		w.WriteHeader(http.StatusForbidden)
+	}
+	if strings.HasSuffix(request.URL.Path, "/extension-apiserver-authentication") && h.isRehearsing(authorizerFlag) && denial != "" {
+		w.WriteHeader(http.StatusInternalServerError)
 	}
 	fmt.Fprintf(w, `{"message": %q}`, denial)
 }
 
 // runWithRefusedBackend runs a test on a node that has just begun to wait for a commit with an image policy.
 func runWithRefusedBackend(t *testing.T, name string, test func(h *policyHost, next state.Revision, wait error)) {
+	t.Helper()
+	runWithBackendOf(t, imagePolicyFlag, name, test)
+}
+
+// runWithBackendOf is like runWithRefusedBackend for the backend that the given flag adds.
+func runWithBackendOf(t *testing.T, flag, name string, test func(h *policyHost, next state.Revision, wait error)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
 		h := &policyHost{}
@@ -88,7 +100,7 @@ func runWithRefusedBackend(t *testing.T, name string, test func(h *policyHost, n
 			}
 			h.rebuild()
 			_ = h.apply(h.newRevision("c1", "--v=1", ""), lifecycle.Confirmed)
-			next := h.newRevision("c2", imagePolicyFlag, "")
+			next := h.newRevision("c2", flag, "")
 			wait := h.apply(next, lifecycle.Held)
 			h.runtime.TakeTemporaryPods()
 			test(h, next, wait)

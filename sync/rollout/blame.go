@@ -20,9 +20,11 @@ import (
 //	(neither)  A full disk, a lost image, a crashing agent      other errors                 backs off
 //	           Unhealthy Pods while etcd had no quorum          outageWatch.excuse
 //	           The first failure of the endpoint or admission   package clusterchecks
+//	           The first lockout of the agent                   package clusterchecks
 //	Blamed     A spent start budget, any other failed check     assignBlame                  is blocked if isToBlame,
 //	           The same check of the cluster has failed twice   assignBlame                  and otherwise backs off
 //	           The rollback has brought the endpoint back       BlameIfEndpointReturns
+//	           The rollback has restored the agent's access     BlameIfAccessReturns
 //
 // Blamed is thus only a suspicion, which the rollback must confirm by making the node healthy.
 

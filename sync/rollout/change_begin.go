@@ -78,6 +78,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		LeaderFiles:    p.leaderFiles,
 		Endpoint:       p.endpoint,
 		NeedsAdmission: p.needsAdmission,
+		NeedsAccess:    p.needsAccess,
 		MayDropKeys:    mayDropKeys(p.next),
 	}}
 	if len(p.replacedEdits) > 0 && p.from.Digest == p.next.Digest {

@@ -20,16 +20,20 @@ import (
 
 // probeCluster records in the plan what works now, and must therefore work after the change.
 func (pf *preflight) probeCluster(ctx context.Context, p *plan) error {
-	isReversibleUpdate := p.policy().NeedsWorkingCluster && p.next.Source == state.SourceGit && !p.isIrreversible
-	if !isReversibleUpdate || p.Caller.IsAlone() {
+	if !p.needsWorkingCluster() {
 		return nil
 	}
 	isLockoutAllowed := slices.Contains(listOverriddenChecks(p.next), rehearsal.CheckKubeletCredential)
 	p.needsAdmission = !isLockoutAllowed && pf.clusterChecks.NeedsAdmission(ctx, p.clusterPlan())
+	var err error
+	if !isLockoutAllowed { // By default, the agent uses the kubelet's credential too.
+		if p.needsAccess, err = pf.clusterChecks.NeedsAccess(ctx, p.clusterPlan()); err != nil {
+			return newRefusalError(lifecycle.CheckBlocked, err)
+		}
+	}
 	if p.allowsEndpointLoss() {
 		return nil
 	}
-	var err error
 	if p.endpoint, err = pf.clusterChecks.FindRequiredEndpoint(ctx, p.clusterPlan()); err != nil {
 		return newRefusalError(lifecycle.CheckBlocked, err)
 	}
@@ -41,6 +45,21 @@ func (pf *preflight) checkEndpointIsBack(ctx context.Context, p *plan) error {
 		return newRefusalError(lifecycle.CheckBlocked, err)
 	}
 	return nil
+}
+
+func (pf *preflight) checkAccessIsBack(ctx context.Context, p *plan) error {
+	if !p.needsWorkingCluster() {
+		return nil
+	}
+	if err := pf.clusterChecks.CheckAccessIsBack(ctx, p.clusterPlan()); err != nil {
+		return newRefusalError(lifecycle.CheckBlocked, err)
+	}
+	return nil
+}
+
+func (p *plan) needsWorkingCluster() bool {
+	isReversibleUpdate := p.policy().NeedsWorkingCluster && p.next.Source == state.SourceGit && !p.isIrreversible
+	return isReversibleUpdate && !p.Caller.IsAlone()
 }
 
 func (p *plan) clusterPlan() clusterchecks.Plan {
@@ -72,11 +91,11 @@ func combineChecks(checks ...health.ClusterCheck) health.ClusterCheck {
 	}
 }
 
-// checksClients reports whether the endpoint or admission is checked. Without a rollback, a failure would only leave the node
-// degraded.
+// checksClients reports whether the endpoint, admission or the agent's access is checked. Without a rollback, a failure
+// would only leave the node degraded.
 func (c *healthChecker) checksClients() bool {
 	t := c.in.Change
-	return (t.Endpoint != nil || t.NeedsAdmission) && !t.IsRollingBack() && c.ledger.CanRollBack(t)
+	return (t.Endpoint != nil || t.NeedsAdmission || t.NeedsAccess) && !t.IsRollingBack() && c.ledger.CanRollBack(t)
 }
 
 // omitClientsOfMovedServer omits the controller manager and the scheduler once the API server has left its address. They stay
@@ -91,7 +110,7 @@ func (c *healthChecker) omitClientsOfMovedServer(set render.Manifests) render.Ma
 	})
 }
 
-// watchClients returns the checks of the endpoint and of admission for the given Pods, or nil if the change needs neither.
+// watchClients returns the checks of package clusterchecks for the given Pods, or nil if the change needs none.
 func (c *healthChecker) watchClients(running render.Manifests) health.ClusterCheck {
 	if !c.checksClients() {
 		return nil

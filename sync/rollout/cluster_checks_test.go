@@ -38,8 +38,10 @@ type usedCluster struct {
 	isEtcdDown     bool
 	// webhookErr fails each dry run regardless of the manifests, and peerErr is the result of asking the other nodes.
 	webhookErr, peerErr error
+	// accessErr, if not nil, returns the result of the agent's requests regardless of the manifests.
+	accessErr func() error
 
-	endpointRequests, dryRuns int
+	endpointRequests, dryRuns, accessRequests int
 	// onHealthCheck is called at the start of each health check.
 	onHealthCheck func()
 }
@@ -52,7 +54,7 @@ func runUsedCluster(t *testing.T, name string, test func(*testing.T, *usedCluste
 			c := &usedCluster{machine: newMachine(t), isEndpointDown: func() bool { return false }, onHealthCheck: func() {}}
 			c.connect()
 			c.mustApply(newUsedRevision(t, "c1", nil), lifecycle.Confirmed)
-			c.endpointRequests, c.dryRuns = 0, 0
+			c.endpointRequests, c.dryRuns, c.accessRequests = 0, 0, 0
 			test(t, c)
 		})
 	})

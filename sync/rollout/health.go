@@ -212,9 +212,9 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 	return nil
 }
 
-// isClientFailure reports whether the endpoint or admission has failed, which an exempt Pod does not explain.
+// isClientFailure reports whether the endpoint, admission or the agent's access has failed, which an exempt Pod does not explain.
 func isClientFailure(err *health.UnhealthyError) bool {
-	return err.Check == state.CheckEndpoint || err.Check == state.CheckAdmission
+	return err.Check == state.CheckEndpoint || err.Check == state.CheckAdmission || err.Check == state.CheckAccess
 }
 
 // checkHealth runs a health check. It starts again if a repair or another tool replaces a Pod with one of the same content.

@@ -70,6 +70,8 @@ type plan struct {
 	endpoint *kubeapi.Endpoint
 	// needsAdmission is true if the API server must give a verdict on a Pod after the change.
 	needsAdmission bool
+	// needsAccess is true if the API server must serve the agent after the change.
+	needsAccess bool
 	// hasExternalQuorum is true if the API server's external etcd has shown a quorum.
 	hasExternalQuorum bool
 	// fleetApprovedAt is when the other nodes last had no objection. It is zero if they were not asked.

@@ -116,6 +116,7 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{run: pf.checkKubelet, hasSideEffects: true},
 			{run: pf.checkGuards},
 			{run: pf.checkEndpointIsBack, hasSideEffects: true},
+			{run: pf.checkAccessIsBack, hasSideEffects: true},
 			{run: pf.checkEtcdData},
 			{run: pf.checkEtcdDataIsReadable},
 			{run: pf.checkEtcdDowngrade},
@@ -125,6 +126,7 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{run: pf.checkHostFiles},
 			{run: pf.checkConnections},
 			{run: pf.checkAdmissionBackend},
+			{run: pf.checkAuthorizers},
 		},
 	)
 }
@@ -209,6 +211,10 @@ func (pf *preflight) checkNotBlocked(_ context.Context, p *plan) error {
 	err := checkDigestNotBlocked(pf.store.State(), p.next.Digest)
 	if rejection != nil && rejection.Check == state.CheckEndpoint && p.next.ContentID != "" {
 		advice := formatOverrideAdvice("if the endpoint is meant to move", guard.EndpointOverride(p.next.ContentID))
+		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", errors.Unwrap(err), advice))
+	}
+	if rejection != nil && rejection.Check == state.CheckAccess && p.next.ContentID != "" {
+		advice := formatOverrideAdvice("if the agent is meant to lose its access", guard.AccessOverride(p.next.ContentID))
 		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", errors.Unwrap(err), advice))
 	}
 	return err

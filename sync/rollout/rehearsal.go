@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,7 +102,7 @@ func (pf *preflight) rehearse(ctx context.Context, p *plan) error {
 	if err := pf.rehearsals.recordRehearsal(p, results); err != nil {
 		return err
 	}
-	return pf.checkAdmissionBackend(ctx, p)
+	return cmp.Or(pf.checkAdmissionBackend(ctx, p), pf.checkAuthorizers(ctx, p))
 }
 
 // runRehearsal rehearses a change. The failure of a Pod whose current version is also unhealthy is inconclusive: the cause
@@ -131,7 +132,8 @@ func (rs *rehearsals) runRehearsal(ctx context.Context, change rehearsal.Change)
 // needsRehearsal reports whether a change must be rehearsed before it starts.
 func (rs *rehearsals) needsRehearsal(p *plan) bool {
 	last := rs.store.State().Rehearsal
-	isRehearsed := last != nil && last.Digest == p.next.Digest && rs.findBackendRefusal(p.next) == ""
+	awaitsBackend := rs.findBackendRefusal(p.next) != "" || rs.findAuthorizerFailure(p.next) != ""
+	isRehearsed := last != nil && last.Digest == p.next.Digest && !awaitsBackend
 	if !rs.isSubjectToRehearsal(p) || isRehearsed {
 		return false
 	}
@@ -220,8 +222,9 @@ func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 // recordRehearsal records a rehearsal without a failure, so that a revision that has to wait is not rehearsed again.
 func (rs *rehearsals) recordRehearsal(p *plan, results rehearsal.Results) error {
 	record := &state.Rehearsal{Digest: p.next.Digest, Time: ledger.Now(), BackendRefusal: rs.updateBackendRefusal(p.next, results)}
+	record.AuthorizerFailure = rs.updateAuthorizerFailure(p.next, results)
 	summary := "rehearsal was inconclusive; continuing: "
-	if record.BackendRefusal != "" {
+	if record.AwaitsBackend() {
 		summary = "rehearsal was inconclusive; waiting: "
 	}
 	for _, result := range results {

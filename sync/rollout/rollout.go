@@ -270,7 +270,7 @@ func (r *Rollout) finishRollback(ctx context.Context, t *ledger.Change, o Option
 	defer r.activeRollback.Store(nil)
 	err := r.installer.restoreOldRevision(ctx, t, o)
 	if err == nil && t.IsRollingBack() {
-		err = r.clusterChecks.BlameIfEndpointReturns(ctx, t)
+		err = errors.Join(r.clusterChecks.BlameIfEndpointReturns(ctx, t), r.clusterChecks.BlameIfAccessReturns(ctx, t))
 	}
 	switch {
 	case !t.IsRollingBack():
@@ -298,8 +298,7 @@ func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	for _, digest := range digests {
 		unblocked = append(unblocked, stored.Retry(digest, ledger.Now())...)
 	}
-	awaitsBackend := stored.Rehearsal != nil && stored.Rehearsal.BackendRefusal != ""
-	if len(unblocked) == 0 && !awaitsBackend {
+	if len(unblocked) == 0 && !stored.Rehearsal.AwaitsBackend() {
 		return nil, nil
 	}
 	stored.Rehearsal = nil // The node's files may have changed since.

@@ -20,6 +20,13 @@ type Rehearsal struct {
 	BackendRefusal string `json:"backendRefusal,omitempty"`
 	// ServerStart is how long the new API server took to become ready. It is zero if there is none, or it did not.
 	ServerStart time.Duration `json:"serverStart,omitempty"`
+	// AuthorizerFailure is the error that only the new API server has returned to an ordinary user. The revision then waits too.
+	AuthorizerFailure string `json:"authorizerFailure,omitempty"`
+}
+
+// AwaitsBackend reports whether there is a rehearsal, and its revision waits for an admission backend or an authorizer.
+func (r *Rehearsal) AwaitsBackend() bool {
+	return r != nil && (r.BackendRefusal != "" || r.AuthorizerFailure != "")
 }
 
 // InconclusivePod explains why a rehearsal gave no verdict on a Pod.

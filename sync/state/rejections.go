@@ -96,13 +96,14 @@ func (s *State) Retry(digest string, now time.Time) []Origin {
 		}
 	}
 	for i, deferral := range s.Deferred {
-		isDelayed := now.Before(deferral.Until) || deferral.Unhealthy || deferral.Check == CheckEndpoint
+		awaitsCluster := deferral.Check == CheckEndpoint || deferral.Check == CheckAccess
+		isDelayed := now.Before(deferral.Until) || deferral.Unhealthy || awaitsCluster
 		if isSelected(deferral) && isDelayed {
 			unblocked = append(unblocked, deferral.Origin)
 			s.Deferred[i].Until = now
 			s.Deferred[i].Unhealthy = false // Otherwise a node that is held at the revision would not retry it.
-			if deferral.Check == CheckEndpoint {
-				s.Deferred[i].Check = "" // Otherwise the revision would still wait for the endpoint.
+			if awaitsCluster {
+				s.Deferred[i].Check = "" // Otherwise the revision would still wait for the endpoint or the access.
 			}
 		}
 	}

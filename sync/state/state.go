@@ -128,6 +128,7 @@ type AdmissionFailure struct {
 const (
 	CheckEndpoint  = "endpoint"  // The control-plane endpoint has stopped answering.
 	CheckAdmission = "admission" // The API server gets no verdict on a Pod.
+	CheckAccess    = "access"    // The node's API server no longer serves the agent.
 	CheckQuorum    = "quorum"    // The node was unhealthy while its etcd had no quorum.
 	CheckStart     = "start"     // The only API server has not become ready within its budget.
 )

@@ -59,6 +59,8 @@ type Transaction struct {
 	Endpoint *kubeapi.Endpoint `json:"endpoint,omitempty"`
 	// NeedsAdmission is true if the API server gave a verdict on a Pod before the change, and must do so afterward.
 	NeedsAdmission bool `json:"needsAdmission,omitempty"`
+	// NeedsAccess is true if the node's API server served the agent before the change, and must do so afterward.
+	NeedsAccess bool `json:"needsAccess,omitempty"`
 	// MayDropKeys is true if an override lets the target lack encryption keys that stored objects need.
 	MayDropKeys bool `json:"mayDropKeys,omitempty"`
 }

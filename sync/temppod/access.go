@@ -33,6 +33,10 @@ const (
 	// FilesDir is where a temporary container mounts its generated files.
 	FilesDir      = "/perch-rehearsal-files"
 	tokenFileFlag = "token-auth-file" //nolint:gosec // This is the name of a flag.
+	// OrdinaryUser is the user of a temporary API server that has no permissions of its own.
+	OrdinaryUser = "perch-rehearsal-nobody"
+	// authorizerTimeout outlasts the longest timeout of an authorization webhook, which is 30 seconds.
+	authorizerTimeout = 35 * time.Second
 )
 
 // Access holds the clients of a temporary API server.
@@ -59,6 +63,13 @@ func (a *Access) CheckAuthorization(ctx context.Context) error {
 	default:
 		return fmt.Errorf("the API server neither allowed nor denied a request: %w", err)
 	}
+}
+
+// ReadAsOrdinaryUser sends a GET request as OrdinaryUser.
+func (a *Access) ReadAsOrdinaryUser(ctx context.Context, apiPath string) error {
+	reader := a.unprivileged
+	reader.Timeout = authorizerTimeout
+	return reader.Get(ctx, apiPath, nil)
 }
 
 // ReadSample copies a stored object to the temporary etcd, and reads its metadata at apiPath. The plaintext stays in the
@@ -91,8 +102,8 @@ func (r *Runner) addAccess(pod *Pod, server controlplane.Component, arguments []
 		Kubelet:      kubeapi.Client{URL: url, TLS: unverified, Token: rand.Text()},
 		unprivileged: kubeapi.Client{URL: url, TLS: unverified, Token: rand.Text()},
 	}
-	tokens := fmt.Appendf(realTokens, "\n%s,perch-rehearsal-admin,perch-rehearsal-admin,system:masters\n%s,perch-rehearsal-nobody,perch-rehearsal-nobody\n",
-		pod.Access.Admin.Token, pod.Access.unprivileged.Token)
+	tokens := fmt.Appendf(realTokens, "\n%s,perch-rehearsal-admin,perch-rehearsal-admin,system:masters\n%s,%s,%s\n",
+		pod.Access.Admin.Token, pod.Access.unprivileged.Token, OrdinaryUser, OrdinaryUser)
 	files["tokens.csv"] = fmt.Appendf(tokens, "%s,system:node:perch-rehearsal-kubelet,perch-rehearsal-kubelet,system:nodes\n", pod.Access.Kubelet.Token)
 	pod.Object.Spec.ActiveDeadlineSeconds = new(int64(ControlPlaneDeadline / time.Second))
 

@@ -1,8 +1,8 @@
 // Package clusterchecks verifies that a cluster still does for its clients what it did before a change. Healthy Pods do not
 // show that.
 //
-// Before the change, a Checker finds out whether the control-plane endpoint and admission work. Whatever did must also work
-// during the last health check, which a Watch follows.
+// Before the change, a Checker finds out whether the control-plane endpoint, admission and the agent's own access work.
+// Whatever did must also work during the last health check, which a Watch follows.
 package clusterchecks
 
 import (
@@ -59,22 +59,25 @@ type Plan struct {
 // Prober returns the component that sends the requests.
 func (c *Checker) Prober() Prober { return c.prober }
 
-// Watch follows the endpoint and admission during one installation.
+// Watch follows the endpoint, admission and the agent's access during one installation.
 type Watch struct {
 	prober   Prober
 	endpoint *kubeapi.Endpoint
 	// admission outlasts a health check that starts again, so that a verdict is requested only once.
-	admission admissionChecker
+	admission   admissionChecker
+	needsAccess bool
 }
 
 // NewWatch returns a Watch of whatever worked before a change.
 func (c *Checker) NewWatch(change state.Transaction) *Watch {
-	return &Watch{prober: c.prober, endpoint: change.Endpoint, admission: admissionChecker{prober: c.prober, isSettled: !change.NeedsAdmission}}
+	admission := admissionChecker{prober: c.prober, isSettled: !change.NeedsAdmission}
+	return &Watch{prober: c.prober, endpoint: change.Endpoint, admission: admission, needsAccess: change.NeedsAccess}
 }
 
 // NewCheck returns the checks for one health check of the given Pods. They succeed at once while isSkipped returns true.
 func (w *Watch) NewCheck(running render.Manifests, isSkipped func() bool) health.ClusterCheck {
 	endpoint := &endpointChecker{prober: w.prober, endpoint: w.endpoint, isEtcdHost: controlplane.IsEtcdHost(running.ListPods())}
+	access := &accessChecker{prober: w.prober, isNeeded: w.needsAccess}
 	return func(ctx context.Context, isHealthy bool, _ func(render.Manifest) int32) (bool, error) {
 		if isSkipped() {
 			return true, nil
@@ -83,7 +86,10 @@ func (w *Watch) NewCheck(running render.Manifests, isSkipped func() bool) health
 		if isAnswering, err := endpoint.check(ctx, isHealthy); !isAnswering {
 			return false, err
 		}
-		return w.admission.check(ctx, running, isHealthy)
+		if isAdmitting, err := w.admission.check(ctx, running, isHealthy); !isAdmitting {
+			return false, err
+		}
+		return access.checkAccess(ctx, running, isHealthy)
 	}
 }
 

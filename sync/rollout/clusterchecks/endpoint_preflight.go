@@ -168,11 +168,15 @@ func (c *Checker) findEndpointLoss(p Plan) *state.Rejection {
 	return deferral
 }
 
-// IsBlockLifted reports whether a revision was rolled back for a loss of the endpoint that its fleet file now allows.
+// IsBlockLifted reports whether a revision was rolled back for a loss of the endpoint, or of the agent's access, that its
+// fleet file now allows.
 func IsBlockLifted(stored state.State, next state.Revision) bool {
 	rejection := stored.Rejection(next.Digest)
 	if rejection == nil {
 		rejection = stored.Deferred.Find(next.Digest)
+	}
+	if rejection != nil && rejection.Check == state.CheckAccess {
+		return allowsAccessLoss(next)
 	}
 	return rejection != nil && rejection.Check == state.CheckEndpoint && guard.AllowsEndpointLoss(guard.ResolveOverrides(next.Overrides, next.ContentID))
 }

@@ -17,11 +17,14 @@ type Prober interface {
 	CheckEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error
 	CheckAdmission(ctx context.Context, installed render.Manifests) error
 	CheckPeerAdmission(ctx context.Context, installed render.Manifests) error
+	// CheckAccess returns an error unless the API server among the installed Pods serves the agent. That error may be
+	// ErrAccessNotApplicable.
+	CheckAccess(ctx context.Context, installed render.Manifests) error
 	CheckKMS(ctx context.Context, installed render.Manifests) error
 	IsListening(ctx context.Context, endpoint controlplane.Endpoint) bool
 }
 
-// NoProber implements Prober for a node that checks neither the control-plane endpoint nor admission.
+// NoProber implements Prober for a node that runs none of the checks.
 type NoProber struct{}
 
 // FindEndpoint implements Prober.
@@ -41,6 +44,9 @@ func (NoProber) CheckAdmission(context.Context, render.Manifests) error {
 func (NoProber) CheckPeerAdmission(context.Context, render.Manifests) error {
 	return health.ErrAdmissionUnknown
 }
+
+// CheckAccess implements Prober.
+func (NoProber) CheckAccess(context.Context, render.Manifests) error { return ErrAccessNotApplicable }
 
 // IsListening implements Prober.
 func (NoProber) IsListening(context.Context, controlplane.Endpoint) bool { return false }

@@ -16,7 +16,7 @@ type Policy struct {
 	NeedsBaseline bool
 	// NeedsLeaders makes the change leave a working leader for each controller manager or scheduler that it restarts.
 	NeedsLeaders bool
-	// NeedsWorkingCluster makes a reversible change keep the control-plane endpoint and admission working.
+	// NeedsWorkingCluster makes a reversible change keep the control-plane endpoint, admission and the agent's access working.
 	NeedsWorkingCluster bool
 	// WaitsBeforeWrite repeats the checks of etcd's quorum and of the peers before each write that stops etcd or the API
 	// server. The preflight checks run them for every kind. Without it, a write only counts etcd's votes, as a rollback does.

@@ -87,11 +87,16 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveDryRun denies an agent's writes on behalf of another node, as the policies in examples/cluster do.
 func serveDryRun(w http.ResponseWriter, r *http.Request) {
 	var object struct {
+		Metadata  struct{ Name string }
 		Spec      struct{ HolderIdentity string }
 		Regarding struct{ Name string }
 	}
 	if err := json.NewDecoder(r.Body).Decode(&object); err != nil {
 		writeStatus(w, http.StatusBadRequest, err.Error())
+		return
+	}
+	if r.Method == http.MethodPut && object.Metadata.Name == "" {
+		writeStatus(w, http.StatusBadRequest, "the name of the object does not match the name on the URL")
 		return
 	}
 	var kind, node string

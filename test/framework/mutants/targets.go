@@ -47,12 +47,15 @@ var targets = []target{
 		"FindBootstrappingMember",
 		// Admission and the endpoint
 		"checkAdmissionBackend", "findBackendRefusal", "updateBackendRefusal", "allowsEndpointLoss", "omitClientsOfMovedServer",
+		// Lockouts
+		"checkAuthorizers", "findAuthorizerFailure", "updateAuthorizerFailure", "awaitNextRehearsal", "checkAccessIsBack",
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
 		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn", "FindPeerCutoffs", "isUsedByPeers", "MovesAPIServer",
+		"NeedsAccess", "findAccessLoss", "canAffectAccess", "awaitAccess", "checkAccess", "BlameIfAccessReturns",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/state", conditions: []string{"SaveNewChange", "HasStarted", "CancelRestart"}},
@@ -81,7 +84,10 @@ var targets = []target{
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
 	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun"}},
-	{dir: "sync/rehearsal", conditions: []string{"judgeAdmission", "isBackendRefusal", "judgeControl"}},
+	{dir: "sync/rehearsal", conditions: []string{
+		"judgeAdmission", "isBackendRefusal", "judgeControl",
+		"judgeAuthorizers", "probeAuthorizers", "readAsOrdinaryUser",
+	}},
 	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
 		"findClientPanic", "ImplicatesManifest", "classifyError", "needsMoreTime", "leavesHostNetwork", "mayDifferInStart", "needsMountPoint",
 		"CanBeControl",

@@ -138,6 +138,10 @@ func simulatorShards() []Shard {
 		full:  variant{args: today + "-simulate.failed -simulate.clients=4000"},
 		smoke: counts{"simulate.clients": 50},
 	}, Shard{
+		Name: "simulate-lockouts", tests: []string{"TestFleet_CannotLockOutItsRevert"},
+		full:  variant{args: today + "-simulate.failed -simulate.lockouts=2000"},
+		smoke: counts{"simulate.lockouts": 50},
+	}, Shard{
 		Name: "simulate-repairs", tests: []string{"TestFleet_KeepsRepairsByHand"},
 		full:  variant{args: today + "-simulate.failed -simulate.repairs=4000"},
 		smoke: counts{"simulate.repairs": 50},

@@ -161,7 +161,7 @@ func (p *process) newOptions(source *fakes.Source) assembly.Options {
 			ConnectEtcd: w.etcd.Connect(n.index),
 			ClusterTransport: clusterTransport{
 				node:   n,
-				loop:   fakes.Network{Handler: http.HandlerFunc(n.serve), Latency: n.takes(5 * time.Millisecond), InjectFault: p.asksAPIServer},
+				loop:   fakes.Network{Handler: n.withAuthorizer(n.serve), Latency: n.takes(5 * time.Millisecond), InjectFault: p.asksAPIServer},
 				events: fakes.Network{Handler: w.cluster, Latency: n.takes(7300 * time.Microsecond), InjectFault: p.asksAPIServer},
 			},
 			PeerTransport:         n.newPeerTransport(),

@@ -30,6 +30,8 @@ type clientPaths struct {
 	lossInterval int
 	// failureDuration is how long a failing request takes, up to its timeout.
 	failureDuration time.Duration
+	// authorizer is nil unless the API servers have an authorization webhook.
+	authorizer *authorizer
 
 	mutex                               sync.Mutex
 	endpointDownUntil, webhookDownUntil time.Time

@@ -27,6 +27,7 @@ var (
 	failedLateUpgradeSeeds []uint64
 	failedMaintenanceSeeds []uint64
 	failedClientSeeds      []uint64
+	failedLockoutSeeds     []uint64
 	failedRepairSeeds      []uint64
 	failedPartitionSeeds   []uint64
 	failedCutoffSeeds      = []uint64{2027010232, 2027010382}

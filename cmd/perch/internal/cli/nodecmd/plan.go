@@ -177,6 +177,11 @@ func (p *Preview) addRehearsal(results rehearsal.Results) {
 				p.WaitReason = "it waits until its API server can reach an admission backend: " + result.BackendRefusal
 				p.Error = p.WaitReason
 			}
+			if result.AuthorizerFailure != "" && p.Outcome == "" {
+				p.Outcome = lifecycle.Held
+				p.WaitReason = "it waits until the authorizers of its API server work: " + result.AuthorizerFailure
+				p.Error = p.WaitReason
+			}
 		}
 		return
 	}

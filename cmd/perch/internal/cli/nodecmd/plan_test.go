@@ -59,3 +59,11 @@ func TestPreview_WaitsForARefusedAdmissionBackend(t *testing.T) {
 		}
 	}
 }
+
+func TestPreview_WaitsForAnAuthorizer(t *testing.T) {
+	var preview Preview
+	preview.addRehearsal(rehearsal.Results{{AuthorizerFailure: "500 Internal Server Error"}})
+	if preview.Outcome != lifecycle.Held || !strings.Contains(preview.WaitReason, "authorizers of its API server work: 500") {
+		t.Errorf("preview = %+v, want a wait for the authorizers", preview)
+	}
+}

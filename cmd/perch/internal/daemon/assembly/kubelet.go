@@ -37,6 +37,7 @@ type localKubelet struct {
 	*health.NormalPods
 	*health.Leases
 	*health.ClusterProber
+	accessProber
 	puller     *images.Puller
 	pullImages func(context.Context, render.Manifests) error
 }
@@ -69,6 +70,7 @@ func (n *Node) openKubelet() (Kubelet, error) {
 	n.reportLocally = node.ReportLocally
 	puller := images.New(node.RuntimeConn(), n.config.Kubelet.RootDir, n.config.Kubelet.Rules.Verification)
 	kubelet := localKubelet{Node: node, TemporaryPods: node.TemporaryPods, NormalPods: node.NormalPods, Leases: node.Leases, ClusterProber: node.ClusterProber}
+	kubelet.accessProber = n.newAccessProber()
 	kubelet.puller, kubelet.pullImages = puller, n.newImagePuller(puller)
 	return kubelet, nil
 }
