@@ -35,6 +35,7 @@ func fleetShards() []Shard {
 		inUseShard("fleet-endpoint-runbook", "TestInUse_GetsItsEndpointBack"),
 		inUseShard("fleet-admission", "TestInUse_KeepsAdmittingPods"),
 		inUseShard("fleet-webhook-outage", "TestInUse_TakesCommitsWithoutItsWebhook"),
+		shard("fleet-lockout", "TestAuthorizer_CannotLockOutTheRevert"),
 		hostsShard("fleet-etcd-hosts", "kubectl", "TestExternalEtcd_WithJoinedHosts", "TestExternalEtcd_ReplacesMachines"),
 		hostsShard("fleet-workers", "addons", "TestWorkers_ComeAndGo", "TestStatus_ReadsNodesWithAKubeconfig"),
 		hostsShard("fleet-production", "", "TestKMS_ChangesItsKey", "TestLargeEtcd_Benchmark"),
