@@ -45,7 +45,8 @@ change at the same time, so check "perch fleet status" first. The flag waives:
   - the wait for readable etcd data before a minor upgrade, and for the disk space
     that keeps a snapshot from causing evictions
   - the wait until this node has shown that it can start a container
-  - the checks of the control-plane endpoint and of admission after the change
+  - the checks of the control-plane endpoint, of admission and of the agent's own
+    access after the change
   - on a degraded node, the rule that a commit that was already waiting is no fix
   - a rollback's wait for a third etcd member, so etcd is down during its restart
 
