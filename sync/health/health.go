@@ -200,7 +200,7 @@ var ErrKubeletInitializing = kubelet.ErrInitializing
 // If the kubelet's kubeconfig is unknown, its API server is taken to be Config.APIServer or the one among the installed
 // manifests.
 func (n *Node) CheckReachable(ctx context.Context, installed render.Manifests) error {
-	return n.addStaticPodURLHint(n.checkReachable(ctx, installed))
+	return n.markStarting(n.addStaticPodURLHint(n.checkReachable(ctx, installed)))
 }
 
 func (n *Node) checkReachable(ctx context.Context, installed render.Manifests) error {

@@ -86,6 +86,8 @@ type limits struct {
 	syncTimeout time.Duration
 	// baselineTimeout limits how long UnhealthyPods waits for all Pods to be healthy.
 	baselineTimeout time.Duration
+	// kubeletStartTimeout is the age up to which a kubelet counts as starting.
+	kubeletStartTimeout time.Duration
 	// meterTimeout limits one probe of the downtime measurement.
 	meterTimeout time.Duration
 	// reportTimeout limits a whole report.
@@ -95,12 +97,13 @@ type limits struct {
 }
 
 var defaultLimits = limits{
-	maxCrashes:        3,
-	syncTimeout:       kubelet.DefaultPollTimeout + 250*time.Millisecond,
-	baselineTimeout:   defaultBaselineTimeout,
-	meterTimeout:      defaultMeterTimeout,
-	reportTimeout:     3 * time.Second,
-	reportStepTimeout: 1500 * time.Millisecond,
+	maxCrashes:          3,
+	syncTimeout:         kubelet.DefaultPollTimeout + 250*time.Millisecond,
+	baselineTimeout:     defaultBaselineTimeout,
+	kubeletStartTimeout: KubeletStartTimeout,
+	meterTimeout:        defaultMeterTimeout,
+	reportTimeout:       3 * time.Second,
+	reportStepTimeout:   1500 * time.Millisecond,
 }
 
 // Report returns the current state of the given Pods. It takes at most 3 seconds, even if the kubelet, the runtime or

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -17,12 +18,16 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
+// kubeletRetryInterval is how often a revision checks whether a kubelet has finished starting.
+const kubeletRetryInterval = 10 * time.Second
+
 // checkKubelet verifies that the kubelet will apply the change, and that the node's health can be checked afterwards.
 func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 	err := pf.node.CheckReachable(ctx, p.inPlace)
 	isInitializing := errors.Is(err, health.ErrKubeletInitializing)
 	switch {
 	case err == nil:
+		pf.kubeletWait = kubeletWait{}
 		return nil
 	case errors.Is(err, health.ErrNodeNameMismatch):
 		return err // No override allows a node to run the manifests of another node.
@@ -41,6 +46,7 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 			"connection to it; override this only if the API server cannot recover without this change, and restart the kubelet as soon as perch has "+
 			"written the manifest; if the kubelet uses a virtual address that is gone, the override does not help: see %s", err, clusterchecks.EndpointRunbookEntry))
 	}
+	kubeletErr := err
 	err = p.checkObjections(objection)
 	refusal, isGuardError := errors.AsType[*guard.Error](err)
 	switch {
@@ -49,9 +55,32 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 	case isGuardError && pf.store.Holds().Maintenance != nil:
 		// The kubelet was restarted on purpose. A refusal would report a good commit as failed to the fleet and to the Git host.
 		return newWaitError(lifecycle.CheckMaintenance, fmt.Sprintf("%s is waiting for the kubelet after the maintenance:\n%s", p.subject(), refusal.Details()))
+	case isGuardError && pf.canAwaitKubelet(p, kubeletErr):
+		reason := fmt.Sprintf("%s is waiting for the kubelet, which is still starting:\n%s", p.subject(), refusal.Details())
+		retryAt := time.Now().Add(kubeletRetryInterval)
+		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckMaintenance, Reason: reason, RetryAt: retryAt}}
 	default:
 		return newRefusalError(lifecycle.CheckGuard, err)
 	}
+}
+
+// kubeletWait records since when a revision has been waiting for a kubelet that is starting.
+type kubeletWait struct {
+	digest string
+	since  time.Time
+}
+
+// canAwaitKubelet reports whether a plan waits for a kubelet that is starting, rather than being refused. That wait has a
+// limit of its own, because a kubelet that keeps crashing has always just started. `perch rollback` does not wait,
+// because it must print its override at once.
+func (pf *preflight) canAwaitKubelet(p *plan, kubeletErr error) bool {
+	if !errors.As(kubeletErr, new(*health.StartingError)) || p.next.Source == state.SourceOperator {
+		return false
+	}
+	if pf.kubeletWait.digest != p.next.Digest {
+		pf.kubeletWait = kubeletWait{digest: p.next.Digest, since: time.Now()}
+	}
+	return time.Since(pf.kubeletWait.since) < health.KubeletStartTimeout
 }
 
 func (p *plan) hasOnlyAdditions() bool {

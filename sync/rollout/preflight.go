@@ -87,6 +87,7 @@ type preflight struct {
 
 	fleetRefusal fleetRefusal
 	survey       keySurvey
+	kubeletWait  kubeletWait
 }
 
 // preflightCheck can prevent a change from starting.
