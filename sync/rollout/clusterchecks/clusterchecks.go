@@ -70,6 +70,9 @@ type Watch struct {
 
 // NewWatch returns a Watch of whatever worked before a change.
 func (c *Checker) NewWatch(change state.Transaction) *Watch {
+	if change.Endpoint != nil {
+		change.Endpoint = new(*change.Endpoint) // The checks update the addresses, but not those in the stored change.
+	}
 	admission := admissionChecker{prober: c.prober, isSettled: !change.NeedsAdmission}
 	return &Watch{prober: c.prober, endpoint: change.Endpoint, admission: admission, needsAccess: change.NeedsAccess}
 }

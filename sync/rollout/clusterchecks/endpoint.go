@@ -22,6 +22,9 @@ const (
 	endpointLossTimeout = 30 * time.Second
 	// endpointInterval is the shortest time between two tries.
 	endpointInterval = time.Second
+	// endpointLookupInterval is the shortest time between two lookups of a failing endpoint. It leaves time for tries if the
+	// lookups hang.
+	endpointLookupInterval = 5 * time.Second
 	// maxEndpointTries is how often an endpoint must fail to count as down. Behind a load balancer without hairpinning, a
 	// share of a node's own requests always fails.
 	maxEndpointTries = 5
@@ -52,15 +55,19 @@ func TryEndpoint(ctx context.Context, prober Prober, endpoint kubeapi.Endpoint) 
 // endpointChecker follows the endpoint during one health check.
 type endpointChecker struct {
 	prober Prober
-	// endpoint is nil if the change does not need it.
+	// endpoint is nil if the change does not need it. Its addresses are replaced when its name moves.
 	endpoint   *kubeapi.Endpoint
 	isEtcdHost bool
+	// keepsAddresses is true if the name is not resolved again.
+	keepsAddresses bool
 
 	// triedAt is when the last try began. It is zero until the Pods have been healthy, because a load balancer or the only API
 	// server may take minutes to restart.
 	triedAt time.Time
 	// failingSince is when the first try after the last answer began, or zero if the last try was answered.
 	failingSince time.Time
+	// resolvedAt is when the last lookup ended.
+	resolvedAt time.Time
 }
 
 // check reports whether the last try was answered. It returns a *health.UnhealthyError once the endpoint is lost.
@@ -73,6 +80,7 @@ func (c *endpointChecker) check(ctx context.Context, isHealthy bool) (bool, erro
 	case time.Since(c.triedAt) < endpointInterval:
 		return c.failingSince.IsZero(), nil
 	}
+	c.resolveAfterFailure(ctx)
 	c.triedAt = time.Now()
 	err := c.prober.CheckEndpoint(ctx, *c.endpoint)
 	switch {
@@ -97,6 +105,19 @@ func (c *endpointChecker) check(ctx context.Context, isHealthy bool) (bool, erro
 		c.endpoint.URL, endpointLossTimeout, advice, err)}
 }
 
+// resolveAfterFailure looks up the name of a failing endpoint again, as its clients would. The addresses stay if the lookup
+// fails, because the cluster may serve its own name.
+func (c *endpointChecker) resolveAfterFailure(ctx context.Context) {
+	if c.keepsAddresses || c.failingSince.IsZero() || time.Since(c.resolvedAt) < endpointLookupInterval {
+		return
+	}
+	found, err := c.prober.FindEndpoint(ctx, nil)
+	c.resolvedAt = time.Now()
+	if err == nil && found.URL == c.endpoint.URL {
+		c.endpoint.Addresses = found.Addresses
+	}
+}
+
 // BlameIfEndpointReturns blames a revision with which the endpoint was lost, if its rollback has brought the endpoint back.
 // The rollback has succeeded either way.
 func (c *Checker) BlameIfEndpointReturns(ctx context.Context, t *ledger.Change) error {
@@ -108,7 +129,8 @@ func (c *Checker) BlameIfEndpointReturns(ctx context.Context, t *ledger.Change) 
 		return nil
 	}
 	c.waiter.ReportProgress("waiting for the control-plane endpoint")
-	checker := &endpointChecker{prober: c.prober, endpoint: t.Endpoint}
+	// An answer from another address would not show that the rollback has repaired anything.
+	checker := &endpointChecker{prober: c.prober, endpoint: t.Endpoint, keepsAddresses: true}
 	var isAnswering bool
 	c.waiter.RunBlocking(ctx, func() {
 		for {
