@@ -187,7 +187,7 @@ func (a *Agent) restartWarnings() (warnings []state.Warning) {
 			Fix:     "restore the access to Git, or run `perch restart`",
 		})
 	}
-	for _, failure := range a.Store.State().StartFailures {
+	for _, failure := range a.Store.State().StartFailures.Reported() {
 		advice := lifecycle.Advice{
 			Problem: "Pod " + failure.Pod + " could not start again, so perch does not stop it",
 			Detail:  failure.Reason,

@@ -136,3 +136,42 @@ func TestAgent_LoadsRenewedCertificatesWithoutGit(t *testing.T) {
 		s.wantWarning("waiting for a usable commit", true)
 	})
 }
+
+func TestAgent_RetryEndsTheWarningWhileACommitCannotBeTried(t *testing.T) {
+	const warning = "could not start again"
+	for name, delay := range map[string]func(renewalSite){
+		"outside a window": func(s renewalSite) { s.fleet("") },
+		"during a pause": func(s renewalSite) {
+			s.put("perch.yaml", contentFleet+"rollout: {groups: [{name: all, nodeSelector: {}, pause: true}]}\n")
+		},
+		"during a hold": func(s renewalSite) {
+			s.must(state.UpdateHolds(s.state(), func(h *state.Holds) { h.Node = &state.Hold{Reason: "repair"} }))
+		},
+	} {
+		runRenewal(t, name, func(s renewalSite) {
+			s.writeHostFile("broken")
+			flags := fakes.HostFileFlag + ", --tls-cert-file=/host/server.crt, --v=2"
+			s.put("pods/server.yaml", fakes.HostFileKubelet{HostDir: s.hostDir}.APIServerYAML(flags))
+			s.push("unused")
+			s.sync(lifecycle.Held)
+			delay(s)
+			s.push("unused")
+			s.sync(lifecycle.Held)
+			s.wantWarning(warning, true)
+
+			s.retry()
+			s.sync(lifecycle.Held)
+			s.wantWarning(warning, false)
+			if failures := s.Status().StartFailures; len(failures) > 0 {
+				s.t.Errorf("the status has the failures %v", failures)
+			}
+
+			// The file is still broken, so the next attempt waits and warns again.
+			s.must(state.UpdateHolds(s.state(), func(h *state.Holds) { h.Node = nil }))
+			s.put("perch.yaml", contentFleet)
+			s.push("unused")
+			s.sync(lifecycle.Held)
+			s.wantWarning(warning, true)
+		})
+	}
+}

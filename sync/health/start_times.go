@@ -49,3 +49,25 @@ func (n *Node) ProbeAPIServer(ctx context.Context, installed render.Manifest) (s
 	start, isRunning := starts[installed.File]
 	return start.Time, isRunning && n.client.CheckHealthz(ctx) == nil && n.newProbeClient(pods).Get(ctx, "/healthz", nil) == nil
 }
+
+// IsContainerDown reports whether the runtime shows that a container of a Pod is not running. It returns false if that is
+// unknown.
+func (n *Node) IsContainerDown(ctx context.Context, manifest render.Manifest, container string) bool {
+	n.config.Heartbeat()
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	if err != nil {
+		return false
+	}
+	for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
+		containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
+		if err != nil {
+			return false
+		}
+		// The state of a missing container is CONTAINER_CREATED.
+		if state := containers[container].GetState(); state == criv1.ContainerState_CONTAINER_RUNNING ||
+			state == criv1.ContainerState_CONTAINER_UNKNOWN {
+			return false
+		}
+	}
+	return true
+}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -43,6 +44,45 @@ func TestNode_ProbeAPIServer(t *testing.T) {
 			pods := wanted(t, fmt.Sprintf(`, "command": ["kube-apiserver", "--secure-port=%d"]`, server.Listener.Addr().(*net.TCPAddr).Port))
 			if startedAt, isHealthy := n.ProbeAPIServer(t.Context(), pods[0]); isHealthy != tt.want || (isHealthy && !startedAt.Equal(created)) {
 				t.Errorf("ProbeAPIServer() = %v, %t, want %t", startedAt, isHealthy, tt.want)
+			}
+		})
+	}
+}
+
+func TestNode_IsContainerDown(t *testing.T) {
+	newContainer := func(name string, state criv1.ContainerState) *criv1.Container {
+		return &criv1.Container{State: state, Labels: map[string]string{kubelet.LabelContainerName: name}}
+	}
+	running := newContainer("main", criv1.ContainerState_CONTAINER_RUNNING)
+	exited := newContainer("main", criv1.ContainerState_CONTAINER_EXITED)
+	sidecar := newContainer("sidecar", criv1.ContainerState_CONTAINER_RUNNING)
+	for name, tt := range map[string]struct {
+		containers []*criv1.Container
+		// failedRequest is the request to the runtime that gets no response.
+		failedRequest string
+		want          bool
+	}{
+		"it is running":                   {containers: []*criv1.Container{running}},
+		"it has exited":                   {containers: []*criv1.Container{exited}, want: true},
+		"only a sidecar is running":       {containers: []*criv1.Container{exited, sidecar}, want: true},
+		"it could not be created":         {want: true},
+		"its state is unknown":            {containers: []*criv1.Container{newContainer("main", criv1.ContainerState_CONTAINER_UNKNOWN)}},
+		"the sandboxes cannot be listed":  {failedRequest: "ListPodSandbox"},
+		"the containers cannot be listed": {failedRequest: "ListContainers"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			onRequest := func(method string) {
+				if method == tt.failedRequest {
+					cancel()
+					<-t.Context().Done()
+				}
+			}
+			sandboxes := []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}
+			n := newTestNode(t, &fakeKubelet{}, &runtime{sandboxes: sandboxes, containers: tt.containers, asked: onRequest}, Config{})
+			if got := n.IsContainerDown(ctx, wanted(t, "")[0], "main"); got != tt.want {
+				t.Errorf("IsContainerDown() = %t, want %t", got, tt.want)
 			}
 		})
 	}

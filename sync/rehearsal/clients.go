@@ -57,3 +57,28 @@ func listComponents(manifests render.Manifests, name string) (found []temppod.Co
 	}
 	return found
 }
+
+// listWorkingClients returns the digests of the clients that have passed their check in a result. A check proves nothing
+// about the key pairs that a temporary Pod does not get, so those are read as for an installed Pod.
+func (r *Rehearser) listWorkingClients(change Change, result Result) (digests []string) {
+	for _, probe := range []check{controllersCheck, schedulingCheck} {
+		hasPassed := slices.ContainsFunc(result.Checks, func(c CheckResult) bool {
+			return c.Name == probe.name && c.Verdict == temppod.Passed
+		})
+		if !hasPassed {
+			continue
+		}
+		client, _ := r.findClient(change, probe.client)
+		// Another program in the same Pod may be the one that cannot start.
+		isOnlyProgram := len(temppod.ListComponents(client.Manifest.Pod)) == 1
+		if isOnlyProgram && r.checkReplacedFiles(client.Manifest) == nil {
+			digests = append(digests, client.Manifest.Digest)
+		}
+	}
+	return digests
+}
+
+// HasWorkingClient reports whether the controller manager or scheduler with a digest has worked with the new API server.
+func (r Results) HasWorkingClient(digest string) bool {
+	return slices.ContainsFunc(r, func(result Result) bool { return slices.Contains(result.WorkingClients, digest) })
+}

@@ -31,6 +31,8 @@ type Result struct {
 	HasFailedToStart bool `json:"-"`
 	// starts tells for each of the Pod's programs whether it has started.
 	starts []bool
+	// WorkingClients holds the digests of the controller manager and the scheduler that have worked in this Pod's checks.
+	WorkingClients []string `json:"-"`
 	// HasAdmissionVerdict is true if a temporary API server has admitted or denied a Pod.
 	HasAdmissionVerdict bool `json:"-"`
 	// BackendRefusal is the denial of a new API server whose admission backend has refused the connection, or empty.
@@ -175,6 +177,7 @@ func (r *Rehearser) Run(ctx context.Context, change Change) (Results, error) {
 	}
 	for i := range results {
 		results[i].summarizeChecks()
+		results[i].WorkingClients = r.listWorkingClients(change, results[i])
 	}
 	return results, context.Cause(ctx)
 }

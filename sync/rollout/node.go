@@ -45,6 +45,8 @@ type Node interface {
 	ObserveKubelet(ctx context.Context, inPlace render.Manifests)
 	// ProbeAPIServer reports whether the kubelet and the API server in a Pod are healthy, and when the latter has started.
 	ProbeAPIServer(ctx context.Context, installed render.Manifest) (startedAt time.Time, isHealthy bool)
+	// IsContainerDown reports whether a container of a Pod is known not to be running.
+	IsContainerDown(ctx context.Context, installed render.Manifest, container string) bool
 	// FindFullDisk returns a directory in which the kubelet or the runtime has no room to start a Pod, or an empty string.
 	FindFullDisk(ctx context.Context) string
 	// KillContainers kills a Pod's containers, which the kubelet then restarts.
@@ -107,6 +109,9 @@ func (UncheckedNode) VolumesInUse(context.Context) ([]string, error) {
 
 // FindFullDisk implements Node.
 func (UncheckedNode) FindFullDisk(context.Context) string { return "" }
+
+// IsContainerDown implements Node.
+func (UncheckedNode) IsContainerDown(context.Context, render.Manifest, string) bool { return false }
 
 // StopPod implements Node.
 func (UncheckedNode) StopPod(context.Context, render.Manifest) error { return nil }

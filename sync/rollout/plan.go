@@ -62,6 +62,8 @@ type plan struct {
 	leaderFiles []string
 	// hasTriedStart is true once a temporary container has started, or a control has had no objection.
 	hasTriedStart bool
+	// downServers holds the result of findDownServers.
+	downServers render.Manifests
 	// serverStart is nil until the installed API server has been rehearsed, and then the zero value unless it has started.
 	serverStart *ledger.RehearsedStart
 	// rehearsedStart is the result of rehearseInterruption.

@@ -140,6 +140,7 @@ func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
 	if !p.policy().NeedsRehearsal || pf.rehearsals.areSkipped || p.Caller.IsAlone() {
 		return nil
 	}
+	p.downServers = pf.findDownServers(ctx, p)
 	if p.restart.trigger.Kind != state.TriggerRestart { // An operator may have repaired a file that perch does not watch.
 		if err := p.omitFromRestart(pf.listRecentFailures(pf.listProtectedPods(p))); err != nil {
 			return err
@@ -174,7 +175,7 @@ func (p *plan) omitFromRestart(failures state.StartFailures) error {
 			continue
 		}
 		p.changes = slices.DeleteFunc(p.changes, func(change manifestdir.Change) bool {
-			return change.File == m.File || endsIndirectly(change, m)
+			return change.File == m.File || p.endangers(change, m)
 		})
 		p.restart.files = manifestset.Files(p.writtenManifests())
 		if len(p.restart.files) == 0 {

@@ -290,7 +290,8 @@ func (r *Rollout) Retry(digests []string) ([]state.Origin, error) {
 	r.images.EndBackoff()
 	r.preflight.fleetRefusal = fleetRefusal{}
 	r.clusterChecks.ForgetRefusal()
-	if err := errors.Join(r.etcd.ForgetCluster(digests), r.retryStartFailures(), r.retryControlAtOnce()); err != nil {
+	failures := r.store.State().StartFailures.Retried()
+	if err := errors.Join(r.etcd.ForgetCluster(digests), r.store.SaveStartFailures(failures), r.retryControlAtOnce()); err != nil {
 		return nil, err
 	}
 	stored := r.store.State()

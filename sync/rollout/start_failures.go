@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -31,6 +32,9 @@ const (
 	startRetryInterval = time.Hour
 	// hostFilesInterval is how often a waiting commit looks for such a change.
 	hostFilesInterval = time.Minute
+	// minServerDowntime is how long a server must not run to count as down. The kubelet restarts a container at once after a
+	// single crash, which its clients may survive.
+	minServerDowntime = 5 * time.Second
 )
 
 // rehearseInstalled starts installed Pods in a rehearsal, and replaces their stored failures. The verdict Passed means that the
@@ -101,10 +105,46 @@ func endsIndirectly(change manifestdir.Change, m render.Manifest) bool {
 	return stopsOnlyEtcd(change, m) || controlplane.IsOnlyMember(member, server)
 }
 
+// endangers is like endsIndirectly, but only for a server that still serves. Waiting cannot protect the clients of any other.
+func (p *plan) endangers(change manifestdir.Change, m render.Manifest) bool {
+	return endsIndirectly(change, m) && p.downServers.Of(change.File) == nil && !p.isAPIDown()
+}
+
+// isAPIDown reports whether the node has API servers, and each of them or its only etcd member is down.
+func (p *plan) isAPIDown() bool {
+	servers := slices.DeleteFunc(slices.Clone(p.inPlace), func(m render.Manifest) bool {
+		return !controlplane.HasComponent(m.Pod, controlplane.APIServer)
+	})
+	mayServe := func(server render.Manifest) bool {
+		return !slices.ContainsFunc(p.downServers, func(down render.Manifest) bool {
+			return down.File == server.File || stopsOnlyEtcd(manifestdir.Change{Old: &down}, server)
+		})
+	}
+	return len(servers) > 0 && !slices.ContainsFunc(servers, mayServe)
+}
+
+// findDownServers returns the installed API servers and etcd members that are not running, if a plan stops any server.
+// Being unready is not enough, because an unready API server still renews the Leases of its clients.
+func (pf *preflight) findDownServers(ctx context.Context, p *plan) render.Manifests {
+	if !slices.ContainsFunc(p.changes, isAPIServerStop) {
+		return nil
+	}
+	mayRun := func(m render.Manifest) bool {
+		return !manifestset.RunsServer(m) || slices.ContainsFunc(controlplane.Detect(m.Pod), func(c controlplane.Component) bool {
+			return !pf.node.IsContainerDown(ctx, m, c.Container.Name)
+		})
+	}
+	down := slices.DeleteFunc(slices.Clone(p.inPlace), mayRun)
+	if len(down) > 0 {
+		wait.Sleep(ctx, minServerDowntime) // After a cancellation, no container is known to be down.
+	}
+	return slices.DeleteFunc(down, mayRun)
+}
+
 // isBystander reports whether a plan may end a Pod that it neither replaces nor removes.
 func (p *plan) isBystander(m render.Manifest) bool {
 	isOwn := func(change manifestdir.Change) bool { return change.File == m.File }
-	endsPod := func(change manifestdir.Change) bool { return endsIndirectly(change, m) }
+	endsPod := func(change manifestdir.Change) bool { return p.endangers(change, m) }
 	return !slices.ContainsFunc(p.changes, isOwn) && slices.ContainsFunc(p.changes, endsPod)
 }
 
@@ -153,11 +193,15 @@ func (pf *preflight) listRecentFailures(pods render.Manifests) (recent state.Sta
 }
 
 // checkHostFiles keeps a revision that waits for a file on the host from taking a slot, until it is due for another rehearsal.
-func (pf *preflight) checkHostFiles(_ context.Context, p *plan) error {
-	for _, failure := range pf.listRecentFailures(pf.listProtectedPods(p)) {
-		if failure.WaitingDigest == p.next.Digest && pf.rehearsals.needsRehearsal(p) {
-			return newHostFilesError(p.next, failure)
-		}
+func (pf *preflight) checkHostFiles(ctx context.Context, p *plan) error {
+	delaysPlan := func(failure state.StartFailure) bool { return failure.WaitingDigest == p.next.Digest }
+	if !slices.ContainsFunc(pf.store.State().StartFailures, delaysPlan) || !pf.rehearsals.needsRehearsal(p) {
+		return nil
+	}
+	p.downServers = pf.findDownServers(ctx, p)
+	failures := pf.listRecentFailures(pf.listProtectedPods(p))
+	if i := slices.IndexFunc(failures, delaysPlan); i >= 0 {
+		return newHostFilesError(p.next, failures[i])
 	}
 	return nil
 }
@@ -168,10 +212,14 @@ func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results
 	if failure := results.Failure(); failure != nil && !failure.HasFailedToStart {
 		return nil
 	}
+	if len(pf.store.State().StartFailures) > 0 { // Only a known failure protects a bystander.
+		p.downServers = pf.findDownServers(ctx, p)
+	}
 	suspects := pf.omitUnhealthyPods(ctx, slices.DeleteFunc(pf.listProtectedPods(p), func(m render.Manifest) bool {
 		_, hasFailed := pf.store.State().StartFailures.Find(m)
 		if p.isBystander(m) {
-			return !hasFailed || results.Failure() != nil // A bad commit is refused rather than delayed.
+			isBadCommit := results.Failure() != nil // It is refused rather than delayed.
+			return !hasFailed || isBadCommit || results.HasWorkingClient(m.Digest)
 		}
 		return !slices.ContainsFunc(results, func(result rehearsal.Result) bool {
 			isStillInDoubt := hasFailed && result.Verdict != temppod.Passed && !result.HasStarted()
@@ -179,7 +227,7 @@ func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results
 		})
 	}))
 	if len(suspects) == 0 {
-		return nil
+		return pf.recordRepairs(p, results)
 	}
 	if _, err := pf.rehearseInstalled(ctx, p, suspects, p.next.Digest); err != nil {
 		return err
@@ -187,7 +235,19 @@ func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results
 	if failures := pf.store.State().StartFailures.Select(suspects); len(failures) > 0 {
 		return newHostFilesError(p.next, failures[0])
 	}
-	return nil
+	return pf.recordRepairs(p, results)
+}
+
+// recordRepairs marks the failures of the clients that have worked in the rehearsal of a revision. These failures stay until
+// that revision is confirmed, because the clients still could not start without it.
+func (pf *preflight) recordRepairs(p *plan, results rehearsal.Results) error {
+	failures := pf.store.State().StartFailures
+	for i, failure := range failures {
+		if results.HasWorkingClient(failure.Digest) {
+			failures[i].RepairingDigest = p.next.Digest
+		}
+	}
+	return pf.store.SaveStartFailures(failures)
 }
 
 func newHostFilesError(next state.Revision, failure state.StartFailure) error {
@@ -196,8 +256,8 @@ func newHostFilesError(next state.Revision, failure state.StartFailure) error {
 	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckHostFiles, Reason: reason, RetryAt: time.Now().Add(hostFilesInterval)}}
 }
 
-// PruneStartFailures forgets the failures of replaced manifests, and the old ones that delay neither the desired revision, which
-// may be nil, nor the restart of the Pods in pendingRestarts.
+// PruneStartFailures forgets the failures of replaced manifests, those that the confirmed revision has repaired, and the old ones
+// that delay neither the desired revision, which may be nil, nor the restart of the Pods in pendingRestarts.
 func (r *Rollout) PruneStartFailures(desired *state.Origin, pendingRestarts []string) error {
 	failures := r.store.State().StartFailures
 	if len(failures) == 0 {
@@ -217,21 +277,9 @@ func (r *Rollout) PruneStartFailures(desired *state.Origin, pendingRestarts []st
 	needed := slices.Concat(r.preflight.listRecentFailures(pods), failures.Select(awaited))
 	return r.store.SaveStartFailures(slices.DeleteFunc(failures.Select(pods), func(failure state.StartFailure) bool {
 		delaysCommit := desired != nil && desired.Digest == failure.WaitingDigest
-		return !delaysCommit && !slices.Contains(needed, failure)
+		isNeeded := delaysCommit || slices.Contains(needed, failure)
+		return !isNeeded || failure.IsRepaired(r.store.State())
 	}))
-}
-
-// retryStartFailures forgets the failures. One that delays a commit only becomes due for another rehearsal, because the commit's
-// own rehearsal would not find the failure of a bystander again.
-func (r *Rollout) retryStartFailures() error {
-	var kept state.StartFailures
-	for _, failure := range r.store.State().StartFailures {
-		if failure.WaitingDigest != "" {
-			failure.HostFiles = ""
-			kept = append(kept, failure)
-		}
-	}
-	return r.store.SaveStartFailures(kept)
 }
 
 // hashHostFiles identifies the versions of a Pod's files on the host. It hashes no content, which may be secret.

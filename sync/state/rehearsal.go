@@ -40,7 +40,7 @@ type InconclusivePod struct {
 // StartFailure records that the installed manifest of a working Pod has failed to start in a rehearsal.
 type StartFailure struct {
 	Pod string `json:"pod"`
-	// Digest identifies the manifest, and HostFiles the versions of its files on the host.
+	// Digest identifies the manifest, and HostFiles the versions of its files on the host. `perch retry` clears HostFiles.
 	Digest    string    `json:"digest"`
 	HostFiles string    `json:"hostFiles"`
 	Time      time.Time `json:"time"`
@@ -49,6 +49,8 @@ type StartFailure struct {
 	Output string `json:"output,omitempty"`
 	// WaitingDigest is the last revision whose manifest for the Pod has failed too, or empty.
 	WaitingDigest string `json:"waitingDigest,omitempty"`
+	// RepairingDigest is the last revision in whose rehearsal this manifest has worked, or empty.
+	RepairingDigest string `json:"repairingDigest,omitempty"`
 }
 
 // String describes the failure without the program's output.
@@ -58,6 +60,11 @@ func (f StartFailure) String() string {
 		text += lifecycle.OutputHint
 	}
 	return text
+}
+
+// IsRepaired reports whether the node has confirmed the revision with which the Pod has worked in a rehearsal.
+func (f StartFailure) IsRepaired(stored State) bool {
+	return stored.Confirmed != nil && stored.Confirmed.Digest == f.RepairingDigest
 }
 
 // StartFailures holds at most one failure for each Pod.
@@ -76,6 +83,24 @@ func (l StartFailures) Select(installed render.Manifests) StartFailures {
 	return slices.DeleteFunc(slices.Clone(l), func(f StartFailure) bool {
 		return !slices.ContainsFunc(installed, func(m render.Manifest) bool { return m.Digest == f.Digest })
 	})
+}
+
+// Retried returns the failures that outlast `perch retry`. One that delays a commit only becomes due for another rehearsal,
+// because the commit's own rehearsal would not find the failure of a bystander again.
+func (l StartFailures) Retried() (kept StartFailures) {
+	for _, failure := range l {
+		if failure.WaitingDigest != "" {
+			failure.HostFiles = ""
+			kept = append(kept, failure)
+		}
+	}
+	return kept
+}
+
+// Reported omits the failures that an operator has retried. Their next rehearsal may be days away, if the commit that needs it
+// is held, paused or outside its window.
+func (l StartFailures) Reported() StartFailures {
+	return slices.DeleteFunc(slices.Clone(l), func(f StartFailure) bool { return f.HostFiles == "" })
 }
 
 // SaveStartFailures replaces the failures if they differ from the stored ones.

@@ -149,7 +149,7 @@ func New(stored state.State, holds state.Holds, last *state.LastSync) Node {
 	n.IsAwaitingCluster = stored.IsAwaitingCluster
 	n.Maintenance = holds.Maintenance
 	n.Rehearsal = stored.Rehearsal
-	n.StartFailures = stored.StartFailures
+	n.StartFailures = stored.StartFailures.Reported()
 	if last != nil {
 		n.Newest = last.Newest
 		n.Desired = last.Desired

@@ -309,6 +309,8 @@ func (kubelet) StartTimes(context.Context, render.Manifests) (map[string]health.
 	return nil, nil
 }
 
+func (kubelet) IsContainerDown(context.Context, render.Manifest, string) bool { return false }
+
 func (kubelet) ProbeAPIServer(context.Context, render.Manifest) (time.Time, bool) {
 	return time.Time{}, false
 }

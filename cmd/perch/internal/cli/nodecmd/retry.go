@@ -89,6 +89,7 @@ func retryLocally(n control.Node, digestPrefix string) (done control.CommandResu
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	stored := store.State()
+	stored.StartFailures = stored.StartFailures.Retried()
 	for _, digest := range done.Retried {
 		stored.Retry(digest, time.Now().UTC().Truncate(time.Second))
 	}

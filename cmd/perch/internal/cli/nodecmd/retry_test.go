@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -27,5 +28,24 @@ func TestARetryBesideAnotherPerchIsNoted(t *testing.T) {
 	}
 	if got := store.Retries(); !slices.Equal(got, []string{golden.NewRevision.Digest}) {
 		t.Errorf("noted is %v", got)
+	}
+}
+
+func TestRetry_EndsTheReportOfAStartFailureWithoutAnAgent(t *testing.T) {
+	n := control.Node{Dir: t.TempDir()}
+	store, err := state.Open(n.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	failures := state.StartFailures{{Pod: "kube-system/kube-apiserver", HostFiles: "broken", WaitingDigest: "next"}}
+	if err := errors.Join(store.SaveStartFailures(failures), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := retryLocally(n, ""); err != nil {
+		t.Fatal(err)
+	}
+	stored, err := state.Read(n.Dir)
+	if err != nil || len(stored.StartFailures) != 1 || len(stored.StartFailures.Reported()) > 0 {
+		t.Errorf("failures = %v (%v), want one that is not reported", stored.StartFailures, err)
 	}
 }
