@@ -29,7 +29,10 @@ var targets = []target{
 		"excuse", "lacksQuorum", "mayCauseOutage", "probeExternalEtcd", "pinServingPlugin", "unpinPlugins", "staysUnready",
 		// Pods that could not start again
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
-		"saveStartFailures", "retryStartFailures", "endsIndirectly", "isBystander",
+		"saveStartFailures", "endsIndirectly", "isBystander",
+		"endangers", "isAPIDown", "findDownServers", "recordRepairs",
+		// Kubelets that are starting
+		"canAwaitKubelet",
 		// Controls
 		"checkNodeStartsPods", "retryControl", "findControlFailure", "needsControl", "canRunControl", "listReplacedPods", "listBrokenPods",
 		"runControl", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart", "omitFromAutomaticRestart",
@@ -56,9 +59,10 @@ var targets = []target{
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
 		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn", "FindPeerCutoffs", "isUsedByPeers", "MovesAPIServer",
 		"NeedsAccess", "findAccessLoss", "canAffectAccess", "awaitAccess", "checkAccess", "BlameIfAccessReturns",
+		"resolveAfterFailure",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
-	{dir: "sync/state", conditions: []string{"SaveNewChange", "HasStarted", "CancelRestart"}},
+	{dir: "sync/state", conditions: []string{"SaveNewChange", "HasStarted", "CancelRestart", "Retried", "IsRepaired"}},
 	{dir: "sync/certificates", conditions: []string{"hasChangedCA", "isOutsideTrust"}},
 	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
 		"CheckCluster", "isOverriddenBy", "checkUnrehearsedFlags", "checkLoopbackEtcd", "FindPeerCutoffs", "Drops",
@@ -85,14 +89,14 @@ var targets = []target{
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
 	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun"}},
 	{dir: "sync/rehearsal", conditions: []string{
-		"judgeAdmission", "isBackendRefusal", "judgeControl",
+		"judgeAdmission", "isBackendRefusal", "judgeControl", "listWorkingClients",
 		"judgeAuthorizers", "probeAuthorizers", "readAsOrdinaryUser",
 	}},
 	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
 		"findClientPanic", "ImplicatesManifest", "classifyError", "needsMoreTime", "leavesHostNetwork", "mayDifferInStart", "needsMountPoint",
 		"CanBeControl",
 	}},
-	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer"}},
+	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "cmd/perch/internal/node/restore", conditions: []string{"locateData", "buildData", "runDrill", "installFiles", "newUndoJournal"}},
 	{dir: "sync/agent", conditions: []string{
