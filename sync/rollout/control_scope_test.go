@@ -3,6 +3,7 @@ package rollout_test
 import (
 	"context"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -55,6 +56,15 @@ func TestRestart_OmitsAPodWhoseControlFails(t *testing.T) {
 		time.Sleep(controlPause)
 		_ = n.restartPods(renewal, lifecycle.Confirmed)
 		n.wantReplaced(balancerName)
+	})
+	runOnControlNode(t, "unless the failure concerns the whole node", func(n *controlNode) {
+		// Another process takes the lock after the control of the API server.
+		n.disturbControls(func() {}, sync.OnceFunc(func() {
+			lock, err := n.Dir.LockRehearsal()
+			requireNoError(n.t, err)
+			n.t.Cleanup(func() { n.rehearser.Release(lock) })
+		}))
+		n.wantWait(n.restartPods(all, lifecycle.Held), "could not start")
 	})
 	for name, test := range map[string]struct {
 		restart rollout.Restart

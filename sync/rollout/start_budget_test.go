@@ -60,6 +60,14 @@ func failing(checks ...string) func(time.Duration) health.Readiness {
 
 func runStartingNode(t *testing.T, name string, test func(*testing.T, *startingNode)) {
 	t.Helper()
+	runEmptyStartingNode(t, name, func(t *testing.T, n *startingNode) {
+		n.mustApply(n.newRevision(), lifecycle.Confirmed)
+		test(t, n)
+	})
+}
+
+func runEmptyStartingNode(t *testing.T, name string, test func(*testing.T, *startingNode)) {
+	t.Helper()
 	runInBubble(t, name, func(t *testing.T) {
 		n := &startingNode{kmsNode: newKMSNode(t), rehearsedStart: 5 * time.Second, readiness: failing(stuckHook)}
 		n.hasReadyPeer = func() bool { return false }
@@ -68,7 +76,6 @@ func runStartingNode(t *testing.T, name string, test func(*testing.T, *startingN
 		n.Dependencies.Prober, n.Rehearser = n, n
 		n.useEtcd((&member{}).hooks())
 		n.judge = n.checkHealth
-		n.mustApply(n.newRevision(), lifecycle.Confirmed)
 		test(t, n)
 	})
 }
@@ -175,6 +182,15 @@ func TestStartBudget_EndsTheWaitForTheOnlyAPIServer(t *testing.T) {
 			n.reportUnhealthy("collector.yaml")
 			return nil
 		}, leastBudget, stuckHook},
+		"the kubelet reports the server as unhealthy": {func(n *startingNode) []string {
+			n.onSecond = func(health.DesiredState) { n.reportUnhealthy(serverFile) }
+			return nil
+		}, leastBudget, stuckHook},
+		"it writes with the same local key as before": {func(n *startingNode) []string {
+			edits := n.useEncryption(localKey + ", " + firstPlugin)
+			n.mustApply(n.newRevision(edits...), lifecycle.Confirmed)
+			return edits
+		}, leastBudget, stuckHook},
 		"it loads objects for a minute first": {func(n *startingNode) []string {
 			n.readiness = func(elapsed time.Duration) health.Readiness {
 				if elapsed < time.Minute {
@@ -275,6 +291,24 @@ func TestStartBudget_LeavesTheWholeDeadline(t *testing.T) {
 		"the plugin that fails may be another one": withEncryption(kmsCheck, firstPlugin+", "+secondPlugin),
 		"its new plugin works":                     withEncryption(stuckHook, firstPlugin),
 
+		"a rule has no provider": func(n *startingNode) []string {
+			edits := withEncryption(kmsCheck, firstPlugin)(n)
+			file := filepath.Join(n.configDir, "next.yaml")
+			config, err := os.ReadFile(file)
+			requireNoError(n.t, err)
+			requireNoError(n.t, os.WriteFile(file, append(config, "- {resources: [configmaps]}\n"...), 0o600))
+			return edits
+		},
+
+		"etcd is unhealthy in every other sample": without(func(n *startingNode) {
+			n.onSecond = func(health.DesiredState) {
+				n.reportUnhealthy()
+				if n.unreadyFor%(2*time.Second) == 0 {
+					n.reportUnhealthy("etcd.yaml")
+				}
+			}
+		}),
+
 		"its container does not run": withReadiness(func(time.Duration) health.Readiness { return health.Readiness{} }),
 		"it waits for etcd":          withReadiness(failing("etcd-readiness", stuckHook)),
 		"it loads its objects":       withReadiness(failing("informer-sync", stuckHook)),
@@ -304,7 +338,103 @@ func TestStartBudget_LeavesTheWholeDeadline(t *testing.T) {
 	})
 }
 
+// withEarlyScheduler adds a scheduler that is written before the API server.
+func (n *startingNode) withEarlyScheduler(r state.Revision) state.Revision {
+	text := strings.Replace(pod(schedulerName, "kube-scheduler:one"),
+		"  labels:", "  annotations: {perch/wave: \"1\"}\n  labels:", 1)
+	r.Manifests = append(r.Manifests, manifestOf(n.t, schedulerName+".yaml", text+"    command: [kube-scheduler]\n"))
+	r.Manifests.Sort()
+	r.Digest = r.Manifests.Digest()
+	return r
+}
+
+func TestStartBudget_IgnoresTheClientsOfTheServer(t *testing.T) {
+	runStartingNode(t, "a new scheduler fails without the server", func(_ *testing.T, n *startingNode) {
+		n.onSecond = func(health.DesiredState) { n.reportUnhealthy(schedulerName + ".yaml") }
+		n.mustApply(n.withEarlyScheduler(n.newStuckRevision()), lifecycle.RolledBack, "the only API server")
+		n.wantWait(leastBudget)
+	})
+}
+
+func TestStartBudget_AppliesOnlyToAServerThatACommitReplaces(t *testing.T) {
+	// The server of this revision becomes unready only during the next change.
+	confirmStuckRevision := func(n *startingNode) {
+		n.judge = unhealthyWith("")
+		n.mustApply(n.newStuckRevision(), lifecycle.Confirmed)
+		n.judge = n.checkHealth
+	}
+	runEmptyStartingNode(t, "the node had no server", func(_ *testing.T, n *startingNode) {
+		n.mustApply(revision("c1", "etcd=etcd:3.6.1"), lifecycle.Confirmed)
+		n.mustApply(n.newStuckRevision(), lifecycle.RolledBack, "not healthy in time")
+		n.wantWait(startDeadline)
+	})
+	runEmptyStartingNode(t, "the commit leaves the server alone", func(_ *testing.T, n *startingNode) {
+		confirmStuckRevision(n)
+		n.mustApply(n.withEarlyScheduler(n.newStuckRevision()), lifecycle.Degraded,
+			"Reason for the rollback: not healthy in time")
+	})
+	runEmptyStartingNode(t, "the rollback has restored the server", func(_ *testing.T, n *startingNode) {
+		confirmStuckRevision(n)
+		n.mustApply(n.newStuckRevision("config.yaml]", "config.yaml, --v=2]"), lifecycle.Degraded,
+			"Reason for the rollback: the only API server", "Cause: not healthy in time")
+	})
+	runStartingNode(t, "the rollback has no space to restore the server", func(_ *testing.T, n *startingNode) {
+		node := &fullNode{Node: n.Node}
+		n.Node = node
+		n.rebuild()
+		n.judge = unhealthyWith("web:bad")
+		n.onceInPlace("web:bad", func() { node.dir = "/var/lib/kubelet" })
+		bad := withPods(n.newRevision("config.yaml]", "config.yaml, --v=2]"), "web=web:bad")
+		n.mustApply(bad, lifecycle.Degraded, "kube-system/kube-apiserver was left unchanged")
+	})
+}
+
+func TestStartBudget_KeepsTheEncryptionOfAServerThatHasBeenReady(t *testing.T) {
+	runStartingNode(t, "its plugin fails later", func(t *testing.T, n *startingNode) {
+		n.readiness = failing(kmsCheck)
+		n.onSecond = func(want health.DesiredState) {
+			if n.unreadyFor == 10*time.Second {
+				want.OnAPIServerReady()
+			}
+		}
+		outcome, err := n.Apply(t.Context(), n.newStuckRevision(n.useEncryption(firstPlugin)...))
+		if !strings.Contains(string(n.read(serverFile).Data), "next.yaml") {
+			t.Errorf("the old encryption configuration is back after Apply() = %s, %v", outcome, err)
+		}
+	})
+}
+
+func TestStartWatch_SamplesRarelyWithoutABudget(t *testing.T) {
+	runStartingNode(t, "the server did not start in its rehearsal", func(t *testing.T, n *startingNode) {
+		n.rehearsedStart = 0
+		requests := 0
+		n.readiness = func(elapsed time.Duration) health.Readiness {
+			requests++
+			return failing(stuckHook)(elapsed)
+		}
+		n.mustApply(n.newStuckRevision(), lifecycle.RolledBack, "not healthy in time")
+		if limit := int(startDeadline / (5 * time.Second)); requests > limit {
+			t.Errorf("the unready server got %d requests, want at most %d", requests, limit)
+		}
+	})
+}
+
 func TestStartBudget_OutlastsTheAgent(t *testing.T) {
+	runStartingNode(t, "the next agent knows that the server has been ready", func(t *testing.T, n *startingNode) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		n.onSecond = func(want health.DesiredState) {
+			want.OnAPIServerReady()
+			cancel()
+		}
+		if outcome, err := n.Apply(ctx, n.newStuckRevision()); outcome != lifecycle.Interrupted {
+			t.Fatalf("Apply() = %s, %v; want an interruption", outcome, err)
+		}
+		n.onSecond = func(health.DesiredState) {}
+		n.rebuild()
+		n.wantResume(lifecycle.RolledBack)
+		n.wantWait(startDeadline)
+	})
 	runStartingNode(t, "the next agent continues", func(t *testing.T, n *startingNode) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

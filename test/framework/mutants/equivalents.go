@@ -25,6 +25,21 @@ var equivalents = map[string]string{
 	"sync/rollout excuse: time.Since(w.lackedQuorumAt) > period is true": "Another sample can only confirm an outage that is already known.",
 	"sync/rollout checkNoPeerIsGone: err != nil is false":                "After an error, no peer is listed, or the context has ended, which runChecks reports.",
 
+	"sync/rollout markDegraded: t.Rollback.Obstacle == state.ObstacleSpace is true": "Only IsPostponed reads AwaitsSpace, " +
+		"and any other obstacle of a rollback that has only waited sets another field that it reads.",
+	"sync/rollout canRunControl: p.policy().NeedsRehearsal is true": "Only a restart gets here, " +
+		"and the cell of its policy has a mutant of its own.",
+	"sync/rollout listReplacedPods: change.Action != manifestdir.Add is true": "Only the addition of a split change has " +
+		"an old Pod, which its removal lists too. A restart splits no change, and for a commit a duplicate has no effect.",
+	"sync/rollout listBrokenPods: len(pods) > 0 is true": "Without Pods none is broken, " +
+		"so the condition only saves a request.",
+	"sync/rollout checkRestartedPodsStart: len(pods) == 0 is false": "Without Pods no control runs, " +
+		"so the condition only saves requests.",
+	"sync/rollout beginCheck: !w.isLimited is false": "A server that a check includes without a budget gets none later " +
+		"in that change, so the condition only saves requests.",
+	"sync/temppod needsMoreTime: w.patience > 0 is true": "Without patience, the time ends no later than Timeout " +
+		"after the start, and no caller of Await waits for less.",
+
 	"cmd/perch/internal/node/restore installFiles: err == nil is true": "After an error, the contents name no node, so they are not this node's.",
 
 	"sync/guard findReadOnlyEtcdData: !controlplane.HasComponent(m.Pod, etcd) is false": "Without a member, " +

@@ -1,0 +1,105 @@
+package rehearsal
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/kubelet"
+	"github.com/perch-gitops/perch/sync/temppod"
+)
+
+// slowMachine reports each stage of a container's start after a delay.
+type slowMachine struct {
+	*machine
+	createdAt time.Time
+	delays    startDelays
+}
+
+type startDelays struct{ listing, sandbox, container time.Duration }
+
+func (m slowMachine) ObserveStart(context.Context, render.Manifest, string) kubelet.StartProgress {
+	elapsed := time.Since(m.createdAt)
+	return kubelet.StartProgress{
+		IsListed:   elapsed >= m.delays.listing,
+		HasSandbox: elapsed >= m.delays.sandbox,
+		IsRunning:  elapsed >= m.delays.container,
+	}
+}
+
+func TestRehearser_GivesAControlTimeForEachStage(t *testing.T) {
+	const never = time.Hour
+	for name, tt := range map[string]struct {
+		delays  startDelays
+		wantRun bool
+		want    time.Duration
+	}{
+		"the time for the sandbox begins when the kubelet lists the Pod": {
+			delays: startDelays{10 * time.Second, never, never}, want: 70 * time.Second,
+		},
+		"a kubelet that lists nothing also gets the time to read the manifest": {
+			delays: startDelays{never, never, never}, want: 90 * time.Second,
+		},
+		"the time for the container begins with the sandbox": {
+			delays: startDelays{0, 55 * time.Second, 110 * time.Second}, wantRun: true, want: 110 * time.Second,
+		},
+		"a container that runs gets no additional time to exit": {wantRun: true, want: temppod.Timeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, m := newRehearser(t)
+				m.running = []string{versionContainer}
+				started := time.Now()
+				r.Node = slowMachine{machine: m, createdAt: started, delays: tt.delays}
+				got, err := r.RunControl(t.Context(), render.Manifests{parse(t, unstartedYAML)}, "")
+				if err != nil || got.HasRun != tt.wantRun {
+					t.Errorf("RunControl() = %+v, %v; want HasRun = %t", got, err, tt.wantRun)
+				}
+				if took := time.Since(started); (took - tt.want).Abs() > 2*time.Second {
+					t.Errorf("the control took %s of virtual time, want %s", took, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestRehearser_BlamesThePodNetworkOnlyForAMissingSandbox(t *testing.T) {
+	for name, tt := range map[string]struct {
+		progress kubelet.StartProgress
+		want     bool
+	}{
+		"there is no sandbox":   {want: true},
+		"there is no container": {progress: kubelet.StartProgress{HasSandbox: true}},
+		"the pull fails":        {progress: waitingFor("ErrImagePull", "not found")},
+		"the disk is full":      {progress: waitingFor("CreateContainerError", "no space left on device")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, m := newRehearser(t)
+				m.progress = tt.progress
+				m.running = []string{versionContainer}
+				results, err := r.Run(t.Context(), Change{
+					Incoming:  render.Manifests{parse(t, unstartedYAML, "hostNetwork: true", "hostNetwork: false")},
+					Installed: render.Manifests{parse(t, unstartedYAML)},
+				})
+				if err != nil || len(results) != 1 || results[0].FailedStart == nil {
+					t.Fatalf("Run() = %+v, %v; want a container that has not run", results, err)
+				}
+				if got := results[0].FailedStart.ImplicatesManifest(); got != tt.want {
+					t.Errorf("ImplicatesManifest() = %t, want %t", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestRehearser_IsInconclusiveForAWritableMountWithoutAVolume(t *testing.T) {
+	r, _ := newRehearser(t)
+	result := run(t, r, parse(t, unstartedYAML, "{name: inner, hostPath", "{name: other, hostPath"))[0]
+	if result.Verdict != temppod.Inconclusive || !strings.Contains(result.Message, `volume "inner" is not defined`) {
+		t.Errorf("result = %+v, want an inconclusive one that names the volume", result)
+	}
+}

@@ -1,0 +1,121 @@
+package rollout_test
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rehearsal"
+	"github.com/perch-gitops/perch/sync/rollout"
+)
+
+// disturbedRehearser calls before and after around each control.
+type disturbedRehearser struct {
+	*rehearsal.Rehearser
+	before, after func()
+}
+
+func (r disturbedRehearser) RunControl(
+	ctx context.Context, installed render.Manifests, suspect string,
+) (rehearsal.Control, error) {
+	r.before()
+	defer r.after()
+	return r.Rehearser.RunControl(ctx, installed, suspect)
+}
+
+func (n *controlNode) disturbControls(before, after func()) {
+	n.Rehearser = disturbedRehearser{n.rehearser, before, after}
+	n.rebuild()
+}
+
+// unreadyHost is a host on which no temporary API server becomes ready.
+type unreadyHost struct{ *fakes.Kubelet }
+
+func (unreadyHost) Get(context.Context, string) (int, error) {
+	return http.StatusInternalServerError, nil
+}
+
+func TestRollout_RunsNoNeedlessControl(t *testing.T) {
+	runOnControlNode(t, "another Pod has failed its rehearsal", func(n *controlNode) {
+		n.breakInstalledContainers()
+		n.runtime.PodNetworkDelay = 5 * time.Second // The scheduler's error comes first.
+		next := n.commit("c2",
+			podEdit{name: schedulerName, behavior: fakes.BehaviorBadContainer},
+			podEdit{name: "kube-apiserver", behavior: fakes.BehaviorBadFlag, usesPodNetwork: true})
+		n.mustApply(next, lifecycle.Refused, "rejected its arguments")
+		n.wantTemporaryPods(2)
+	})
+	runOnControlNode(t, "a container has run in an inconclusive rehearsal", func(n *controlNode) {
+		n.rehearser.EtcdImage = "etcd:3.6.11"
+		n.rehearser.Host = unreadyHost{n.runtime}
+		n.mustApply(n.commit("c2", podEdit{name: "kube-apiserver"}), lifecycle.Confirmed)
+		n.wantTemporaryPods(1)
+		if last := n.Store.State().Rehearsal; last == nil || len(last.Inconclusive) != 1 {
+			n.t.Errorf("rehearsal = %+v, want an inconclusive one", last)
+		}
+	})
+	runOnControlNode(t, "a control has just ended the wait", func(n *controlNode) {
+		next := n.commit("c2", podEdit{name: schedulerName})
+		n.runtime.WithholdSandboxes(time.Hour)
+		n.mustApply(next, lifecycle.Held)
+		time.Sleep(time.Hour)
+		n.runtime.TakeTemporaryPods()
+		n.runtime.SandboxDelay = 40 * time.Second // This suffices for a control, but not for a rehearsal.
+		n.mustApply(next, lifecycle.Confirmed)
+		n.wantTemporaryPods(2)
+	})
+	runOnControlNode(t, "a node without a control does not wait for the lock of another process", func(n *controlNode) {
+		moved := n.commit("c2",
+			podEdit{name: "kube-apiserver", usesPodNetwork: true}, podEdit{name: schedulerName, usesPodNetwork: true})
+		moved.Overrides = []nodeselect.Override{guard.RehearsalOverride(moved.ContentID)}
+		n.mustApply(moved, lifecycle.Confirmed)
+		n.confirmed = moved
+		lock, err := n.Dir.LockRehearsal()
+		requireNoError(n.t, err)
+		defer n.rehearser.Release(lock)
+		n.mustApply(n.commit("c3", podEdit{name: balancerName}), lifecycle.Confirmed)
+	})
+}
+
+func TestRollout_RunsTheControlLastIfTheRehearsalHadNoPod(t *testing.T) {
+	runOnControlNode(t, "the runtime fails after the rehearsal", func(n *controlNode) {
+		n.runtime.Impair(fakes.Full, time.Hour)
+		options := rollout.Standalone()
+		options.Caller = warnedCaller{onWarning: func() {
+			n.runtime.Impair(fakes.Full, 0)
+			n.runtime.WithholdSandboxes(time.Hour)
+		}}
+		_, err := n.Rollout.Apply(n.t.Context(), n.commit("c2", podEdit{name: schedulerName}), options)
+		n.wantWait(err, "no sandbox")
+	})
+}
+
+func TestRollout_BlamesNoManifestAfterADisturbedControl(t *testing.T) {
+	runOnControlNode(t, "the node is full only during the control", func(n *controlNode) {
+		n.disturbControls(
+			func() { n.runtime.Impair(fakes.Full, time.Hour) },
+			func() { n.runtime.Impair(fakes.Full, 0) })
+		n.mustApply(n.commit("c2", podEdit{name: schedulerName, behavior: fakes.BehaviorBadContainer}), lifecycle.Confirmed)
+		n.wantTemporaryPods(1)
+	})
+	runOnControlNode(t, "the result of the control cannot be saved", func(n *controlNode) {
+		n.runtime.WithholdSandboxes(time.Hour)
+		n.mustApply(n.commit("c2", podEdit{name: balancerName}), lifecycle.Held)
+		time.Sleep(time.Hour)
+		n.runtime.TakeTemporaryPods()
+		moved := filepath.Join(n.t.TempDir(), "state")
+		n.disturbControls(func() {}, func() { requireNoError(n.t, os.Rename(n.state, moved)) })
+		// A commit that only adds a Pod does not repeat the failed control before its rehearsal.
+		next := n.commit("c3", podEdit{name: "kube-controller-manager", behavior: fakes.BehaviorBadContainer})
+		n.mustApply(next, lifecycle.Failed, "no such file or directory")
+		n.wantTemporaryPods(2)
+	})
+}
