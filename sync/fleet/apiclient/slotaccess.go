@@ -3,10 +3,11 @@ package apiclient
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
+	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"strings"
+	"path"
 )
 
 // CheckSlotAccess returns an error unless one API server authorizes the kinds of requests with which an agent takes a
@@ -31,14 +32,21 @@ func CheckSlotAccess(ctx context.Context, c Access, server string) error {
 	}
 	defer e.close()
 
-	// The name is new each time, because an API server caches the decisions of a webhook for up to five minutes.
-	lease := (&Client{Access: c}).LeasesPath() + "/perch-probe-" + strings.ToLower(rand.Text())
+	// The name is new each time, because an API server caches the decisions of a webhook for up to five minutes. It has
+	// only digits, so that the log recognizes a repeated error.
+	leases := (&Client{Access: c}).LeasesPath()
+	lease := fmt.Sprintf("%s/perch-probe-%020d", leases, rand.Uint64()) //nolint:gosec // The name is no secret.
+	asJSON := http.Header{"Accept": {"application/json"}} // The default is for the metadata of a single object.
 	for _, request := range []Request{
 		{Method: http.MethodGet, Path: NodePath(c.Node)},
 		{Method: http.MethodGet, Path: lease},
-		// An object without a name gets 400 after authorization and before admission, whose webhooks are judged separately
-		// (k8s.io/apiserver/pkg/endpoints/handlers, UpdateResource).
+		{Method: http.MethodGet, Path: path.Dir(NodePath(c.Node)) + "?limit=1", Header: asJSON},
+		{Method: http.MethodGet, Path: leases + "?limit=1", Header: asJSON},
+		// These bodies get 400 after authorization and before admission, whose webhooks are judged separately
+		// (k8s.io/apiserver/pkg/endpoints/handlers).
 		{Method: http.MethodPut, Path: lease, Body: struct{}{}, IsDryRun: true},
+		{Method: http.MethodPost, Path: leases, Body: []string{}, IsDryRun: true},
+		{Method: http.MethodPatch, Path: NodePath(c.Node), Body: []string{}, IsDryRun: true},
 	} {
 		_, err := e.send(ctx, request, nil)
 		if err != nil && !HasStatusCode(err, http.StatusNotFound, http.StatusBadRequest) {
