@@ -3,6 +3,8 @@ package clusterchecks
 import (
 	"context"
 	"fmt"
+	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
@@ -105,8 +107,8 @@ func (c *endpointChecker) check(ctx context.Context, isHealthy bool) (bool, erro
 		c.endpoint.URL, endpointLossTimeout, advice, err)}
 }
 
-// resolveAfterFailure looks up the name of a failing endpoint again, as its clients would. The addresses stay if the lookup
-// fails, because the cluster may serve its own name.
+// resolveAfterFailure looks up the name of a failing endpoint again, as its clients would. The known addresses stay, because the
+// cluster may serve its own name, and a name that has failed over may lead to an address that this node cannot reach.
 func (c *endpointChecker) resolveAfterFailure(ctx context.Context) {
 	if c.keepsAddresses || c.failingSince.IsZero() || time.Since(c.resolvedAt) < endpointLookupInterval {
 		return
@@ -114,7 +116,9 @@ func (c *endpointChecker) resolveAfterFailure(ctx context.Context) {
 	found, err := c.prober.FindEndpoint(ctx, nil)
 	c.resolvedAt = time.Now()
 	if err == nil && found.URL == c.endpoint.URL {
-		c.endpoint.Addresses = found.Addresses
+		addresses := slices.Concat(c.endpoint.Addresses, found.Addresses)
+		slices.SortFunc(addresses, netip.Addr.Compare)
+		c.endpoint.Addresses = slices.Compact(addresses)
 	}
 }
 

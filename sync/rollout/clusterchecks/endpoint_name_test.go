@@ -77,6 +77,7 @@ func TestWatch_FollowsTheNameOfTheEndpoint(t *testing.T) {
 		"it moves":                            {endpoint: namedEndpoint{resolved: moved, listensAt: newAddress}},
 		"it moves to a dead address":          {endpoint: namedEndpoint{resolved: moved, listensAt: "192.0.2.22"}, isLost: true},
 		"the old address keeps answering":     {endpoint: namedEndpoint{resolved: moved, listensAt: oldAddress}},
+		"the old address returns first":       {endpoint: namedEndpoint{resolved: moved, listensAt: oldAddress}, outage: 10 * time.Second},
 		"lookups fail during a short outage":  {endpoint: namedEndpoint{listensAt: oldAddress}, outage: 20 * time.Second},
 		"lookups fail during a longer outage": {endpoint: namedEndpoint{listensAt: oldAddress}, outage: time.Hour, isLost: true},
 		"the kubeconfig names another endpoint": {
