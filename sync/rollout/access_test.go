@@ -177,7 +177,8 @@ func TestRollout_BlamesALockoutOnlyWithEvidence(t *testing.T) {
 			next := newRevisionWithServerFlag(t, "--v=2")
 			c.withdrawAccessDuringChange(next)
 			time.Sleep(24 * time.Hour)
-			c.mustApply(next, lifecycle.Refused, "is not retried while this node's API server does not serve the agent")
+			c.mustApply(next, lifecycle.Refused, "is not retried while this node's API server does not serve the agent",
+				"agent access for content")
 			resume(c, &next)
 			c.mustApply(next, lifecycle.Confirmed)
 		})

@@ -8,6 +8,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // This file delays a commit whose API server would fail the requests of ordinary users, because an authorizer gives no
@@ -19,13 +20,13 @@ func (pf *preflight) checkAuthorizers(_ context.Context, p *plan) error {
 	if failure == "" {
 		return nil
 	}
-	advice := formatOverrideAdvice("to apply it anyway, which may lock out administrators",
+	advice := formatOverrideAdvice("to skip this check, which may lock out administrators, but not the agent",
 		guard.RehearsalCheckOverride(rehearsal.CheckAuthorizers, p.next.ContentID))
 	return pf.awaitNextRehearsal(p, fmt.Sprintf(
 		"revision %s of commit %s is waiting because an authorizer of its API server does not work: %s\n"+
-			"start the authorization webhook, or push its correct address; "+
+			"start the authorization webhook, push its correct address, or make it allow or deny the unknown user %s; "+
 			"perch tries again every five minutes, and after `perch retry`\n%s",
-		p.next.Short(), p.next.ShortCommit(), failure, advice))
+		p.next.Short(), p.next.ShortCommit(), failure, temppod.OrdinaryUser, advice))
 }
 
 // findAuthorizerFailure returns the stored failure for which a revision waits, or an empty string.

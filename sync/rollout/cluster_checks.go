@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/perch-gitops/perch/nodeselect"
@@ -52,7 +53,8 @@ func (pf *preflight) checkAccessIsBack(ctx context.Context, p *plan) error {
 		return nil
 	}
 	if err := pf.clusterChecks.CheckAccessIsBack(ctx, p.clusterPlan()); err != nil {
-		return newRefusalError(lifecycle.CheckBlocked, err)
+		advice := formatOverrideAdvice("if the agent is meant to lose its access", guard.AccessOverride(p.next.ContentID))
+		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", err, advice))
 	}
 	return nil
 }

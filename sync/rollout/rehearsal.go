@@ -133,7 +133,7 @@ func (rs *rehearsals) runRehearsal(ctx context.Context, change rehearsal.Change)
 func (rs *rehearsals) needsRehearsal(p *plan) bool {
 	last := rs.store.State().Rehearsal
 	awaitsBackend := rs.findBackendRefusal(p.next) != "" || rs.findAuthorizerFailure(p.next) != ""
-	isRehearsed := last != nil && last.Digest == p.next.Digest && !awaitsBackend
+	isRehearsed := last != nil && last.Digest == p.next.Digest && !last.HadDownServer && !awaitsBackend
 	if !rs.isSubjectToRehearsal(p) || isRehearsed {
 		return false
 	}
@@ -223,6 +223,7 @@ func newRehearsalError(next state.Revision, rejection state.Rejection) error {
 func (rs *rehearsals) recordRehearsal(p *plan, results rehearsal.Results) error {
 	record := &state.Rehearsal{Digest: p.next.Digest, Time: ledger.Now(), BackendRefusal: rs.updateBackendRefusal(p.next, results)}
 	record.AuthorizerFailure = rs.updateAuthorizerFailure(p.next, results)
+	record.HadDownServer = len(p.downServers) > 0
 	summary := "rehearsal was inconclusive; continuing: "
 	if record.AwaitsBackend() {
 		summary = "rehearsal was inconclusive; waiting: "

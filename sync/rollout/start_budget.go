@@ -81,7 +81,8 @@ func writesOnlyWithOnePlugin(server render.Manifest, component controlplane.Comp
 // or loads its objects, because that takes longer the larger the cluster is.
 func (b *startBudget) isSpentBy(r health.Readiness) bool {
 	failsKMS := r.Fails("kms-provider")
-	isWaitingForData := r.Fails("etcd") || (r.Fails("informer-sync") && !failsKMS)
+	isLoading := r.Fails("informer-sync") || r.Fails("poststarthook/crd-informer-synced")
+	isWaitingForData := r.Fails("etcd") || (isLoading && !failsKMS)
 	return r.IsUnready() && !isWaitingForData && (failsKMS || !b.needsFailingKMS)
 }
 

@@ -37,6 +37,14 @@ func (h *interruptionHost) takeDown(duration time.Duration, pods ...string) {
 	h.rebuild()
 }
 
+// stoppingCaller ends an attempt between its rehearsal and its first write.
+type stoppingCaller struct {
+	rollout.Caller
+	stop func()
+}
+
+func (c stoppingCaller) WarnBeforeStop(context.Context) { c.stop() }
+
 // runWithBrokenScheduler starts a control plane whose scheduler is known not to start again.
 func runWithBrokenScheduler(t *testing.T, name string, test func(*interruptionHost)) {
 	t.Helper()
@@ -90,6 +98,20 @@ func TestRollout_ProtectsNoClientOfAServerThatIsDown(t *testing.T) {
 		_ = h.restartPods(renewalOfServer, lifecycle.Held)
 		h.takeDown(time.Hour, "kube-apiserver")
 		_ = h.restartPods(renewalOfServer, lifecycle.Confirmed)
+	})
+	runWithBrokenScheduler(t, "an API server that has returned during a wait has clients again", func(h *interruptionHost) {
+		next := h.tuneServer()
+		h.takeDown(time.Minute, "kube-apiserver")
+		ctx, cancel := context.WithCancel(h.t.Context())
+		defer cancel()
+		caller := stoppingCaller{Caller: rollout.NoCaller{}, stop: cancel}
+		_, _ = h.Rollout.Apply(ctx, next, rollout.Options{Fleet: rollout.NoFleet{}, Caller: caller})
+		if stored := h.Store.State(); stored.InProgress != nil || stored.Rehearsal == nil || stored.Rehearsal.Digest != next.Digest {
+			h.t.Fatalf("the state is %+v, want a rehearsal and no change", stored)
+		}
+		time.Sleep(2 * time.Minute)
+		h.isUnhealthy = false
+		h.mustApply(next, lifecycle.Held, schedulerFailure)
 	})
 	runWithBrokenScheduler(t, "an unready API server still has clients", func(h *interruptionHost) {
 		h.markUnready()

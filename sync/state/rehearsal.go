@@ -18,6 +18,8 @@ type Rehearsal struct {
 	// BackendRefusal is the denial of a Pod by the new API server, if its admission backend has refused the connection. The
 	// revision then waits for another rehearsal.
 	BackendRefusal string `json:"backendRefusal,omitempty"`
+	// HadDownServer is true if a server was down, so that its clients needed no protection. Such a rehearsal is not reused.
+	HadDownServer bool `json:"hadDownServer,omitempty"`
 	// ServerStart is how long the new API server took to become ready. It is zero if there is none, or it did not.
 	ServerStart time.Duration `json:"serverStart,omitempty"`
 	// AuthorizerFailure is the error that only the new API server has returned to an ordinary user. The revision then waits too.

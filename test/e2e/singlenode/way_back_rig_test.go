@@ -226,8 +226,9 @@ func loseVolumes(r *rig, w *wayBackNode) func() error {
 }
 
 func loseKeyAndVolumes(r *rig, w *wayBackNode) func() error {
-	defer loseVolumes(r, w)
-	return loseKey(r, w)
+	restoreKey := loseKey(r, w)
+	loseVolumes(r, w)
+	return restoreKey
 }
 
 func loseKubelet(r *rig, _ *wayBackNode) func() error {
