@@ -162,10 +162,10 @@ func (k *encryptionKeeper) findKeyToKeep(t *ledger.Change, installErr error) *ne
 		return nil
 	}
 	isMissingInRollback := manifestset.ChangesEncryption(manifestset.FindAPIServer(t.FromManifests), &need.server.manifest)
-	if !isMissingInRollback || k.checkCanKeep(t, need) != nil {
-		return nil
+	if isMissingInRollback && k.checkCanKeep(t, need) == nil {
+		return need
 	}
-	return need
+	return nil
 }
 
 // checkCanKeep returns an error if a rollback must not change to the configuration that has a needed key.

@@ -111,6 +111,7 @@ func survives(t *testing.T, path string, c AgentConfiguration) {
 		t.Fatal(err)
 	}
 	c.Raw = text
+	c.Health.IsDeadlineSet = true
 	if again, err := Load(path); err != nil || !reflect.DeepEqual(c, again) {
 		t.Errorf("written as\n%s\nit is loaded as %+v, %v, and was %+v", text, again, err, c)
 	}
