@@ -36,7 +36,7 @@ func CheckSlotAccess(ctx context.Context, c Access, server string) error {
 	// only digits, so that the log recognizes a repeated error.
 	leases := (&Client{Access: c}).LeasesPath()
 	lease := fmt.Sprintf("%s/perch-probe-%020d", leases, rand.Uint64()) //nolint:gosec // The name is no secret.
-	asJSON := http.Header{"Accept": {"application/json"}} // The default is for the metadata of a single object.
+	asJSON := http.Header{"Accept": {"application/json"}}               // The default is for the metadata of a single object.
 	for _, request := range []Request{
 		{Method: http.MethodGet, Path: NodePath(c.Node)},
 		{Method: http.MethodGet, Path: lease},
