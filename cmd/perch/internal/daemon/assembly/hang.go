@@ -2,7 +2,10 @@
 
 package assembly
 
-import "os"
+import (
+	"os"
+	"strings"
+)
 
 // This build exists only for the watchdog test. Its loop hangs in the middle of a change if the file that
 // PERCH_TEST_HANG names exists.
@@ -10,8 +13,9 @@ import "os"
 // watchdogSpeedup divides the watchdog's timeouts, so that the test does not take minutes.
 const watchdogSpeedup = 12
 
-func hangIfRequested() {
-	if _, err := os.Stat(os.Getenv("PERCH_TEST_HANG")); err == nil {
+func hangIfRequested(step string) {
+	hasWritten := strings.Contains(step, "waiting until the node is healthy")
+	if _, err := os.Stat(os.Getenv("PERCH_TEST_HANG")); err == nil && hasWritten {
 		select {}
 	}
 }

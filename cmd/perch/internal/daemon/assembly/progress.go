@@ -37,7 +37,7 @@ func (p *progressReporter) recordStep(step string) {
 	defer p.mutex.Unlock()
 	record := state.Progress{Step: step, Since: time.Now().UTC().Truncate(time.Second)}
 	p.store.SaveProgress(record) //nolint:errcheck // The important steps are also logged.
-	hangIfRequested()
+	hangIfRequested(step)
 }
 
 // reportFetch reports the progress of a slow fetch, which is usually the first one.
