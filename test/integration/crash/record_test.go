@@ -101,7 +101,7 @@ func (s step) apply(disk *powercut.Disk) error {
 		if s.Flags&unix.O_TRUNC != 0 {
 			disk.Write(s.Path, "")
 		}
-	case "write", "pwrite64", "writev", "ftruncate", "copy_file_range":
+	case "write", "pwrite64", "writev", "ftruncate", "fallocate", "copy_file_range":
 		disk.Write(s.Path, s.data)
 	case "fsync", "fdatasync":
 		disk.Sync(s.Path)
