@@ -24,7 +24,7 @@ const (
 // runc may only notice that its own process is gone, or that systemd has then removed the empty cgroup.
 // See https://github.com/opencontainers/runc/issues/2736.
 var starvedRuntimePattern = regexp.MustCompile(`init-p: (connection reset by peer|broken pipe)|pid from pipe\b.*: EOF|` +
-	`unable to set memory limit|/sys/fs/cgroup/\S+: no such (file|device)`)
+	`unable to set memory limit|/sys/fs/cgroup/\S+: no such (file|device)|BPF_PROG_ATTACH .*: no such file`)
 
 // copyMemoryLimit gives a temporary container the memory limit of the real one, and records whether the change lowers it.
 func (pod *Pod) copyMemoryLimit(env Environment, source corev1.Container, container *corev1.Container) {

@@ -14,6 +14,8 @@ func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 		"openat2 /sys/fs/cgroup/kubepods.slice/cri-containerd-e755.scope/cgroup.controllers: no such file or directory"
 	const removedCgroup = "runc create failed: " +
 		"seek /sys/fs/cgroup/kubepods.slice/cri-containerd-01a4.scope/cgroup.freeze: no such device: unknown"
+	const noCgroupForDevices = "error setting cgroup config for procHooks process: " +
+		"failed to call BPF_PROG_ATTACH (BPF_CGROUP_DEVICE, BPF_F_ALLOW_MULTI): can't attach program: no such file or directory"
 	for name, tt := range map[string]struct {
 		limit   int64
 		message string
@@ -24,6 +26,7 @@ func TestFindExceededLimit_RecognizesAStarvedRuntime(t *testing.T) {
 		"a tiny limit, no cgroup":   {8 << 20, noCgroup, "8Mi"},
 		"enough memory, no cgroup":  {256 << 20, noCgroup, ""},
 		"a cgroup removed in use":   {8 << 20, removedCgroup, "8Mi"},
+		"no cgroup for the devices": {8 << 20, noCgroupForDevices, "8Mi"},
 		"another error of starting": {8 << 20, `runc create failed: exec: "etcd": executable file not found in $PATH`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
