@@ -28,13 +28,6 @@ func (k *Kubelet) WithholdSandboxes(duration time.Duration) {
 	k.noSandboxUntil = time.Now().Add(duration)
 }
 
-// SandboxesWithheldUntil returns the end of the last period that WithholdSandboxes has begun.
-func (k *Kubelet) SandboxesWithheldUntil() time.Time {
-	k.mutex.Lock()
-	defer k.mutex.Unlock()
-	return k.noSandboxUntil
-}
-
 // delayUntilSandbox returns when a Pod starts that would otherwise do so at the given time.
 func (k *Kubelet) delayUntilSandbox(spec corev1.PodSpec, startsAt time.Time) time.Time {
 	if startsAt.Before(k.noSandboxUntil) {

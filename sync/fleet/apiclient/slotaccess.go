@@ -8,7 +8,11 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"time"
 )
+
+// slotAccessTimeout limits all requests of a check together, because the caller cannot feed the watchdog between them.
+const slotAccessTimeout = 30 * time.Second
 
 // CheckSlotAccess returns an error unless one API server authorizes the kinds of requests with which an agent takes a
 // rollout slot. It uses neither a proxy nor another server, and changes nothing. The server must have a certificate for
@@ -31,12 +35,15 @@ func CheckSlotAccess(ctx context.Context, c Access, server string) error {
 		return err
 	}
 	defer e.close()
+	ctx, cancel := context.WithTimeout(ctx, slotAccessTimeout)
+	defer cancel()
 
 	// The name is new each time, because an API server caches the decisions of a webhook for up to five minutes. It has
 	// only digits, so that the log recognizes a repeated error.
 	leases := (&Client{Access: c}).LeasesPath()
 	lease := fmt.Sprintf("%s/perch-probe-%020d", leases, rand.Uint64()) //nolint:gosec // The name is no secret.
-	asJSON := http.Header{"Accept": {"application/json"}}               // The default is for the metadata of a single object.
+	// The default media type is for the metadata of a single object.
+	asJSON := http.Header{"Accept": {"application/json"}}
 	for _, request := range []Request{
 		{Method: http.MethodGet, Path: NodePath(c.Node)},
 		{Method: http.MethodGet, Path: lease},
