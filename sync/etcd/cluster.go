@@ -79,6 +79,8 @@ func (e *Client) queryLocalMember(ctx context.Context, a localMember) (status *e
 		return nil, nil, nil, err
 	case quorumErr == nil:
 		return status, confirmed, nil, nil
+	case listErr != nil && status.GetIsLearner():
+		return nil, nil, nil, &LearnerError{Endpoint: a.endpoint, ID: fmt.Sprintf("%x", status.GetHeader().GetMemberId())}
 	}
 	return status, unconfirmed, quorumErr, listErr
 }

@@ -76,7 +76,7 @@ func TestALearnerIsNotBack(t *testing.T) {
 		})
 	})
 	m.start(t)
-	m.notBack(t, "learner")
+	m.notBack(t, "is still a learner")
 }
 
 // A quota that is too small is this member's own mistake; an alarm that is left over from one that was raised since is not.

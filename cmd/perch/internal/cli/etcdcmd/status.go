@@ -71,6 +71,9 @@ func printStatus(out io.Writer, status etcd.ClusterStatus, width int) error {
 		rows = append(rows, formatMember(m))
 		if m.Error != "" {
 			w.PrintColoredField("Problem", sanitize.Text(m.Name+": "+m.Error, 2*maxCellBytes), colors.Red)
+		} else if m.IsLearner {
+			problem := sanitize.Text(m.Name, maxCellBytes) + " is still a learner"
+			w.PrintColoredField("Warning", problem+"; "+etcd.AdviseOnLearner(m.ID), colors.Yellow)
 		}
 		if m.QuotaBytes > 0 && m.QuotaBytes-m.SizeBytes <= cmp.Or(fullest.QuotaBytes-fullest.SizeBytes, m.QuotaBytes) {
 			fullest = m.EtcdUsage

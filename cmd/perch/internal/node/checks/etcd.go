@@ -3,6 +3,7 @@ package checks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,6 +55,10 @@ func checkEtcdMembers(ctx context.Context, n *Node) Result {
 	var size int
 	for _, member := range members {
 		cluster, err := client.Inspect(ctx, member.Pod)
+		if learner, isLearner := errors.AsType[*etcd.LearnerError](err); isLearner {
+			problems = append(problems, fail(member.String()+": "+learner.Problem(), etcd.AdviseOnLearner(learner.ID)))
+			continue
+		}
 		if err != nil {
 			problems = append(problems, failWithError(fmt.Errorf("%s: %w", member, err),
 				"check the member's logs with `crictl logs`; if it is healthy, set etcd.endpoint and its certificates in "+n.options.ConfigPath))
