@@ -117,6 +117,10 @@ func writeKubeadmConfig(out io.Writer, node string, manifests render.Manifests) 
 			w.Printf("#   %s\n", item)
 		}
 	}
+	if scaffold.HasClusterStateArg(manifests) {
+		w.Printf("# Warning: do not give initial-cluster-state: existing to kubeadm init, because etcd cannot create a cluster with it.\n" +
+			"# For a new cluster, leave out that argument and etcd-servers, and add both to the ConfigMap kubeadm-config afterward.\n")
+	}
 	switch {
 	case len(fields) > 0:
 		w.Printf("# Fields of kubeadm's ClusterConfiguration (kubeadm.k8s.io/v1beta4), derived from the manifests of node %s.\n"+

@@ -236,6 +236,14 @@ func findClusterStateArg(set render.Manifests, c controlplane.Component) []kubea
 	return []kubeadmArg{{controlplane.ClusterStateFlag, "existing"}}
 }
 
+// HasClusterStateArg reports whether GenerateKubeadmConfig forbids etcd to create a cluster.
+func HasClusterStateArg(set render.Manifests) bool {
+	return slices.ContainsFunc(set, func(m render.Manifest) bool {
+		member, _ := controlplane.Find(m.Pod, controlplane.Etcd)
+		return findClusterStateArg(set, member) != nil
+	})
+}
+
 // configMapMountPaths returns the paths at which a container mounts ConfigMaps.
 func configMapMountPaths(pod corev1.PodSpec, c corev1.Container) (paths []string) {
 	for _, mount := range c.VolumeMounts {
