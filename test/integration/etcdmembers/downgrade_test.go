@@ -71,6 +71,15 @@ func TestDataFormat_PredictsWhetherAnOlderEtcdStarts(t *testing.T) {
 		u := m.startUpgrade(t)
 		m.ready(t)
 		m.wantDataFormat(t, "3.6", false)
+		// The advice for a revert therefore must not ask for this request.
+		err := m.do(func(ctx context.Context, conn *grpc.ClientConn) error {
+			request := &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6"}
+			_, err := pb.NewMaintenanceClient(conn).Downgrade(ctx, request)
+			return err
+		})
+		if err == nil || !strings.Contains(err.Error(), "invalid downgrade target version") {
+			t.Errorf("enabling the downgrade returned %v, want an invalid target", err)
+		}
 		u.wantOldBinaryToStart(t)
 	})
 }
