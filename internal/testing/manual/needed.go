@@ -22,6 +22,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Add another Pod":                            {"sh": 0, "diff": 1},
 		"Add your own check":                         {"diff": 1},
 		"Change a flag":                              {"sh": 0, "diff": 1},
+		"Change the token issuer":                    {"sh": 1, "diff": 2},
 		"Log in with OIDC":                           {"sh": 0, "diff": 1},
 		"Push a change":                              {"sh": 1},
 		"Rotate the service account key":             {"sh": 2, "diff": 2},

@@ -4,6 +4,7 @@ package multinode
 
 import (
 	"context"
+	"encoding/base64"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,6 +22,7 @@ func TestEverydayChanges_OnThreeNodes(t *testing.T) {
 	c := newKeyCluster(ctx, t)
 	c.run("a name is added to the certificate", func(t *testing.T) { c.addCertificateName(ctx, t) })
 	c.run("the service account key is rotated", func(t *testing.T) { c.rotateTokenKey(ctx, t) })
+	c.run("the token issuer is changed", func(t *testing.T) { c.changeTokenIssuer(ctx, t) })
 }
 
 func (c *keyCluster) addCertificateName(ctx context.Context, t *testing.T) {
@@ -70,6 +72,32 @@ func (c *keyCluster) rotateTokenKey(ctx context.Context, t *testing.T) {
 				// The discovery API is open to every user who is not anonymous.
 				c.runOnNode(ctx, m, "curl -fsS --noproxy '*' --cacert /etc/kubernetes/pki/ca.crt -H 'Authorization: Bearer "+token+"' https://"+m.IP+":6443/api", "APIVersions")
 			}
+		}
+	}
+}
+
+// changeTokenIssuer needs the service account of rotateTokenKey.
+func (c *keyCluster) changeTokenIssuer(ctx context.Context, t *testing.T) {
+	const heading = "Change the token issuer"
+	diffs := manual.Blocks(t, everydayPage, heading, "diff")
+	clone := &gittest.Repo{T: t, Dir: filepath.Join(c.laptop, "fleet")}
+	before := strings.TrimSpace(c.runInClone(ctx, "kubectl create token app"))
+
+	clone.ApplyDiff(diffs[0])
+	c.runInClone(ctx, manual.Blocks(t, everydayPage, "Push a change", "sh")[0])
+	clone.ApplyDiff(diffs[1])
+	c.runInClone(ctx, manual.Blocks(t, everydayPage, heading, "sh")[0])
+
+	after := strings.TrimSpace(c.runInClone(ctx, "kubectl create token app"))
+	_, rest, _ := strings.Cut(after, ".")
+	payload, _, _ := strings.Cut(rest, ".")
+	if claims, err := base64.RawURLEncoding.DecodeString(payload); !strings.Contains(string(claims), `"iss":"https://oidc.example.com"`) {
+		t.Errorf("the token has the claims %s (%v), want the new issuer", claims, err)
+	}
+	for _, m := range c.Nodes {
+		for _, token := range []string{before, after} {
+			c.runOnNode(ctx, m, "curl -fsS --noproxy '*' --cacert /etc/kubernetes/pki/ca.crt "+
+				"-H 'Authorization: Bearer "+token+"' https://"+m.IP+":6443/api", "APIVersions")
 		}
 	}
 }

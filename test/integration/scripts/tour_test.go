@@ -22,12 +22,16 @@ var toured = map[string]map[string]string{
 		"Try it without any change": "TestSetup_TrialChangesNothing",
 		"Downgrade perch":           "TestPackage_DowngradesToTheLastRelease",
 	},
-	"docs/everyday-changes.md": {"Push a change": "TestEverydayChanges_AreConfirmed", "Rotate the service account key": "TestEverydayChanges_OnThreeNodes"},
-	"docs/external-etcd.md":    {"Control-plane nodes": "TestExternalEtcd_AsAService", "Restore a backup": "TestExternalEtcd_WithStandaloneHosts"},
-	"docs/secrets.md":          {"Encryption at rest": "TestEncryption_OnThreeNodes"},
-	"README.md":                {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
-	"docs/getting-started.md":  {"Make a change": "TestGettingStarted_RunsInTheSandbox", "Make a mistake": "TestGettingStarted_RunsInTheSandbox"},
-	"docs/pull-requests.md":    {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/everyday-changes.md": {
+		"Push a change":                  "TestEverydayChanges_AreConfirmed",
+		"Rotate the service account key": "TestEverydayChanges_OnThreeNodes",
+		"Change the token issuer":        "TestEverydayChanges_OnThreeNodes",
+	},
+	"docs/external-etcd.md":   {"Control-plane nodes": "TestExternalEtcd_AsAService", "Restore a backup": "TestExternalEtcd_WithStandaloneHosts"},
+	"docs/secrets.md":         {"Encryption at rest": "TestEncryption_OnThreeNodes"},
+	"README.md":               {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
+	"docs/getting-started.md": {"Make a change": "TestGettingStarted_RunsInTheSandbox", "Make a mistake": "TestGettingStarted_RunsInTheSandbox"},
+	"docs/pull-requests.md":   {"Check a change": "TestCheckingARepositoryAsItIsWritten"},
 	"docs/several-clusters.md": {
 		"Add a cluster":       "TestMonorepo_AdoptsAndUpgradesOneCluster",
 		"Upgrade one cluster": "TestMonorepo_AdoptsAndUpgradesOneCluster",
