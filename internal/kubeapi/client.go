@@ -27,8 +27,9 @@ const (
 
 // Client sends requests to one server. Every request has its own connection, and uses no proxy.
 type Client struct {
-	URL   string
-	TLS   *tls.Config
+	URL string
+	TLS *tls.Config
+	// Token is sent only if the URL has the scheme https.
 	Token string
 	// Accept replaces the default media type, which is JSON.
 	Accept string
@@ -103,7 +104,8 @@ func (c Client) do(ctx context.Context, method, path string, body []byte, out an
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	if c.Token != "" {
+	// Like client-go, this sends no token in clear text (k8s.io/client-go/tools/clientcmd, DirectClientConfig.ClientConfig).
+	if c.Token != "" && request.URL.Scheme == "https" {
 		request.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
