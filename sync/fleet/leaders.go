@@ -71,7 +71,8 @@ func readLeaders(ctx context.Context, c Config, f Fleet) (leaders []Leader, err 
 // readForbiddenLease reads a Lease with Config.LeaderKubeconfig. If that is absent, unreadable or expired, the Lease is empty and
 // counts as not checked, so that the rest of the verdict stands.
 func readForbiddenLease(ctx context.Context, c Config, path string) (lease coordinationv1.Lease) {
-	client, err := apiclient.New(apiclient.Access{Kubeconfig: c.LeaderKubeconfig, IsOperator: true, Version: c.Version}, leaderKubeconfigTimeout)
+	access := apiclient.Access{Kubeconfig: c.LeaderKubeconfig, IsOperator: true, Version: c.Version, WaitsWhenBusy: c.WaitsWhenBusy}
+	client, err := apiclient.New(access, leaderKubeconfigTimeout)
 	if err != nil {
 		return lease
 	}

@@ -38,6 +38,9 @@ type Access struct {
 	Transport http.RoundTripper
 	// RequiresAdmin is true if the requests need more permissions than the group perch:operators has.
 	RequiresAdmin bool
+	// WaitsWhenBusy is true if a request is repeated a few times after a 429 response. It is for commands; an agent must not block,
+	// and has a backoff of its own.
+	WaitsWhenBusy bool
 
 	actsAsKubelet bool
 }
@@ -74,7 +77,7 @@ func loadEndpoints(c Access, timeout time.Duration) ([]*endpoint, error) {
 	if config.ExecProvider != nil {
 		timeout = execPluginTimeout
 	}
-	return newEndpoints(c, config, timeout)
+	return newEndpoints(c, config, max(timeout, config.Timeout))
 }
 
 // execPluginTimeout is the request timeout when an exec plugin is used, which may prompt the user to log in.

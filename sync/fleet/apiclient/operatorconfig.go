@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// readOperatorKubeconfig loads an operator's kubeconfig like kubectl. Exec plugins are allowed, and if list names
+// readOperatorKubeconfig loads an operator's kubeconfig like kubectl. Exec plugins and OIDC are allowed, and if list names
 // several files, as in $KUBECONFIG, the first file to set a value wins. File permissions are not checked, since the
 // files are read by their owner. An empty context selects the current one.
 func readOperatorKubeconfig(list, context string) (_ *rest.Config, selected string, _ error) {
@@ -43,6 +43,9 @@ func readOperatorKubeconfig(list, context string) (_ *rest.Config, selected stri
 	}
 	file.CurrentContext = cmp.Or(context, file.CurrentContext)
 	config, err := restConfig(file)
+	if err == nil && config.AuthProvider != nil {
+		err = installAuthProvider(config, file)
+	}
 	if err != nil {
 		return nil, "", fmt.Errorf("kubeconfig %s: %w", list, err)
 	}

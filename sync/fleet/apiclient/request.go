@@ -69,9 +69,17 @@ func (r Request) target() string {
 	return target
 }
 
-// Do sends a request to the selected API server. If a server that was selected earlier has gone away, a read is
-// repeated on another one. A write is repeated only if it is known not to have been applied; see isWebhookFailure.
+// Do sends a request, and decodes the response into out, unless out is nil.
 func (c *Client) Do(ctx context.Context, r Request, out any) error {
+	if c.WaitsWhenBusy {
+		return retryWhileBusy(ctx, func() error { return c.sendToSelectedServer(ctx, r, out) })
+	}
+	return c.sendToSelectedServer(ctx, r, out)
+}
+
+// sendToSelectedServer sends a request to the selected API server. If a server that was selected earlier has gone away,
+// a read is repeated on another one. A write is repeated only if it is known not to have been applied; see isWebhookFailure.
+func (c *Client) sendToSelectedServer(ctx context.Context, r Request, out any) error {
 	canRepeat := r.Method == http.MethodGet && c.selected != nil && len(c.endpoints) > 1
 	if c.selected == nil {
 		var err error
@@ -88,7 +96,7 @@ func (c *Client) Do(ctx context.Context, r Request, out any) error {
 	}
 	if canRepeat && !HasResponded(err) && ctx.Err() == nil {
 		c.selected = nil
-		return c.Do(ctx, r, out)
+		return c.sendToSelectedServer(ctx, r, out)
 	}
 	return c.explainRejection(err)
 }

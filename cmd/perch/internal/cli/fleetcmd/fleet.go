@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"path"
 	"path/filepath"
@@ -70,7 +71,8 @@ and need no agent configuration.
 
 The commands name the cluster that they have reached. They refuse one whose nodes
 follow another directory of the repository than --path or, by default, than the cluster
-that contains the working directory.
+that contains the working directory. If a busy or failing API server keeps them from
+checking that, only "pause" proceeds.
 
 See examples/cluster/operators.yaml for the required RBAC permissions. Enrollment
 requires a cluster administrator.
@@ -147,9 +149,25 @@ func (f ClusterFlags) resolvePath() (string, error) {
 	}
 }
 
-// identifyCluster returns an error only if a cluster is known to be the wrong one. An operator must be able to pause a
-// rollout even if the Nodes cannot be listed.
+// identifyFunc returns the identity of a cluster, or an error if a command must not modify that cluster.
+type identifyFunc func(context.Context, fleet.Config) (fleet.Identity, error)
+
+// identifyCluster returns an error if a cluster is the wrong one, or if a path is expected and the Nodes cannot be listed, because
+// the next request may succeed. It accepts an operator who is not allowed to list Nodes, for whom a retry would not help.
 func identifyCluster(ctx context.Context, c fleet.Config) (fleet.Identity, error) {
+	identity, err := fleet.Identify(ctx, c)
+	switch {
+	case err == nil, c.ExpectedPath == "", apiclient.HasStatusCode(err, http.StatusForbidden):
+		return identity, nil
+	case apiclient.IsTemporary(err):
+		err = fmt.Errorf("cannot tell whether its nodes follow the path %s: %w; nothing was changed; try again", c.ExpectedPath, err)
+	}
+	return identity, wrapClusterError(c, err)
+}
+
+// identifyClusterForPause returns an error only if a cluster is known to be the wrong one. An operator must be able to pause a
+// rollout even if the Nodes cannot be listed, and a pause of the wrong cluster restarts nothing.
+func identifyClusterForPause(ctx context.Context, c fleet.Config) (fleet.Identity, error) {
 	identity, err := fleet.Identify(ctx, c)
 	if errors.As(err, new(*fleet.WrongClusterError)) {
 		return identity, wrapClusterError(c, err)
@@ -162,6 +180,7 @@ func identifyCluster(ctx context.Context, c fleet.Config) (fleet.Identity, error
 func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, error) {
 	agentConfig := loadAgentConfig(o)
 	c := fleet.Config{Access: apiclient.Access{IsOperator: true, Version: cli.Version, Namespace: f.resolveNamespace(agentConfig), Context: f.Context}}
+	c.WaitsWhenBusy = true
 	var err error
 	if c.ExpectedPath, err = f.resolvePath(); err != nil {
 		return c, cli.WithExitCode(cli.ExitUsage, err)
@@ -179,6 +198,7 @@ func (f ClusterFlags) toConfig(o *cli.Options, readOnly bool) (fleet.Config, err
 		}
 		if agent.Kubelet != nil && isReadable(agent.Kubeconfig) {
 			agent.Namespace = c.Namespace
+			agent.WaitsWhenBusy = true
 			agent.ExpectedPath = c.ExpectedPath
 			agent.ListedNodes = c.ListedNodes
 			agent.LeaderKubeconfig = c.LeaderKubeconfig
@@ -209,12 +229,14 @@ func isReadable(name string) bool {
 }
 
 // modifyFleet calls modify with the operator's credentials and prints the result.
-func modifyFleet(cmd *cobra.Command, o *cli.Options, cluster *ClusterFlags, modify func(context.Context, fleet.Config) (Result, error)) error {
+func modifyFleet(cmd *cobra.Command, o *cli.Options, cluster *ClusterFlags, identify identifyFunc,
+	modify func(context.Context, fleet.Config) (Result, error),
+) error {
 	c, err := cluster.toConfig(o, false)
 	if err != nil {
 		return err
 	}
-	identity, err := identifyCluster(cmd.Context(), c)
+	identity, err := identify(cmd.Context(), c)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ The user, time and reason are recorded in the perch/paused annotation of the
 			if err := requireReason("fleet pause", reason); err != nil {
 				return err
 			}
-			return modifyFleet(cmd, o, cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
+			return modifyFleet(cmd, o, cluster, identifyClusterForPause, func(ctx context.Context, c fleet.Config) (Result, error) {
 				result, err := Pause(ctx, c, group, reason)
 				if err == nil {
 					result.addUnpausedHosts(ctx, c)
@@ -102,7 +102,7 @@ Exit codes:
   perch fleet resume --group big`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return modifyFleet(cmd, o, cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
+			return modifyFleet(cmd, o, cluster, identifyCluster, func(ctx context.Context, c fleet.Config) (Result, error) {
 				return Resume(ctx, c, group)
 			})
 		},

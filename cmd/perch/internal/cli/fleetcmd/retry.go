@@ -57,7 +57,7 @@ func (r *RetryOptions) Validate(cmd *cobra.Command, args []string) error {
 
 // Run unblocks the commit and prints the result.
 func (r *RetryOptions) Run(cmd *cobra.Command, o *cli.Options) error {
-	return modifyFleet(cmd, o, &r.cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
+	return modifyFleet(cmd, o, &r.cluster, identifyCluster, func(ctx context.Context, c fleet.Config) (Result, error) {
 		return RetryCommit(ctx, c, r.commit, r.reason)
 	})
 }

@@ -60,7 +60,7 @@ Exit codes:
 			if err := requireReason("fleet unlock", reason); err != nil {
 				return err
 			}
-			return modifyFleet(cmd, o, cluster, func(ctx context.Context, c fleet.Config) (Result, error) {
+			return modifyFleet(cmd, o, cluster, identifyCluster, func(ctx context.Context, c fleet.Config) (Result, error) {
 				return Unlock(ctx, c, args[0], reason, force)
 			})
 		},
