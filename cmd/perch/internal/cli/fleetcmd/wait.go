@@ -46,6 +46,7 @@ beginning to fail.
 
 A host that is in no rollout group is not waited for. The result names it if it is
 a control plane node, an etcd host, or listed in the fleet file of the working tree.
+It also names the nodes that keep a manual edit, which does not affect the exit code.
 
 The command keeps waiting while the API server is unavailable. It only reads Nodes
 and Leases.

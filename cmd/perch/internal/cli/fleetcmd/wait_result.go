@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -37,6 +38,8 @@ type WaitResult struct {
 	Unwatched []string `json:"unwatched,omitempty"`
 	// Unseen lists the hosts that were not waited for, apart from those in Uncounted; see fleet.Fleet.
 	Unseen []string `json:"unseen,omitempty"`
+	// Drifted lists the nodes that count as running the commit, but keep an edited manifest or mounted file, sorted by name.
+	Drifted []string `json:"drifted,omitempty"`
 
 	// canReadStatus is true if `perch status NODE` can reach the node of the failure.
 	canReadStatus bool
@@ -76,10 +79,14 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 		if verdict.Failure != nil && verdict.Failure.Node == m.Name {
 			result.canReadStatus = f.CanReadStatus(m)
 		}
+		if m.Overview.HasDrift && !remaining[m.Name] {
+			result.Drifted = append(result.Drifted, m.Name)
+		}
 		if slices.Contains(verdict.Recovering, m.Name) && !remaining[m.Name] {
 			changing = append(changing, WaitingNode{Node: m.Name, Running: m.Commit, Reason: "a Pod that was failing has not been ready for long enough yet"})
 		}
 	}
+	slices.SortFunc(result.Drifted, rule.CompareNames)
 	result.Waiting = append([]WaitingNode{}, slices.Concat(changing, others)...)
 	return result
 }
@@ -188,6 +195,10 @@ func (r *WaitResult) formatLines() []string {
 	}
 	if len(r.Failing) > 0 {
 		lines = append(lines, "a Pod is failing on "+listNodes(r.Failing)+"; run `perch fleet status` for details")
+	}
+	if len(r.Drifted) > 0 {
+		lines = append(lines, "a manual edit still differs from Git on "+listNodes(r.Drifted)+
+			"; there, `perch plan` shows the edit, and `perch sync --repair-drift` undoes it")
 	}
 	if len(r.Unwatched) > 0 {
 		lines = append(lines, "the soak cannot see the Pods on "+listNodes(r.Unwatched)+", where perch is too old, has no health checks, or runs from a timer")

@@ -48,3 +48,30 @@ func TestWaitResult_NamesControlPlaneNodesOutsideAnyGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitResult_NamesNodesWithManualEdits(t *testing.T) {
+	commit := strings.Repeat("a", 40)
+	newMember := func(name, running string, hasDrift bool) fleet.Member {
+		return fleet.Member{Node: rule.Node{Name: name, Commit: running}, Overview: fleet.Overview{HasDrift: hasDrift}}
+	}
+	judge := func(members ...fleet.Member) *WaitResult {
+		f := fleet.Fleet{Members: members}
+		never := func(string) bool { return false }
+		return newWaitResult(f, fleet.JudgeCommit(f, commit, never), never)
+	}
+	t.Run("a success names them, and remains a success", func(t *testing.T) {
+		result := judge(newMember("cp-10", commit, true), newMember("cp-1", commit, false), newMember("cp-2", commit, true))
+		lines := result.formatLines()
+		if result.Outcome != lifecycle.Confirmed || len(lines) != 2 || !strings.Contains(lines[1], "edit still differs from Git on cp-2, cp-10;") {
+			t.Errorf("outcome = %s, lines = %q", result.Outcome, lines)
+		}
+		if data, err := json.Marshal(result); err != nil || !strings.Contains(string(data), `"drifted":["cp-2","cp-10"]`) {
+			t.Errorf("got %s, %v", data, err)
+		}
+	})
+	t.Run("an edit that the commit may still replace is not named", func(t *testing.T) {
+		if result := judge(newMember("cp-1", strings.Repeat("b", 40), true)); len(result.Drifted) > 0 {
+			t.Errorf("drifted = %q", result.Drifted)
+		}
+	})
+}
