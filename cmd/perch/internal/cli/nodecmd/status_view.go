@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
+	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect/window"
@@ -23,6 +24,9 @@ import (
 
 // maxOtherRejections limits how many rolled-back revisions are shown in addition to the desired one.
 const maxOtherRejections = 2
+
+// recentRejectionAge is how long a healthy node shows why it has rejected a commit that Git has since reverted.
+const recentRejectionAge = time.Hour
 
 // statusView formats the status of a node as text.
 type statusView struct {
@@ -220,11 +224,16 @@ func (v statusView) printChange() {
 }
 
 // printRejections prints the revisions that are blocked or backing off. It always includes the desired revision, but
-// only the most recent of the others.
+// only the most recent of the others, and only counts those that are outdated.
 func (v statusView) printRejections() {
 	others := 0
+	outdated := 0
 	printList := func(rejections []status.Rejection, label string, formatTime func(status.Rejection) string) {
 		for _, r := range slices.Backward(rejections) {
+			if v.isOutdated(r) {
+				outdated++
+				continue
+			}
 			if !v.isDesired(r) {
 				others++
 				if others > maxOtherRejections {
@@ -237,9 +246,23 @@ func (v statusView) printRejections() {
 	}
 	printList(v.Rejected, "Blocked", func(r status.Rejection) string { return v.formatTime(r.Time) })
 	printList(v.Deferred, "Backing off", func(r status.Rejection) string { return "until " + v.formatTime(r.Until) })
-	if omitted := others - maxOtherRejections; omitted > 0 {
+	switch omitted := max(0, others-maxOtherRejections) + outdated; {
+	case others == 0 && outdated > 0:
+		v.PrintField("Superseded", humanize.Count(outdated, "failed revision")+"; see perch status -o json")
+	case omitted > 0:
 		v.PrintField("", fmt.Sprintf("and %d more; see perch status -o json", omitted))
 	}
+}
+
+// isOutdated reports whether a rejection explains nothing about the node anymore: the node runs what Git names without a
+// problem, and the rejection is old or the running revision was committed after it.
+func (v statusView) isOutdated(r status.Rejection) bool {
+	isUpToDate := v.State == lifecycle.PhaseConfirmed && v.IsDesiredConfirmed() && v.UnusableReason() == "" && !v.IsBehindBarrier()
+	isWell := v.Health != status.Unhealthy && v.Regression == nil
+	if !isUpToDate || !isWell || v.isDesired(r) {
+		return false
+	}
+	return v.now.Sub(r.Time) > recentRejectionAge || v.Confirmed.Time.After(r.Time)
 }
 
 // isDesired reports whether r refers to the desired revision.
