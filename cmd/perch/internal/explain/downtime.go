@@ -48,7 +48,7 @@ func (d Downtime) String() string {
 	}
 	text := fmt.Sprintf("%s is down for up to %d s plus its startup time", subject, d.Seconds)
 	if d.IsInterruptible {
-		text += ", or for less than half of that if perch can interrupt the API server"
+		text += "; most of that is a wait for the node's API server, which perch skips if it can safely restart that server too"
 	}
 	if d.SuggestedFlag != "" {
 		text += fmt.Sprintf("; %s would reduce later restarts to %d s", d.SuggestedFlag, d.ReducedSeconds)

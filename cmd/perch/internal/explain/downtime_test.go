@@ -64,7 +64,7 @@ func TestTheOldPodSaysHowLongAndTheNewOneWhatIsMissing(t *testing.T) {
 		want   string
 	}{
 		"the kubelet updates an etcd in place": {manifestdir.Change{Action: manifestdir.Replace, Old: etcd("3.6.16-0", ""), New: etcd("3.7.3-0", "")}, etcdIsDown + "7 s plus its startup time"},
-		"and no etcd with another flag":        {manifestdir.Change{Action: manifestdir.Replace, Old: etcd("3.6.16-0", ""), New: etcd("3.7.3-0", ", --name=x")}, etcdIsDown + "41 s plus its startup time, or for less than half of that if perch can interrupt the API server"},
+		"and no etcd with another flag":        {manifestdir.Change{Action: manifestdir.Replace, Old: etcd("3.6.16-0", ""), New: etcd("3.7.3-0", ", --name=x")}, etcdIsDown + "41 s plus its startup time; most of that is a wait for the node's API server, which perch skips if it can safely restart that server too"},
 		"the flag comes":                       {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: fast}, "kube-apiserver is down for up to 30 s plus its startup time"},
 		"it never comes":                       {manifestdir.Change{Action: manifestdir.Replace, Old: slow, New: slow}, "kube-apiserver is down for up to 30 s plus its startup time; --shutdown-watch-termination-grace-period=2s would reduce later restarts to 2 s"},
 		"the flag goes":                        {manifestdir.Change{Action: manifestdir.Replace, Old: fast, New: slow}, "kube-apiserver is down for up to 2 s plus its startup time"},
