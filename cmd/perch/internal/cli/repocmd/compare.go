@@ -3,6 +3,7 @@ package repocmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
@@ -62,10 +63,10 @@ func (c Comparison) printText(out io.Writer) error {
 }
 
 func (c Comparison) printChanges(w *terminal.Writer) {
-	for _, group := range groupChanges(c.Pods, describeEffect) {
+	for _, group := range c.groupAllChanges(describeEffect) {
 		w.Printf("\n")
 		for _, alike := range groupChanges(group, func(change review.PodChange) string { return change.Reason }) {
-			w.Printf("%s %s; %s\n", describeEffect(alike[0]), describeNodes(alike.listNodes(), c.Nodes), alike[0].Reason)
+			w.Printf("%s %s; %s\n", describeEffect(alike[0]), alike.describeScope(c.Nodes), alike[0].Reason)
 		}
 		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(group.mergeDiffs()))
 	}
@@ -78,6 +79,16 @@ func (c Comparison) printChanges(w *terminal.Writer) {
 	w.Printf("%s%s\n", describeSkippedNodes(c.Skipped), c.summary())
 }
 
+// groupAllChanges groups the changes on the listed nodes, and then those on unlisted nodes. No group has both.
+func (c Comparison) groupAllChanges(keyOf func(review.PodChange) string) []changeGroup {
+	return append(groupChanges(c.Pods, keyOf), groupChanges(c.Unlisted.Pods, keyOf)...)
+}
+
+// mayChange reports whether a Pod or the fleet file changes, or a comparison was impossible.
+func (c Comparison) mayChange() bool {
+	return len(c.Pods)+len(c.FleetFile)+len(c.NotCompared) > 0 || !c.Unlisted.IsEmpty()
+}
+
 // summary returns a one-line summary of the comparison.
 func (c Comparison) summary() string {
 	text := "No changes."
@@ -87,8 +98,13 @@ func (c Comparison) summary() string {
 			c.ChangedNodes, humanize.Count(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
 	case len(c.NotCompared)+len(c.Errors) > 0:
 		text = "No Pod changes on the nodes that could be compared."
+	case !c.Unlisted.IsEmpty(), slices.Contains(c.FleetFile, "overlays"): // A selector may gain or lose unlisted nodes.
+		text = "No Pod changes on the listed nodes."
 	case len(c.FleetFile) > 0:
 		text = "No Pod changes."
+	}
+	if overlays := c.Unlisted.Overlays; len(overlays) > 0 {
+		text += " Changed for unlisted nodes: " + describeOverlays(overlays) + "."
 	}
 	if len(c.FleetFile) > 0 {
 		text += " Changed in the fleet file: " + strings.Join(c.FleetFile, ", ") + "."
@@ -96,6 +112,10 @@ func (c Comparison) summary() string {
 	if n := len(c.NotCompared); n > 0 {
 		text += fmt.Sprintf(" %s (%s) cannot be compared because %s is invalid for them.",
 			humanize.Count(n, "node"), abbreviateList(c.NotCompared), c.From.Name)
+	}
+	if overlays := c.Unlisted.NotCompared; len(overlays) > 0 {
+		text += fmt.Sprintf(" Unlisted nodes with %s cannot be compared because %s is invalid for them.",
+			describeOverlays(overlays), c.From.Name)
 	}
 	if n := len(c.Refusals); n > 0 {
 		text += fmt.Sprintf(" %s would be refused.", humanize.Count(n, "change"))
@@ -113,6 +133,14 @@ func (c Comparison) summary() string {
 		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Name, humanize.Count(n, "error"))
 	}
 	return text
+}
+
+// describeOverlays returns a phrase such as "overlay a" or "overlays a, b".
+func describeOverlays(paths []string) string {
+	if len(paths) == 1 {
+		return "overlay " + paths[0]
+	}
+	return "overlays " + abbreviateList(paths)
 }
 
 func describeEffect(change review.PodChange) string {
@@ -143,6 +171,24 @@ func (g changeGroup) listNodes() (nodes []string) {
 	return nodes
 }
 
+// listOverlays returns nothing unless the changes are those of unlisted nodes.
+func (g changeGroup) listOverlays() (paths []string) {
+	for _, change := range g {
+		paths = append(paths, change.Overlays...)
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// describeScope returns a phrase such as "on node cp-1" or "on unlisted nodes with overlay workers". If totalNodes is zero,
+// it never says "all".
+func (g changeGroup) describeScope(totalNodes int) string {
+	if overlays := g.listOverlays(); len(overlays) > 0 {
+		return "on unlisted nodes with " + describeOverlays(overlays)
+	}
+	return describeNodes(g.listNodes(), totalNodes)
+}
+
 // mergeDiffs returns one diff for all nodes of the group. A hunk that only some of them have names those nodes.
 func (g changeGroup) mergeDiffs() string {
 	var diffs []string
@@ -150,10 +196,10 @@ func (g changeGroup) mergeDiffs() string {
 		diffs = append(diffs, change.Diff)
 	}
 	return explain.MergeDiffs(diffs, func(indexes []int) string {
-		var nodes []string
+		var part changeGroup
 		for _, i := range indexes {
-			nodes = append(nodes, g[i].Nodes...)
+			part = append(part, g[i])
 		}
-		return "on " + formatNamedList("node", nodes)
+		return part.describeScope(0)
 	})
 }

@@ -68,14 +68,14 @@ func (c RepositoryComparison) exitError() (err error) {
 func (c RepositoryComparison) listAffected() []clusterComparison {
 	return slices.DeleteFunc(slices.Clone(c.Clusters), func(cluster clusterComparison) bool {
 		r := cluster.Result
-		return r.exitError() == nil && len(r.FleetFile)+len(r.Refusals)+len(r.Warnings)+len(r.Steps)+len(r.Irreversible)+len(r.Overridden) == 0
+		return !r.mayChange() && len(r.Errors)+len(r.Refusals)+len(r.Warnings)+len(r.Steps)+len(r.Irreversible)+len(r.Overridden) == 0
 	})
 }
 
 func (c RepositoryComparison) summary() string {
 	var changed, refused, invalid []string
 	for _, cluster := range c.Clusters {
-		if len(cluster.Result.Pods)+len(cluster.Result.FleetFile)+len(cluster.Result.NotCompared) > 0 {
+		if cluster.Result.mayChange() {
 			changed = append(changed, cluster.Path)
 		}
 		if len(cluster.Result.Refusals) > 0 {

@@ -33,7 +33,8 @@ A revision is a branch, tag, remote branch, HEAD or commit hash, optionally foll
 for the working tree. REV1..REV2 and REV1...REV2 have the same meaning as in git diff. Without revisions, the command
 shows the uncommitted changes. DIR defaults to the cluster or repository that contains the current directory. If it has
 no fleet file, the command compares all clusters below it. The inventory defaults to the nodes in the fleet file of REV2;
-see perch validate for --nodes and --var.
+see perch validate for --nodes and --var. An overlay that no node of the inventory uses, such as that of autoscaled
+workers, is compared on its own. Its changes are shown, but do not affect the exit code.
 
 The output also lists the changes that nodes would refuse, such as an etcd downgrade, with the overrides that force
 them. It points out the changes that cannot be undone, the refusals that an override suppresses, the changed fields of the fleet

@@ -2,6 +2,7 @@ package repocmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
@@ -46,6 +47,19 @@ func printFindings(w *terminal.Writer, prefix string, list []review.Finding, tot
 			w.Printf("    %s\n", scope)
 		}
 	}
+}
+
+// printWarnings prints the warnings, but only counts those that the revision since already has. It returns their
+// number for a summary.
+func printWarnings(w *terminal.Writer, warnings []review.Finding, since string, totalNodes int) string {
+	shown := slices.DeleteFunc(slices.Clone(warnings), func(f review.Finding) bool { return f.IsKnown })
+	printFindings(w, "warning: ", shown, totalNodes)
+	known := len(warnings) - len(shown)
+	if known == 0 {
+		return humanize.Count(len(shown), "warning")
+	}
+	w.Printf("not shown: %s that %s already has; run without --since to see all warnings\n", humanize.Count(known, "warning"), since)
+	return fmt.Sprintf("%s (%d not shown)", humanize.Count(len(warnings), "warning"), known)
 }
 
 // setRevision sets the revision of each finding and returns the list.

@@ -47,7 +47,7 @@ func (c Comparison) printMarkdownDetails(text *strings.Builder, maxBytes int) {
 	c.printMarkdownFindings(text, "Steps", c.describeSteps(), scale(maxCaveatsBytes))
 	c.printMarkdownFindings(text, "Cannot be undone", c.Irreversible, scale(maxCaveatsBytes))
 	c.printMarkdownFindings(text, "Overrides", c.Overridden, scale(maxCaveatsBytes))
-	c.printMarkdownTable(text, groupChanges(c.Pods, describeSubjects), scale)
+	c.printMarkdownTable(text, c.groupAllChanges(describeSubjects), scale)
 	c.printMarkdownFindings(text, "Warnings", c.Warnings, scale(maxWarningsBytes))
 	c.printMarkdownFindings(text, "Downtime", downtimeFindings(c.Downtimes), scale(maxWarningsBytes))
 	if len(c.Skipped) > 0 {
@@ -59,13 +59,13 @@ func (c Comparison) printMarkdownDetails(text *strings.Builder, maxBytes int) {
 func (c Comparison) printMarkdownDiffs(text *strings.Builder, maxBytes int) {
 	w := &terminal.Writer{Out: text}
 	var omitted []string
-	for _, group := range groupChanges(c.Pods, describeEffect) {
+	for _, group := range c.groupAllChanges(describeEffect) {
 		diff := group.mergeDiffs()
 		fence := "```"
 		for strings.Contains(diff, fence) {
 			fence += "`"
 		}
-		title := html.EscapeString(group[0].File + ", " + describeNodes(group.listNodes(), c.Nodes))
+		title := html.EscapeString(group[0].File + ", " + group.describeScope(c.Nodes))
 		block := fmt.Sprintf("\n<details><summary>%s</summary>\n\n%sdiff\n%s\n%s\n\n</details>\n", title, fence, strings.TrimSuffix(diff, "\n"), fence)
 		if text.Len()+len(block) > maxBytes {
 			omitted = append(omitted, group[0].File)
@@ -85,7 +85,7 @@ func (c Comparison) printMarkdownTable(text *strings.Builder, rows []changeGroup
 	w := &terminal.Writer{Out: text}
 	w.Printf("\n| Pod | Effect | Change | Downtime per node |\n|---|---|---|---|\n")
 	for i, row := range rows {
-		effect := row[0].Effect() + " " + escapeMarkdown(describeNodes(row.listNodes(), c.Nodes))
+		effect := row[0].Effect() + " " + escapeMarkdown(row.describeScope(c.Nodes))
 		line := fmt.Sprintf("| %s | %s | %s | %s |\n", formatCodeSpan(row[0].Pod), effect, row.formatDetails(), row.formatDowntime())
 		if text.Len() > scale(maxTableBytes) || text.Len()+len(line) > scale(maxWarningsBytes) {
 			w.Printf("\n%d more omitted.\n", len(rows)-i)

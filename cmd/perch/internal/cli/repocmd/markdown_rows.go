@@ -68,7 +68,11 @@ func (g changeGroup) formatValuesByNode(index int) string {
 	var parts []string
 	for _, variant := range variants[:min(len(variants), maxRowValues)] {
 		values := cmp.Or(formatValues(variant[0].Details[index]), "without a value")
-		parts = append(parts, values+" on "+escapeMarkdown(abbreviateList(variant.listNodes())))
+		scope := "on " + abbreviateList(variant.listNodes())
+		if overlays := variant.listOverlays(); len(overlays) > 0 {
+			scope = "in " + describeOverlays(overlays)
+		}
+		parts = append(parts, values+" "+escapeMarkdown(scope))
 	}
 	if omitted := len(variants) - maxRowValues; omitted > 0 {
 		parts = append(parts, "and "+humanize.Count(omitted, "other value")+" in the diff")

@@ -27,6 +27,9 @@ type Validation struct {
 	// downtimes that a setting could reduce.
 	Downtimes []review.Downtime `json:"downtimes,omitempty"`
 	Caveats
+
+	// since is the value of --since.
+	since string
 }
 
 type overlayResult struct {
@@ -79,7 +82,8 @@ node. This finds misspelled and removed flags and feature gates. The containers 
 With --since, the command also reports the changes since that revision that nodes would refuse, such as an etcd
 downgrade; two revisions can each be valid while the change between them is not. It also estimates the API server and
 etcd downtime that the changes cause, and lists those that cannot be undone or that an override allows. Without --since,
-it lists the settings that would reduce such downtime.
+it lists the settings that would reduce such downtime. The text only counts the warnings that the --since revision already
+has, unless they bear on the safety of a change.
 
 If barriers divide the changes into steps, --since lists the steps and checks each of them. It fails if nodes could not
 keep their order, for example because they were squashed or the branch is behind that revision.`,
@@ -171,6 +175,7 @@ func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validatio
 func validateCluster(cmd *cobra.Command, cluster review.Cluster, flags validateFlags, warnings []review.Finding) (validationResult, error) {
 	options := flags.inventory.toOptions()
 	options.KubeletVersion = string(flags.kubelet)
+	options.MarkKnownAdvice = true
 	options.Containers = flags.checkFlags.engine
 	// The form of the output depends on the inventory, so it must not change with the nodes of the earlier revision.
 	usesListedNodes := !cmd.Flags().Changed("node") && len(review.ReadFleetFile(cluster.After.Files).Nodes) > 0
@@ -182,9 +187,9 @@ func validateCluster(cmd *cobra.Command, cluster review.Cluster, flags validateF
 	report.Warnings = append(report.Warnings, setRevision(flags.since, report.DescribeNotCompared())...)
 	report.Warnings = append(report.Warnings, warnings...)
 	if report.Nodes == 0 {
-		return newValidation(report), err
+		return newValidation(report, flags.since), err
 	}
-	return newFleetValidation(report), err
+	return newFleetValidation(report, flags.since), err
 }
 
 // runReview checks a revision, and shows the progress on a terminal.
@@ -199,7 +204,7 @@ func runReview(cmd *cobra.Command, options review.Options, before *review.Revisi
 	return engine.Review(cmd.Context(), before, after)
 }
 
-func newValidation(report review.Report) Validation {
+func newValidation(report review.Report, since string) Validation {
 	v := Validation{
 		Valid:     report.IsValid(),
 		Overlays:  []overlayResult{},
@@ -207,6 +212,7 @@ func newValidation(report review.Report) Validation {
 		Warnings:  report.Warnings,
 		Downtimes: report.Downtimes,
 		Caveats:   newCaveats(report),
+		since:     since,
 	}
 	if report.RepositoryErr != nil {
 		v.Error = report.RepositoryErr.Error()
@@ -238,7 +244,7 @@ func (v Validation) printText(out io.Writer) error {
 	}
 	printFindings(w, "", v.Refusals, 0)
 	v.printFindings(w, 0)
-	printFindings(w, "warning: ", v.Warnings, 0)
+	printWarnings(w, v.Warnings, v.since, 0)
 	printFindings(w, "", downtimeFindings(v.Downtimes), 0)
 	return w.Err
 }

@@ -28,9 +28,12 @@ type FleetValidation struct {
 	// Downtimes has the same meaning as in Validation.
 	Downtimes []review.Downtime `json:"downtimes,omitempty"`
 	Caveats
+
+	// since is the value of --since.
+	since string
 }
 
-func newFleetValidation(report review.Report) FleetValidation {
+func newFleetValidation(report review.Report, since string) FleetValidation {
 	return FleetValidation{
 		Valid:     report.IsValid(),
 		Nodes:     report.Nodes,
@@ -43,6 +46,7 @@ func newFleetValidation(report review.Report) FleetValidation {
 		Groups:    report.Groups,
 		Downtimes: report.Downtimes,
 		Caveats:   newCaveats(report),
+		since:     since,
 	}
 }
 
@@ -51,7 +55,7 @@ func (v FleetValidation) printText(out io.Writer) error {
 	printFindings(w, "", v.Errors, v.Nodes)
 	printFindings(w, "", v.Refusals, v.Nodes)
 	v.printFindings(w, v.Nodes)
-	printFindings(w, "warning: ", v.Warnings, v.Nodes)
+	warningCount := printWarnings(w, v.Warnings, v.since, v.Nodes)
 	printFindings(w, "", downtimeFindings(v.Downtimes), v.Nodes)
 	for _, g := range v.Groups {
 		names := ""
@@ -66,6 +70,6 @@ func (v FleetValidation) printText(out io.Writer) error {
 		result = "invalid, " + humanize.Count(len(v.Errors)+len(v.Refusals), "error")
 	}
 	w.Printf("%s: %s, %s, %s, %s\n", result, humanize.Count(v.Nodes, "node"), humanize.Count(v.Revisions, "distinct revision"),
-		humanize.Count(v.Pods, "Pod"), humanize.Count(len(v.Warnings), "warning"))
+		humanize.Count(v.Pods, "Pod"), warningCount)
 	return w.Err
 }

@@ -22,12 +22,16 @@ type Changes struct {
 	Pods []PodChange `json:"changes"`
 	// FleetFile lists the top-level fields of the fleet file that have changed.
 	FleetFile []string `json:"fleetFile,omitempty"`
+	// Unlisted describes the overlays that no node of the inventory uses. The other fields do not count them.
+	Unlisted UnlistedChanges `json:"unlisted,omitzero"`
 }
 
 // PodChange is a change to one Pod, with the nodes on which the change is identical.
 type PodChange struct {
 	explain.Change
 	Nodes []string `json:"nodes"`
+	// Overlays is set instead of Nodes in UnlistedChanges.
+	Overlays []string `json:"overlays,omitempty"`
 
 	Details   []explain.Detail   `json:"-"`
 	Downtimes []explain.Downtime `json:"-"`
@@ -35,7 +39,7 @@ type PodChange struct {
 
 // DescribeChanges returns the changes to the Pods of each node that could be compared.
 func (r Report) DescribeChanges() Changes {
-	c := Changes{Pods: []PodChange{}, FleetFile: r.changedFields}
+	c := Changes{Pods: []PodChange{}, FleetFile: r.changedFields, Unlisted: r.describeUnlistedChanges()}
 	indexByKey := map[string]int{}
 	for _, t := range r.transitions {
 		if !t.IsNode() {
@@ -43,14 +47,19 @@ func (r Report) DescribeChanges() Changes {
 		}
 		c.ChangedNodes++
 		for _, change := range diffManifests(t.before, t.after) {
-			c.addChange(t.Node.Name, change, indexByKey)
+			c.addChange(t.Target, change, indexByKey)
 		}
 	}
+	sortChanges(c.Pods)
+	return c
+}
+
+// sortChanges puts changes into the order in which a node applies them.
+func sortChanges(changes []PodChange) {
 	rank := map[manifestdir.Action]int{manifestdir.Remove: 1}
-	slices.SortStableFunc(c.Pods, func(a, b PodChange) int {
+	slices.SortStableFunc(changes, func(a, b PodChange) int {
 		return cmp.Or(cmp.Compare(rank[a.Action], rank[b.Action]), cmp.Compare(a.Wave, b.Wave), cmp.Compare(a.File, b.File))
 	})
-	return c
 }
 
 // listChangedFields returns the top-level fields in which two valid fleet files differ. It compares the parsed values, so
@@ -86,9 +95,9 @@ func diffManifests(before, after render.Manifests) (changes []manifestdir.Change
 	return changes
 }
 
-// addChange records a change on one node and merges it with identical changes on other nodes. indexByKey holds the index
-// in c.Pods of each change recorded so far.
-func (c *Changes) addChange(node string, change manifestdir.Change, indexByKey map[string]int) {
+// addChange records a change for one target and merges it with identical changes for other targets. indexByKey holds the
+// index in c.Pods of each change recorded so far.
+func (c *Changes) addChange(target Target, change manifestdir.Change, indexByKey map[string]int) {
 	switch change.Action {
 	case manifestdir.Add:
 		c.Starts++
@@ -110,9 +119,14 @@ func (c *Changes) addChange(node string, change manifestdir.Change, indexByKey m
 		indexByKey[key] = i
 		c.Pods = append(c.Pods, PodChange{
 			Change:    explain.DescribeChange(change),
+			Nodes:     []string{},
 			Details:   explain.ListDetails(change),
 			Downtimes: explain.EstimateDowntimes([]manifestdir.Change{change}),
 		})
 	}
-	c.Pods[i].Nodes = append(c.Pods[i].Nodes, node)
+	if pod := &c.Pods[i]; target.IsNode() {
+		pod.Nodes = append(pod.Nodes, target.Node.Name)
+	} else {
+		pod.Overlays = append(pod.Overlays, target.Overlay)
+	}
 }

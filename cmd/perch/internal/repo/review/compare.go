@@ -45,6 +45,8 @@ type Report struct {
 	transitions []transition
 	// changedFields is the value of Changes.FleetFile.
 	changedFields []string
+	// reassignedOverlays is a part of UnlistedChanges.Overlays.
+	reassignedOverlays []string
 	// hopWarnings counts the last Warnings, which do not apply if barriers divide the change.
 	hopWarnings int
 }
@@ -56,14 +58,19 @@ func (r Report) IsValid() bool { return len(r.Errors)+len(r.Refusals) == 0 }
 // series of commits is checked with one call for each step. A target that before lacks is taken to have had no Pods.
 func Compare(before, after *Fleet) (Report, error) {
 	c := newComparison(before, after)
+	var knownAdvice []Finding
 	for _, check := range checks {
-		if check.isAdvice && before != nil && after.options.OnlyNewAdvice {
+		if check.isAdvice && before != nil && (after.options.OnlyNewAdvice || after.options.MarkKnownAdvice) {
 			earlier := newComparison(nil, before)
 			check.run(earlier)
-			c.warnings.ignore(earlier.warnings.list())
+			if after.options.OnlyNewAdvice {
+				c.warnings.ignore(earlier.warnings.list())
+			}
+			knownAdvice = append(knownAdvice, earlier.warnings.list()...)
 		}
 		check.run(c)
 	}
+	c.warnings.markKnown(knownAdvice)
 	return c.toReport()
 }
 
@@ -163,6 +170,7 @@ func (c *comparison) toReport() (Report, error) {
 		checkRendering(earlier)
 		r.EarlierErrors = earlier.errors.list()
 		r.changedFields = listChangedFields(c.before, c.after)
+		r.reassignedOverlays = listReassignedOverlays(c.before, c.after)
 	}
 	var err error
 	r.Groups, err = assignGroups(c.after.File, nodes)

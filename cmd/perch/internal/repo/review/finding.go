@@ -28,6 +28,8 @@ type Finding struct {
 	// Message describes the problem. If it mentions a node, it is the message for the first affected node.
 	Message string `json:"message"`
 
+	// IsKnown is true for advice that already applies to the earlier revision; see Options.MarkKnownAdvice.
+	IsKnown bool `json:"-"`
 	// Objection is set for a refusal.
 	Objection *guard.Objection `json:"-"`
 }
@@ -111,6 +113,17 @@ func (s *findingSet) ignore(findings []Finding) {
 	}
 	for _, f := range findings {
 		s.ignored[f.lastingKey()] = true
+	}
+}
+
+// markKnown sets IsKnown in the findings that another revision has too, with the same scope.
+func (s *findingSet) markKnown(findings []Finding) {
+	isKnown := map[string]bool{}
+	for _, f := range findings {
+		isKnown[f.lastingKey()] = true
+	}
+	for i, f := range s.items {
+		s.items[i].IsKnown = isKnown[f.lastingKey()]
 	}
 }
 

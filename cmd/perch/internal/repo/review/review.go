@@ -37,6 +37,8 @@ type Options struct {
 	Containers *container.Engine
 	// OnlyNewAdvice omits the advice that already applies to the earlier revision.
 	OnlyNewAdvice bool
+	// MarkKnownAdvice keeps that advice, and sets its IsKnown field.
+	MarkKnownAdvice bool
 	// OnProgress is called after each target has been rendered. It may be nil.
 	OnProgress func(done, total int)
 }
