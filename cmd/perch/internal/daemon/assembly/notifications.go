@@ -35,14 +35,15 @@ func (n *Node) StartNotifications(ctx context.Context, onResult func(result stri
 func (n *Node) startNotifier(ctx context.Context, initial status.Node, onResult func(string)) (report func(status.Node), stop func()) {
 	c, cluster := n.config, n.cluster
 	options := notify.Options{
-		Node:      c.Node.Name,
-		Version:   n.options.Version,
-		Dir:       c.State.Dir,
-		Log:       n.options.Log,
-		OnResult:  onResult,
-		Faults:    n.options.Faults,
-		Transport: n.options.Dependencies.NotificationTransport,
-		Limits:    n.options.Limits.Notifications,
+		Node:           c.Node.Name,
+		DefaultCluster: c.Source.Path,
+		Version:        n.options.Version,
+		Dir:            c.State.Dir,
+		Log:            n.options.Log,
+		OnResult:       onResult,
+		Faults:         n.options.Faults,
+		Transport:      n.options.Dependencies.NotificationTransport,
+		Limits:         n.options.Limits.Notifications,
 	}
 	if len(c.Notifications) == 0 && cluster == nil {
 		notify.DropPending(options)

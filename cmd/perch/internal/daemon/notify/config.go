@@ -25,7 +25,7 @@ type Config struct {
 	URLFile string `json:"urlFile,omitempty"`
 	// Format is the payload format, json (the default) or slack, or the Git host that receives commit statuses.
 	Format string `json:"format,omitempty"`
-	// Cluster distinguishes this cluster's commit status from those of other clusters.
+	// Cluster is the name of this node's cluster in an event or a commit status. For events, the default is source.path.
 	Cluster string `json:"cluster,omitempty"`
 	// Events lists the event kinds to send. The default is every kind except Confirmed.
 	Events []Kind `json:"events,omitempty"`
@@ -84,8 +84,8 @@ func (c Config) validate(addProblem func(field, format string, args ...any)) {
 	}
 	if _, known := formatters[c.formatOrDefault()]; !known && !c.IsCommitStatus() {
 		addProblem("format", "is %q, must be json or slack, or for commit statuses one of %s", c.Format, strings.Join(GitHosts, ", "))
-	} else if known && c.Cluster != "" {
-		addProblem("cluster", "applies only to commit statuses; remove it, or set format to one of %s", strings.Join(GitHosts, ", "))
+	} else if known && (len(c.Cluster) > maxFieldBytes || strings.ContainsFunc(c.Cluster, sanitize.IsControl)) {
+		addProblem("cluster", "must be one line of at most %d bytes, without control characters", maxFieldBytes)
 	}
 	for i, kind := range c.Events {
 		if !slices.Contains(Kinds, kind) {

@@ -74,7 +74,7 @@ func TestACommitsSubjectMentionsNobody(t *testing.T) {
 		"clone git@git.example.com:x/y": "clone git@git.example.com:x/y",
 	} {
 		e := newEvent("cp-1", Refused, time.Now(), "", "", &Revision{Commit: "0123456789abcdef", Subject: subject}, nil)
-		if text := formatSlackText("cp-1", e); !strings.HasSuffix(text, "\ncommit 0123456789ab "+want) {
+		if text := formatSlackText("", "cp-1", e); !strings.HasSuffix(text, "\ncommit 0123456789ab "+want) {
 			t.Errorf("%q is told as %q, want %q", subject, text, want)
 		}
 	}

@@ -45,6 +45,8 @@ var defaultTiming = timing{initialBackoff: 2 * time.Second, maxBackoff: 10 * tim
 // Options configures a Notifier.
 type Options struct {
 	Node, Version string
+	// DefaultCluster is the name of the cluster for the targets that set none. It may be empty.
+	DefaultCluster string
 	// Dir is the agent's state directory.
 	Dir string
 	Log logrus.FieldLogger
@@ -104,7 +106,7 @@ func New(targets []Config, o Options) *Notifier {
 		t := &target{Config: c, wake: make(chan struct{}, 1), log: o.Log.WithField("notification", i), fault: NewDeliveryFault(i)}
 		t.queue = slices.Clone(pending[c.TargetID()])
 		t.queue = t.queue[max(0, len(t.queue)-cmp.Or(o.Limits.QueuedEvents, maxQueuedEvents)):]
-		if _, err := c.newRequest(context.Background(), o.Node, o.Version, Event{}); err != nil {
+		if _, err := c.newRequest(context.Background(), o, Event{}); err != nil {
 			t.log.WithError(err).Warn("notification target is misconfigured")
 			o.Faults.Record(t.fault.After(0), err)
 		}

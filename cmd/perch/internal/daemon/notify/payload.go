@@ -22,6 +22,7 @@ const (
 //	{
 //	  "apiVersion": "perch/v1alpha1",
 //	  "kind": "Notification",
+//	  "cluster": "production",
 //	  "node": "cp-1",
 //	  "id": "5d0c…",
 //	  "event": "RolledBack",
@@ -41,15 +42,18 @@ const (
 type Payload struct {
 	APIVersion  string `json:"apiVersion"`
 	PayloadKind string `json:"kind"`
+	Cluster     string `json:"cluster,omitempty"`
 	Node        string `json:"node"`
 	Event
 }
 
 // formatters maps each format name to a function that builds the value to encode as JSON.
-var formatters = map[string]func(node string, e Event) any{
-	"json": func(node string, e Event) any { return Payload{APIVersion, PayloadKind, node, e} },
+var formatters = map[string]func(cluster, node string, e Event) any{
+	"json": func(cluster, node string, e Event) any { return Payload{APIVersion, PayloadKind, cluster, node, e} },
 	// Mattermost, Rocket.Chat, Google Chat and others also accept Slack's incoming webhook format.
-	"slack": func(node string, e Event) any { return map[string]string{"text": formatSlackText(node, e)} },
+	"slack": func(cluster, node string, e Event) any {
+		return map[string]string{"text": formatSlackText(cluster, node, e)}
+	},
 }
 
 // slackEscaper escapes Slack's control characters. See https://docs.slack.dev/messaging/formatting-message-text.
@@ -88,13 +92,17 @@ var slackHeadlines = map[Kind]string{
 	Warning:    "needs attention",
 }
 
-func formatSlackText(node string, e Event) string {
+func formatSlackText(cluster, node string, e Event) string {
 	var b strings.Builder
 	headline := slackHeadlines[e.Kind]
 	if e.Kind == Degraded && e.Reason != "" {
 		headline = "has a failing Pod"
 	}
-	fmt.Fprintf(&b, "*%s*: node %s %s", e.Kind, escapeMentions(node), headline)
+	sender := "node " + node
+	if cluster != "" {
+		sender += " of cluster " + cluster
+	}
+	fmt.Fprintf(&b, "*%s*: %s %s", e.Kind, escapeMentions(sender), headline)
 	if e.Reason != "" {
 		fmt.Fprintf(&b, " (%s)", escapeMentions(e.Reason))
 	}
@@ -110,11 +118,11 @@ func formatSlackText(node string, e Event) string {
 }
 
 // encodeBody returns the request body for an event. It cannot fail because every field can be encoded as JSON.
-func encodeBody(format, node string, e Event) []byte {
+func encodeBody(format, cluster, node string, e Event) []byte {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false) // The body is never embedded in HTML.
-	if err := encoder.Encode(formatters[format](node, e)); err != nil {
+	if err := encoder.Encode(formatters[format](cluster, node, e)); err != nil {
 		panic("encode notification: " + err.Error())
 	}
 	return bytes.TrimSpace(b.Bytes())

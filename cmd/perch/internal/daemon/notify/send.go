@@ -39,7 +39,7 @@ type deliveryResult struct {
 func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResult {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout.Duration, defaultTimeout))
 	defer cancel()
-	request, err := c.newRequest(ctx, o.Node, o.Version, e)
+	request, err := c.newRequest(ctx, o, e)
 	if err != nil {
 		return deliveryResult{err: err}
 	}
@@ -66,18 +66,18 @@ func (c Config) sendEvent(ctx context.Context, o Options, e Event) deliveryResul
 	return result
 }
 
-func (c Config) newRequest(ctx context.Context, node, version string, e Event) (*http.Request, error) {
+func (c Config) newRequest(ctx context.Context, o Options, e Event) (*http.Request, error) {
 	targetURL, err := c.resolveURL()
 	if err != nil {
 		return nil, err
 	}
-	content := encodeBody(c.formatOrDefault(), node, e)
+	content := encodeBody(c.formatOrDefault(), cmp.Or(c.Cluster, o.DefaultCluster), o.Node, e)
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, targetURL.String(), bytes.NewReader(content))
 	if err != nil {
 		return nil, RedactURL(err)
 	}
 	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set("User-Agent", "perch/"+version)
+	request.Header.Set("User-Agent", "perch/"+o.Version)
 	request.Header.Set("X-Perch-Event", string(e.Kind))
 	request.Header.Set("X-Perch-Delivery", e.ID)
 	if c.SecretFile != "" {

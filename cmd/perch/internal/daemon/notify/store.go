@@ -83,6 +83,10 @@ func loadState(dir string) (r storedState, err error) {
 
 // TargetID identifies a target in the state file without revealing its URL, which may be a secret.
 func (c Config) TargetID() string {
+	// A receiver of events stays the same, and keeps its queue, if the cluster gets another name.
+	if !c.IsCommitStatus() {
+		c.Cluster = ""
+	}
 	sum := sha256.Sum256([]byte(c.formatOrDefault() + "\x00" + c.URL + "\x00" + c.URLFile + c.Cluster))
 	return hex.EncodeToString(sum[:8])
 }
