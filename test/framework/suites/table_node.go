@@ -210,7 +210,7 @@ func serverShards() []Shard {
 		},
 		Shard{
 			Name: "monorepo-promotion", tag: "e2e", packages: []string{"integration/promotion"},
-			full: variant{nodes: 2},
+			full: variant{nodes: 3},
 		},
 		Shard{
 			Name: "node-renewal", tag: "e2e", packages: []string{"integration/renewal"},

@@ -135,6 +135,22 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 		run(t, 0, "cluster: path control-planes/production", "./promote.sh HEAD")
 		expectPromoted(t, promoted)
 	})
+	t.Run("a cluster with another name has its own branch", func(t *testing.T) {
+		origin.Git("checkout", "-q", "-b", "edge")
+		const dir = "control-planes/edge"
+		if err := os.CopyFS(filepath.Join(origin.Dir, dir), os.DirFS(filepath.Join(origin.Dir, "control-planes/production"))); err != nil {
+			t.Fatal(err)
+		}
+		origin.CommitAll("Add a cluster")
+		origin.Git("checkout", "-q", "-B", "main")
+		edge := startCluster(t, perch, fmt.Sprintf("url: %q, path: %s, ref: edge", url, dir))
+		origin.Edit(component, "--v=4", "--v=5")
+		origin.CommitAll("Change a shared component")
+		run(t, 0, "runs on 1 of 1", "PRODUCTION_KUBECONFIG="+edge.kubeconfig+" ./promote.sh HEAD edge")
+		edge.expect(t, scheduler, "--v=5")
+		expectPromoted(t, promoted)
+		run(t, 0, "[production]", `echo "[$(./promote.sh --pending HEAD edge production)]"`)
+	})
 	t.Run("commands refuse the other cluster", func(t *testing.T) {
 		const refusal = "do not follow the path control-planes/production"
 		run(t, 2, refusal, "cd control-planes/production/base && "+waitForStaging)

@@ -18,6 +18,8 @@ type Comparison struct {
 	To    review.Revision `json:"to"`
 	Nodes int             `json:"nodes"`
 	review.Changes
+	// Unaffected is true if the cluster is known to need no promotion from REV1 to REV2; see review.IsUnaffected.
+	Unaffected bool `json:"unaffected,omitempty"`
 	// NotCompared lists the nodes for which REV1 is invalid.
 	NotCompared []string `json:"notCompared"`
 	// Refusals lists the changes that the nodes would refuse.

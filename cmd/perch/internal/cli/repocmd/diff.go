@@ -45,7 +45,10 @@ invalid for it. If REV2 is invalid, it reports the errors as perch validate does
 
 --not-above checks a promotion. The command then exits with code 4 if the change, or one of its steps, raises a binary, emulated
 or etcd version above the lowest one on another cluster's nodes at REV2. It also does so if nodes would refuse the change, or if
-a step has a change that a later commit reverts.`,
+a step has a change that a later commit reverts.
+
+For a cluster in a subdirectory, -o json has "unaffected": true if REV2 is a commit that contains REV1, no file that the
+cluster reads differs, and no barrier, or cancellation of one of its barriers, lies between them. It then needs no promotion.`,
 		Example: `  perch diff main..HEAD
 
   # Show only the changes of this branch, ignoring later commits on main
@@ -173,5 +176,7 @@ func compareCluster(cmd *cobra.Command, cluster review.Cluster, flags diffFlags)
 	if err != nil {
 		return Comparison{}, err
 	}
-	return newComparison(*cluster.Before, cluster.After, report), nil
+	c := newComparison(*cluster.Before, cluster.After, report)
+	c.Unaffected = c.exitError() == nil && review.IsUnaffected(cmd.Context(), c.From, c.To)
+	return c, nil
 }

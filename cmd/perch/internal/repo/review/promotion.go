@@ -59,6 +59,18 @@ func (e *Engine) CheckPromotion(ctx context.Context, before, after Revision, oth
 	return nil, nil
 }
 
+// IsUnaffected reports whether a cluster in a directory needs no promotion from one commit to another; see
+// gitsrc.Scope.IsUnaffected. It returns false if it cannot tell, as for a working tree or a shallow clone.
+func IsUnaffected(ctx context.Context, before, after Revision) bool {
+	scope := clusterdir.NewScope(after.dir)
+	areCommits := before.commit != nil && after.commit != nil
+	if scope == nil || !areCommits || before.dir != after.dir {
+		return false
+	}
+	isUnaffected, err := scope.IsUnaffected(ctx, before.commit, after.commit)
+	return isUnaffected && err == nil
+}
+
 // excuseUnpromotedChanges turns the objections of the guards into warnings if they concern only changes that the cluster has
 // not received. A cluster is taken to follow the branch of origin that is named after its directory, if that branch lags behind
 // the earlier revision. Otherwise an upgrade that was merged too early could neither be promoted nor reverted.
