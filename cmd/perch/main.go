@@ -159,7 +159,7 @@ Exit codes:
 	addCommandGroup(root, "occasional", "Occasional commands:",
 		configcmd.NewConfig(o),
 		repocmd.NewEncryption(o),
-		repocmd.NewNode(o),
+		repocmd.NewNode(o, fleetcmd.ReadControlPlaneEndpoint),
 		repocmd.NewPrepareJoin(o),
 		setupcmd.NewRenewCommand(o),
 		repocmd.NewRender(o),

@@ -117,7 +117,7 @@ func TestNode_KnowsBothRoles(t *testing.T) {
 	run := func(t *testing.T, arguments string) string {
 		t.Helper()
 		t.Cleanup(func() { r.Git("checkout", ".") })
-		return mustExecute(t, NewNode, append(strings.Fields(arguments), r.Dir)...)
+		return mustExecute(t, newNodeCommand, append(strings.Fields(arguments), r.Dir)...)
 	}
 	assertRenders := func(t *testing.T, node string, parts ...string) {
 		t.Helper()

@@ -34,6 +34,8 @@ type NodeResult struct {
 	dir    string
 	change scaffold.NodeChange
 	edit   scaffold.NodeEdit
+	// endpointNote is the first of the Notes if it is not empty. The text output starts with it.
+	endpointNote string
 }
 
 const nodeHelp = `
@@ -43,7 +45,7 @@ of a fleet file in a clone, and defaults to the one that contains the current di
 on another node or in another cluster, the command changes nothing, explains why, and exits with code 4.`
 
 // NewNode returns the node command.
-func NewNode(o *cli.Options) *cobra.Command {
+func NewNode(o *cli.Options, readEndpoint EndpointReader) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "node",
 		Short:   "Add a control-plane node or etcd host to a repository, or remove one",
@@ -51,11 +53,14 @@ func NewNode(o *cli.Options) *cobra.Command {
 		Example: "  perch node add cp-4 --ip 192.0.2.14 --replaces cp-3\n  perch node remove cp-3",
 	}
 	var change scaffold.NodeChange
-	add := withNodeEdit(o, &cobra.Command{
+	add := withNodeEdit(o, readEndpoint, &cobra.Command{
 		Use:   "add NAME [DIR]",
 		Short: "Edit a fleet repository for a node that will join the control plane",
 		Long: `Add a node with the labels, variables and overlays that all control-plane nodes share, or with those of the node that it
 replaces. Several additions may share a commit, and the nodes must then join in that order.
+
+kubeadm joins a node only to a cluster with a controlPlaneEndpoint. If your kubeconfig has a client certificate and the
+address of a listed node, the command reads that setting from the cluster, and tells you if it is missing.
 
 An etcd host takes two commits. The first lets its member join. Once that is promoted, --joined adds it to --etcd-servers.` + nodeHelp,
 		Example: "  perch node add cp-2 --ip 192.0.2.12\n  perch node add cp-4 --ip 192.0.2.14 --replaces cp-3 --var interface=eth1\n  perch node add etcd-4 --ip 192.0.2.24 --etcd-host",
@@ -75,7 +80,7 @@ An etcd host takes two commits. The first lets its member join. Once that is pro
 	add.Flags().BoolVar(&change.HasJoined, "joined", false, "list an etcd host in --etcd-servers, after its member has been promoted")
 	add.MarkFlagsMutuallyExclusive("joined", "replaces")
 	add.MarkFlagsMutuallyExclusive("joined", "var")
-	cmd.AddCommand(add, withNodeEdit(o, &cobra.Command{
+	cmd.AddCommand(add, withNodeEdit(o, readEndpoint, &cobra.Command{
 		Use:     "remove NAME [DIR]",
 		Short:   "Edit a fleet repository for a node that has left for good",
 		Long:    "Remove a node, and the overlay entries, rollout groups and maintenance windows that name no other one." + nodeHelp,
@@ -86,7 +91,9 @@ An etcd host takes two commits. The first lets its member join. Once that is pro
 	return cli.NewCommandGroup(cmd)
 }
 
-func withNodeEdit(o *cli.Options, cmd *cobra.Command, parse func(name string) (scaffold.NodeChange, error)) *cobra.Command {
+func withNodeEdit(
+	o *cli.Options, readEndpoint EndpointReader, cmd *cobra.Command, parse func(name string) (scaffold.NodeChange, error),
+) *cobra.Command {
 	var result NodeResult
 	cmd.Args = cobra.RangeArgs(1, 2)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -98,6 +105,9 @@ func withNodeEdit(o *cli.Options, cmd *cobra.Command, parse func(name string) (s
 		}
 		if err := result.run(cmd.Context()); err != nil {
 			return editExitError(err)
+		}
+		if result.endpointNote = result.checkEndpoint(cmd.Context(), o, readEndpoint); result.endpointNote != "" {
+			result.Notes = slices.Insert(result.Notes, 0, result.endpointNote)
 		}
 		return cli.WrapFailure(o.Print(cmd.OutOrStdout(), result, result.printText))
 	}
@@ -140,10 +150,15 @@ func (r *NodeResult) run(ctx context.Context) error {
 
 func (r NodeResult) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
+	notes := r.Notes
+	if r.endpointNote != "" {
+		w.Printf("Note: %s.\n\n", sanitizeLine(r.endpointNote))
+		notes = notes[1:]
+	}
 	for _, file := range r.Files {
 		w.Printf("%s\n", file.Diff)
 	}
-	for _, note := range append(r.Notes, "perch does not know a load balancer outside of the repository; update that too") {
+	for _, note := range append(notes, "perch does not know a load balancer outside of the repository; update that too") {
 		w.Printf("Note: %s.\n", sanitizeLine(note))
 	}
 	if r.DryRun {

@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/cli/fleetcmd"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
@@ -21,10 +24,14 @@ func newNodeRepository(t *testing.T, golden string) *gittest.Repo {
 	return repo
 }
 
+func newNodeCommand(o *cli.Options) *cobra.Command {
+	return NewNode(o, fleetcmd.ReadControlPlaneEndpoint)
+}
+
 func runNodeCommand(t *testing.T, dir, arguments string) (string, error) {
 	t.Helper()
 	var out strings.Builder
-	cmd := NewNode(&cli.Options{})
+	cmd := newNodeCommand(&cli.Options{})
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
 	cmd.SetArgs(append(strings.Fields(arguments), dir))

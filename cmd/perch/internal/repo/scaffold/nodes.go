@@ -42,6 +42,8 @@ type NodeEdit struct {
 	// Survivor is a node of the same role that stays.
 	Survivor   string
 	IsEtcdHost bool
+	// SurvivorAddresses holds the address of each node of that role that stays.
+	SurvivorAddresses []string
 	// NeedsDiscoveryFile is true if an API server may deny the anonymous request of kubeadm's token discovery.
 	NeedsDiscoveryFile bool
 	// These are the etcd members of the three nodes. The component has no name if the node has no member.
@@ -92,6 +94,9 @@ func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, er
 	e.result.Notes = e.notes
 	e.result.IsEtcdHost = e.IsEtcdHost
 	e.result.Survivor = e.survivors[0].Name
+	for _, node := range e.survivors {
+		e.result.SurvivorAddresses = append(e.result.SurvivorAddresses, newNodeIdentity("", e.before[node.Name]).address)
+	}
 	e.result.SurvivingMember, _ = findMember(e.before[e.result.Survivor])
 	e.result.NeedsDiscoveryFile = pitfalls.NeedsDiscoveryFile(slices.Concat(slices.Collect(maps.Values(e.before))...), pitfalls.ReadRenderedFile)
 	e.result.RemovedMember, _ = findMember(e.before[change.Removed])
