@@ -64,7 +64,10 @@ func (r *rig) followSteps(printed string, joining *node.Host) {
 	r.check(err)
 	exports := "PATH=" + components + "/kubectl/bin:$PATH\n"
 	var outputs string
-	for _, match := range hostCommandPattern.FindAllStringSubmatch(strings.ReplaceAll(printed, "CA_HOST", r.EtcdHosts[0].Name), -1) {
+	if len(r.EtcdHosts) > 0 {
+		printed = strings.ReplaceAll(printed, "CA_HOST", r.EtcdHosts[0].Name)
+	}
+	for _, match := range hostCommandPattern.FindAllStringSubmatch(printed, -1) {
 		h := r.Hosts()[slices.IndexFunc(r.Hosts(), func(h *node.Host) bool { return h.Name == match[1] })]
 		command := strings.Replace(match[2], "COMMIT", r.git.Head(), 1)
 		for placeholder, pattern := range placeholders {

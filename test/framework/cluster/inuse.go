@@ -38,7 +38,7 @@ func StartInUse(ctx context.Context, t testing.TB, perch string, shape Shape) *I
 	for range shape.Workers {
 		e.runSteps(ctx, e.joinWorker)
 	}
-	e.runSteps(ctx, e.prepareNodesForWorkloads, e.deployWorkloads)
+	e.runSteps(ctx, e.addPodRoutes, e.removeTaints, e.deployWorkloads)
 	e.Say("the cluster is in use")
 	return e
 }
@@ -83,8 +83,8 @@ func (e *Installation) joinWorker(ctx context.Context) error {
 	return err
 }
 
-// prepareNodesForWorkloads gives each Node a route to the Pods of the others, and lets the control-plane nodes run workloads.
-func (e *Installation) prepareNodesForWorkloads(ctx context.Context) error {
+// addPodRoutes gives each Node a route to the Pods of the others.
+func (e *Installation) addPodRoutes(ctx context.Context) error {
 	nodes := slices.Concat(e.ControlPlanes, e.Workers)
 	for _, from := range nodes {
 		for i, to := range nodes {
@@ -96,6 +96,11 @@ func (e *Installation) prepareNodesForWorkloads(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
+}
+
+// removeTaints lets the control-plane nodes run workloads.
+func (e *Installation) removeTaints(ctx context.Context) error {
 	return ForEach(e.ControlPlanes, func(h *node.Host) error {
 		patch := map[string]any{"spec": map[string]any{"taints": nil}}
 		return until(ctx, func() error { return e.Do(ctx, http.MethodPatch, "/api/v1/nodes/"+h.Name, patch, nil) })

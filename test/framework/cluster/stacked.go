@@ -60,6 +60,20 @@ func describeLocalEtcd() string {
 
 // initAndJoin runs kubeadm on each control-plane node, after the commands in prepare. settings continues the ClusterConfiguration.
 func (e *Installation) initAndJoin(ctx context.Context, prepare, settings string) error {
+	if err := e.initFirstNode(ctx, prepare, settings); err != nil {
+		return err
+	}
+	joinCommand := "$(cat " + e.ControlPlanes[0].Path("/var/lib/join-command") + ") --skip-phases=preflight"
+	for _, h := range e.ControlPlanes[1:] {
+		if _, err := h.Shell(ctx, prepare+joinCommand); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// initFirstNode runs kubeadm init, and creates the administrator's client.
+func (e *Installation) initFirstNode(ctx context.Context, prepare, settings string) error {
 	first := e.ControlPlanes[0]
 	e.Kubeconfig = filepath.Join(e.logs, "admin.conf")
 	_, err := first.Shell(ctx, prepare+WriteCommand("init.yaml", describeKubeadm(first)+settings+"---\n"+kubeletHeader+node.SharedKubeletSettings())+`
@@ -68,11 +82,6 @@ kubeadm token create --print-join-command --certificate-key "$(grep -xE '[0-9a-f
 sed s/`+EndpointName+"/"+e.Switch.IP+"/ /etc/kubernetes/admin.conf | install -m 600 /dev/stdin "+e.Kubeconfig)
 	if err != nil {
 		return err
-	}
-	for _, h := range e.ControlPlanes[1:] {
-		if _, err := h.Shell(ctx, prepare+"$(cat "+first.Path("/var/lib/join-command")+") --skip-phases=preflight"); err != nil {
-			return err
-		}
 	}
 	e.admin, err = newAdmin(e.URL, e.Kubeconfig)
 	return err

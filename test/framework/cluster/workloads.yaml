@@ -26,7 +26,11 @@ data:
     kind: Config
     current-context: default
     contexts: [{name: default, context: {cluster: default, user: default}}]
-    clusters: [{name: default, cluster: {server: "{{.Endpoint}}", certificate-authority: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt}}]
+    clusters:
+    - cluster:
+        certificate-authority: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
+        server: {{.Endpoint}}
+      name: default
     users: [{name: default, user: {tokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token}}]
 ---
 apiVersion: apps/v1

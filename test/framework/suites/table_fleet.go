@@ -45,6 +45,11 @@ func fleetShards() []Shard {
 		shard("fleet-replace", "TestNodes_ReplacesTheFirstNode"),
 		shard("fleet-emptied-member", "TestGracefulSettings_OutlastAnEmptiedMember"),
 		shard("fleet-grow", "TestNodes_GrowsFromOneToThree"),
+		Shard{
+			Name: "fleet-add-endpoint", setup: []string{buildComponents + " addons", buildComponents + " kubectl"},
+			packages: []string{"e2e/hosts"}, tests: []string{"TestEndpoint_LetsAPlainClusterGrow"},
+			full: variant{nodes: maxNodes},
+		},
 		shard("fleet-single", "TestSingleNode_ChangesItsAddress", "TestSingleNode_RestoresABackupWithARetiredKey"),
 		shard("fleet-etcd-data", "TestEtcdData_SurvivesOneLineChanges"),
 		shard("fleet-keys", "TestKeyRotation_OnThreeNodes"),
