@@ -56,6 +56,7 @@ var toured = map[string]map[string]string{
 	"docs/nodes.md": {
 		"A node is dead":    "TestNodes_ReplacesTheFirstNode",
 		"Add a node":        "TestNodes_GrowsFromOneToThree",
+		"Add an endpoint":   "TestEndpoint_LetsAPlainClusterGrow",
 		"Remove a node":     "TestDisasterRecoveryAsItIsWritten",
 		"Join from a clone": "TestAnUpgradeAndAJoinAsTheyAreWritten",
 	},
