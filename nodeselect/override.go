@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// Guard is the name of a safety check that a node runs before it writes anything. See package sync/guard.
+// Guard is the name that an override uses for a safety check. Each name covers several rules of package sync/guard, because
+// released agents reject any other.
 type Guard string
 
-// These are the guard names that appear in errors and overrides.
+// These are the guard names that appear in overrides.
 const (
 	// EtcdVersion blocks a change to an etcd version that cannot read the existing data.
 	EtcdVersion Guard = "EtcdVersion"
@@ -52,7 +53,8 @@ func (v *validator) validateOverrides(overrides []Override) {
 		if o.Guard == "" {
 			v.add(field+".guard", "is required; supported values: %s", known)
 		} else if !slices.Contains(guardNames, string(o.Guard)) {
-			v.add(field+".guard", "unknown guard %q; supported values: %s", o.Guard, known)
+			v.add(field+".guard", "unknown guard %q; supported values: %s; copy the override that the refusal prints, "+
+				"not the name of its rule", o.Guard, known)
 		}
 		if o.Of == "" {
 			v.add(field+".of", "is required; copy it from the guard's error message")

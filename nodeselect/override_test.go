@@ -28,14 +28,15 @@ func TestOverridesAreReadAsTheyStand(t *testing.T) {
 
 func TestAnOverrideThatCannotBeMeantIsAnError(t *testing.T) {
 	const known = "EtcdVersion, VersionSkew, KubeletNotReady, ForeignFile, LastControlPlanePod, EtcdQuorum"
+	const hint = "; copy the override that the refusal prints, not the name of its rule"
 	for name, tt := range map[string]struct{ in, want string }{
-		"a guard that there is not":  {"- {guard: etcdVersion, of: a}\n", `perch.yaml line 5: overrides[0].guard: unknown guard "etcdVersion"; supported values: ` + known},
+		"a guard that there is not":  {"- {guard: etcdVersion, of: a}\n", `perch.yaml line 5: overrides[0].guard: unknown guard "etcdVersion"; supported values: ` + known + hint},
 		"no guard":                   {"- of: a\n", "perch.yaml line 5: overrides[0].guard: is required; supported values: " + known},
 		"nothing that is overridden": {"- guard: VersionSkew\n", "perch.yaml line 5: overrides[0].of: is required; copy it from the guard's error message"},
 		"an empty of":                {"- guard: VersionSkew\n  of: \"\"\n", "perch.yaml line 6: overrides[0].of: is required; copy it from the guard's error message"},
 		"the same twice":             {"- {guard: ForeignFile, of: a}\n- {guard: ForeignFile, of: b}\n- {guard: ForeignFile, of: a}\n", "perch.yaml line 7: overrides[2]: duplicates overrides[0]"},
 		"a field that there is not":  {"- {guard: ForeignFile, of: a, node: b}\n", "perch.yaml line 5: overrides[0].node: unknown field"},
-		"all at once": {"- guard: \"no\"\n  of: a\n- guard: ForeignFile\n", `perch.yaml line 5: overrides[0].guard: unknown guard "no"; supported values: ` + known +
+		"all at once": {"- guard: \"no\"\n  of: a\n- guard: ForeignFile\n", `perch.yaml line 5: overrides[0].guard: unknown guard "no"; supported values: ` + known + hint +
 			"\nperch.yaml line 7: overrides[1].of: is required; copy it from the guard's error message"},
 	} {
 		t.Run(name, func(t *testing.T) {

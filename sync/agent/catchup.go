@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/sops"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/route"
 )
@@ -40,13 +39,11 @@ func (s step) explainRefusal(err error) error {
 		return nil
 	}
 	objections := &hopError{*refusal}
-	isAboutVersions := slices.ContainsFunc(refusal.Objections, func(o guard.Objection) bool {
-		return o.Guard == nodeselect.VersionSkew || o.Guard == nodeselect.EtcdVersion
-	})
+	needsSteps := slices.ContainsFunc(refusal.Objections, func(o guard.Objection) bool { return o.Rule.NeedsSteps })
 	switch {
 	case s.Untrusted != "":
 		return &catchUpError{cause: fmt.Sprintf("%s\nwithout it, the change is refused: %v", s.Untrusted, objections), advice: route.TrustAdvice, refusal: err}
-	case isAboutVersions && s.MayHaveMissedSteps():
+	case needsSteps && s.MayHaveMissedSteps():
 		cause := fmt.Sprintf("%v\nthis node has no state, and found no commit with its manifests, so it cannot tell which steps it has missed; "+
 			"it searches only commits with any required signature, up to a limit of 1,000 commits, or 200 that change this cluster", objections)
 		advice := "if it is behind, set source.commit, instead of source.ref, tag or semver, to the commit that its manifests are from, " +

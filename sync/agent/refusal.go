@@ -94,7 +94,8 @@ func refusalOfError(err error) *state.Refusal {
 	case errors.As(err, new(*rule.RefusedError)):
 		reason = state.ReasonBlockedElsewhere
 	case errors.As(err, &guardErr):
-		reason = state.ReasonGuard + string(guardErr.Objections[0].Guard)
+		first := guardErr.Objections[0].Rule
+		return &state.Refusal{Reason: state.ReasonGuard + string(first.Guard), Rule: first.Name}
 	case errors.As(err, new(*images.UnavailableError)):
 		reason = state.ReasonImage
 	case !errors.As(err, &preflight):

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/gitsrc"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/images"
@@ -16,7 +15,7 @@ import (
 )
 
 func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
-	objection := guard.NewError([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "x", Reason: "y"}})
+	objection := guard.NewError([]guard.Objection{{Rule: guard.EtcdVersion, Of: "x", Reason: "y"}})
 	for _, c := range []struct {
 		name     string
 		reason   string
@@ -48,7 +47,11 @@ func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
 			if got == nil && c.reason == "" {
 				return
 			}
-			if want := (state.Refusal{Reason: c.reason, Commit: c.commit}); got == nil || *got != want {
+			want := state.Refusal{Reason: c.reason, Commit: c.commit}
+			if errors.Is(c.err, objection) {
+				want.Rule = "EtcdVersion"
+			}
+			if got == nil || *got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})
@@ -56,7 +59,7 @@ func TestWhyGitsCommitIsNotRunIsSaidInAWord(t *testing.T) {
 }
 
 func TestRefusalCause_OmitsTheCommitAndTheAdvice(t *testing.T) {
-	objection := guard.Objection{Guard: "EtcdVersion", Of: "etcd", Reason: "it is a downgrade"}
+	objection := guard.Objection{Rule: guard.EtcdVersion, Of: "etcd", Reason: "it is a downgrade"}
 	image := &images.UnavailableError{Image: "etcd:9", Reason: "not found"}
 	for want, err := range map[string]error{
 		"etcd.yaml:3: unknown field": &renderError{commit: "main", cause: errors.New("etcd.yaml:3: unknown field\nweb.yaml:1: invalid")},

@@ -80,7 +80,7 @@ func newBusyEtcd(until time.Time) *stopgate.Etcd {
 		TimeSliceDelay: func(context.Context, *corev1.Pod) time.Duration { return 0 },
 		CheckRestart: func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 			if time.Now().Before(until) {
-				return []guard.Objection{{Reason: "another member is restarting"}}, nil
+				return []guard.Objection{{Rule: guard.EtcdHealth, Reason: "another member is restarting"}}, nil
 			}
 			return nil, nil
 		},

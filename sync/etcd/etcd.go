@@ -110,7 +110,7 @@ func (e *Client) CheckRestart(ctx context.Context, old, next *corev1.Pod) ([]gua
 		log.Info("etcd has already lost its quorum")
 		return nil, nil
 	}
-	return newObjection("", "the etcd cluster currently has no leader; wait for the election to finish"), nil
+	return newObjection("the etcd cluster currently has no leader; wait for the election to finish"), nil
 }
 
 func podName(pod *corev1.Pod) string { return strings.TrimPrefix(pod.Namespace+"/"+pod.Name, "/") }

@@ -10,21 +10,21 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// newObjection returns a slice with one EtcdQuorum objection. of is the subject that an override must match, and must
-// be the same on every node. If it is empty, the objection cannot be overridden.
-func newObjection(of, format string, args ...any) []guard.Objection {
-	return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: of, Reason: fmt.Sprintf(format, args...)}}
+// newObjection returns a slice with one objection that cannot be overridden.
+func newObjection(format string, args ...any) []guard.Objection {
+	return []guard.Objection{guard.EtcdHealth.Object(fmt.Sprintf(format, args...))}
 }
 
-// newAdvisedObjection is like newObjection, for a problem that has a remedy.
-func newAdvisedObjection(of, problem, fix string) []guard.Objection {
+// newAdvisedObjection returns a slice with one objection to a problem that has a remedy.
+func newAdvisedObjection(rule *guard.Rule, problem, fix string) []guard.Objection {
 	advice := lifecycle.Advice{Problem: problem, Fix: fix}
-	return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: of, Reason: advice.String(), Advice: advice}}
+	objection := rule.Object(advice.String())
+	objection.Advice = advice
+	return []guard.Objection{objection}
 }
 
 // checkRestart returns the objections to stopping the local member. The remaining members must be able to operate
@@ -36,7 +36,7 @@ func (c cluster) checkRestart(next *version.Version) []guard.Objection {
 		if self, _ := c.findLocalMember(); self.status.GetLeader() == 0 {
 			fix = "this node's member has no leader; run `perch etcd status` on another node to see whether it is still a member"
 		}
-		objections = newAdvisedObjection("", fmt.Sprintf("the member list could not be confirmed by a quorum in time (%v)", c.quorumErr), fix)
+		objections = newAdvisedObjection(guard.EtcdHealth, fmt.Sprintf("the member list could not be confirmed by a quorum in time (%v)", c.quorumErr), fix)
 	}
 	return slices.Concat(objections, c.checkData(next), c.checkQuorum())
 }
@@ -53,7 +53,7 @@ func (c cluster) checkForcedCluster(next *corev1.Pod) []guard.Objection {
 	if !found || len(c.members) == 1 || !controlplane.FindEtcdStorage(next, member, readConfigFile).ForcesNewCluster {
 		return nil
 	}
-	return newObjection("", "the member would start with force-new-cluster, and permanently remove the %d other members from a working cluster; "+
+	return newObjection("the member would start with force-new-cluster, and permanently remove the %d other members from a working cluster; "+
 		"remove the setting", len(c.members)-1)
 }
 
@@ -92,7 +92,7 @@ func (c cluster) checkHealth() (objections []guard.Objection) {
 			}
 		}
 		if reason != "" {
-			objections = append(objections, newAdvisedObjection("", reason, fix)...)
+			objections = append(objections, newAdvisedObjection(guard.EtcdHealth, reason, fix)...)
 		}
 	}
 	return objections
@@ -120,11 +120,10 @@ var alarmPattern = regexp.MustCompile(`alarm:\s*([A-Z_]+)`)
 func (c cluster) checkAlarms() (objections []guard.Objection) {
 	for _, name := range c.listAlarms() {
 		if name == "NOSPACE" {
-			// The Of text is a released identifier. Do not change it.
-			objections = append(objections, newAdvisedObjection("alarm NOSPACE", "alarm NOSPACE is active: the database has reached its quota and rejects writes",
+			objections = append(objections, newAdvisedObjection(guard.EtcdNoSpace, "alarm NOSPACE is active: the database has reached its quota and rejects writes",
 				"run `perch etcd defrag`; if this change raises --quota-backend-bytes, override this guard")...)
 		} else {
-			objections = append(objections, newAdvisedObjection("", "alarm "+name+" is active: the members' data may be inconsistent",
+			objections = append(objections, newAdvisedObjection(guard.EtcdHealth, "alarm "+name+" is active: the members' data may be inconsistent",
 				"run `perch etcd status` to find the damaged member")...)
 		}
 	}
@@ -156,7 +155,7 @@ func (c cluster) checkVersions(next *version.Version) []guard.Objection {
 	if low.Major() == high.Major() && high.Minor()-low.Minor() <= 1 {
 		return nil
 	}
-	return newAdvisedObjection("", fmt.Sprintf("%s is etcd %s and %s is %s, which are more than one minor version apart", lowLabel, low, highLabel, high),
+	return newAdvisedObjection(guard.EtcdHealth, fmt.Sprintf("%s is etcd %s and %s is %s, which are more than one minor version apart", lowLabel, low, highLabel, high),
 		"move all members to an intermediate version first")
 }
 
@@ -167,11 +166,10 @@ func (c cluster) checkQuorum() []guard.Objection {
 	case voters <= 1 || remaining >= quorum:
 		return nil
 	case voters == 2:
-		// The Of text is a released identifier. Do not change it.
-		return newAdvisedObjection("2 members", "a two-member cluster needs both members for a quorum, so etcd is unavailable while either restarts",
+		return newAdvisedObjection(guard.TwoEtcdMembers, "a two-member cluster needs both members for a quorum, so etcd is unavailable while either restarts",
 			"add a third member, or override this guard to accept the downtime")
 	}
-	return newObjection("", "stopping this member would leave %d of %d members, but a quorum requires %d", remaining, voters, quorum)
+	return newObjection("stopping this member would leave %d of %d members, but a quorum requires %d", remaining, voters, quorum)
 }
 
 // countVotes returns the number of matching voters, the total number of voters, and the quorum size. Learners do not

@@ -36,9 +36,9 @@ func (c cluster) checkPatchVersions(next *version.Version) []guard.Objection {
 		return nil
 	}
 	minVersion := fmt.Sprintf("%s.%d", minor, rule.MinPatch)
-	// The Of text is a released identifier. Do not change it.
-	return newObjection("members older than "+minVersion, "upgrading to etcd %s requires all members to run %s or later, but %s; upgrade all members to %s or later first, in a separate commit",
+	reason := fmt.Sprintf("upgrading to etcd %s requires all members to run %s or later, but %s; upgrade all members to %s or later first, in a separate commit",
 		formatMinor(next), minVersion, strings.Join(outdated, ", "), rule.Recommended)
+	return []guard.Objection{guard.EtcdMemberPatchVersion.Object(reason, minVersion)}
 }
 
 func formatMinor(v *version.Version) string { return fmt.Sprintf("%d.%d", v.Major(), v.Minor()) }

@@ -33,6 +33,8 @@ type Refusal struct {
 	Code   string    `json:"code"`
 	Reason string    `json:"reason"`
 	Time   time.Time `json:"time"`
+	// Rule is the Rule of the state.Refusal. Releases up to 0.10.0 do not set it.
+	Rule string `json:"rule,omitempty"`
 	// Details is the whole error with its remedy, in several lines. It is set only while the node refuses the commit, and not by
 	// releases up to 0.8.0.
 	Details string `json:"details,omitempty"`
@@ -88,7 +90,10 @@ func currentRefusal(node status.Node, block *rule.Block, now time.Time) *Refusal
 	if isBlockedHere || last.Refusal.Reason == state.ReasonBlockedElsewhere {
 		return nil
 	}
-	return &Refusal{Commit: last.Refusal.Commit, Code: last.Refusal.Reason, Reason: last.RefusalCause, Time: now.UTC().Truncate(time.Second)}
+	return &Refusal{
+		Commit: last.Refusal.Commit, Code: last.Refusal.Reason, Rule: last.Refusal.Rule, Reason: last.RefusalCause,
+		Time: now.UTC().Truncate(time.Second),
+	}
 }
 
 // hasAccepted reports whether the node runs a commit, is applying it, or is only waiting to apply it.

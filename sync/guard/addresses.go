@@ -11,14 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
-)
-
-// These Of texts name no address, which would differ between nodes. Users copy them into their fleet files. Do not change them.
-const (
-	listenSubject      = "listen address of "
-	etcdServersSubject = "connection to --etcd-servers"
 )
 
 // checkListenAddresses objects to a component that would exit, because the host lacks a new address in its flags.
@@ -32,11 +25,9 @@ func checkListenAddresses(ctx context.Context, c Change, host Host) (objections 
 			if len(missing) == 0 || !c.sharesNetwork(ctx, host) {
 				continue
 			}
-			objections = append(objections, Objection{
-				Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: listenSubject + component.Name,
-				Reason: fmt.Sprintf("Pod %s would exit, because it listens on %s, which this node does not have; "+
-					"use an address of this node in the node's own overlay, or listen on 0.0.0.0", m, strings.Join(missing, " and ")),
-			})
+			reason := fmt.Sprintf("Pod %s would exit, because it listens on %s, which this node does not have; "+
+				"use an address of this node in the node's own overlay, or listen on 0.0.0.0", m, strings.Join(missing, " and "))
+			objections = append(objections, ListenAddress.Object(reason, component.Name))
 		}
 	}
 	return objections
@@ -114,11 +105,10 @@ func checkEtcdServers(ctx context.Context, c Change, host Host, wasDelayed bool)
 	if !wasDelayed && !canReachEtcd(ctx, host, current) {
 		return nil
 	}
-	return []Objection{{
-		Guard: nodeselect.EtcdQuorum, BorrowsGuard: true, Of: etcdServersSubject, FormerOf: formatLocalProxySubject(urls),
-		Reason: fmt.Sprintf("this node cannot connect to %s, so the API server would fail; correct the flag, or make etcd reachable there",
-			strings.Join(urls, " or ")),
-	}}
+	objection := EtcdServersConnection.Object(fmt.Sprintf("this node cannot connect to %s, so the API server would fail; correct the flag, or make etcd reachable there",
+		strings.Join(urls, " or ")))
+	objection.FormerOf = LocalEtcdServers.FormatSubject(strings.Join(urls, ","))
+	return []Objection{objection}
 }
 
 // findAPIServer returns the first API server of a set.

@@ -2,14 +2,12 @@ package guard
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // These flags determine whether an API server accepts existing tokens and can read existing data. The first three may
@@ -65,7 +63,7 @@ func (f flagChange) checkIssuers() []Objection {
 	if f.isRepair && !isRotating {
 		return nil
 	}
-	return f.newObjections(issuerFlag, dropped, "the API server would reject all service account tokens from this issuer, including those of running Pods; "+
+	return f.newObjections(TokenIssuer, dropped, "the API server would reject all service account tokens from this issuer, including those of running Pods; "+
 		"repeat the flag with the new issuer first, and drop the old one after its tokens have been replaced")
 }
 
@@ -79,7 +77,7 @@ func (f flagChange) checkAudiences() []Objection {
 	dropped := slices.DeleteFunc(droppedValues(effectiveAudiences(f.old), effectiveAudiences(f.next)), func(audience string) bool {
 		return slices.Contains(lostIssuers, audience)
 	})
-	return f.newObjections(audiencesFlag, dropped, "the API server would reject all service account tokens for this audience, including those of running Pods; "+
+	return f.newObjections(TokenAudience, dropped, "the API server would reject all service account tokens for this audience, including those of running Pods; "+
 		"list it in --api-audiences until its tokens have been replaced")
 }
 
@@ -96,7 +94,7 @@ func (f flagChange) checkKeyFiles() []Objection {
 	if f.isRepair && !isRotating {
 		return nil
 	}
-	return f.newObjections(keyFileFlag, droppedKeyFiles(f.old, f.next), "the API server would reject all service account tokens that were signed with a key "+
+	return f.newObjections(TokenKey, droppedKeyFiles(f.old, f.next), "the API server would reject all service account tokens that were signed with a key "+
 		"from this file, including those of running Pods; repeat the flag for the new key, and drop the old one after its tokens have been replaced")
 }
 
@@ -120,15 +118,14 @@ func (f flagChange) checkEncryption() []Objection {
 	}
 	advice := "first put the identity provider at the top of the configuration and rewrite all encrypted resources " +
 		"(https://kubernetes.io/docs/tasks/administer-cluster/decrypt-data/)"
-	// The Of text is a released identifier. Do not change it.
-	return []Objection{f.newObjection("--"+encryptionFlag, "the API server could no longer read the Secrets and other resources that are encrypted in etcd; "+advice)}
+	return []Objection{f.newObjection(EncryptionConfig, "the API server could no longer read the Secrets and other resources that are encrypted in etcd; "+advice)}
 }
 
 func (f flagChange) checkEtcdPrefix() []Objection {
 	if f.isRepair || f.old.settings.IncompleteReason != "" {
 		return nil
 	}
-	return f.newObjections(etcdPrefixFlag, droppedValues([]string{effectiveEtcdPrefix(f.old)}, []string{effectiveEtcdPrefix(f.next)}),
+	return f.newObjections(EtcdPrefix, droppedValues([]string{effectiveEtcdPrefix(f.old)}, []string{effectiveEtcdPrefix(f.next)}),
 		"the API server would no longer see the objects that are stored under this prefix, and would serve an empty cluster; keep the prefix")
 }
 
@@ -145,9 +142,9 @@ func (f flagChange) checkEtcdOverrides() (objections []Objection) {
 	for _, resource := range slices.Sorted(maps.Keys(overridden)) {
 		old, next := listServersOf(resource, f.old), listServersOf(resource, f.next)
 		if len(droppedValues(old, next)) == len(old) && !slices.Contains(transientResources, resource) {
-			// The Of text is a released identifier. Do not change it.
-			objections = append(objections, f.newObjection("the etcd servers of "+resource,
-				"the change of --etcd-servers-overrides moves this resource to other servers, so the API server would no longer see its objects; keep one of its servers"))
+			objections = append(objections, f.newObjection(EtcdServersOverride,
+				"the change of --etcd-servers-overrides moves this resource to other servers, so the API server would no longer see its objects; keep one of its servers",
+				resource))
 		}
 	}
 	return objections
@@ -164,23 +161,21 @@ func effectiveEtcdPrefix(server instance) string {
 	return path.Join("/", cmp.Or(server.settings.Get(etcdPrefixFlag), defaultEtcdPrefix))
 }
 
-func (f flagChange) newObjections(flag string, values []string, reason string) []Objection {
+func (f flagChange) newObjections(rule *Rule, values []string, reason string) []Objection {
 	var objections []Objection
 	for _, value := range values {
-		// The Of text is a released identifier. Do not change it.
-		objections = appendUnique(objections, f.newObjection(fmt.Sprintf("--%s=%s", flag, value), reason))
+		objections = appendUnique(objections, f.newObjection(rule, reason, value))
 	}
 	return objections
 }
 
 // newObjection returns an objection to dropping a flag. Its subject includes the next release, which comes from Git and
 // is therefore the same on all nodes. This makes the override expire with the next upgrade.
-func (f flagChange) newObjection(flag, reason string) Objection {
+func (f flagChange) newObjection(rule *Rule, reason string, dropped ...any) Objection {
 	if f.isRepair {
 		reason += "; the flag was added manually on this node; run `perch init --into CLONE` to import it into the repository"
 	}
-	// The Of text is a released identifier. Do not change it.
-	return Objection{Guard: nodeselect.VersionSkew, Of: f.next.nameAndRelease() + " without " + flag, Reason: reason, BorrowsGuard: true}
+	return rule.Object(reason, append([]any{f.next.nameAndRelease()}, dropped...)...)
 }
 
 // droppedValues returns the old values that are definitely missing from next. An unresolved variable may have any

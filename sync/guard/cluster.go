@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -189,8 +188,7 @@ func (l conflictList) toVerdict() ClusterVerdict {
 		problem := fmt.Sprintf("%s conflicts with %s on %s", g.own, g.other, formatNodes(g.nodes))
 		switch {
 		case g.isBinding:
-			// Users copy the Of text into their fleet files. Do not change it.
-			verdict.Delays = append(verdict.Delays, Objection{Guard: nodeselect.VersionSkew, Of: g.own + " with " + g.other + " on another node", Reason: problem + ": " + g.rule})
+			verdict.Delays = append(verdict.Delays, ClusterVersionSkew.Object(problem+": "+g.rule, g.own, g.other))
 		case g.isClientNewer:
 			verdict.Warnings = append(verdict.Warnings, lifecycle.Advice{
 				Problem: problem,
@@ -227,8 +225,7 @@ func checkHighestVersion(before, after, highest string) []Objection {
 	if from != nil && minorDelta(to, from) != -1 {
 		return nil
 	}
-	// Users copy the Of text into their fleet files. Do not change it.
-	return []Objection{{Guard: nodeselect.VersionSkew, Of: fmt.Sprintf("%s %s after %s", apiServer, to, peak),
-		Reason: fmt.Sprintf("this cluster has run Kubernetes %s, and an API server older than %s may be unable to read its data; "+
-			"override this guard only after restoring an etcd snapshot from before the upgrade", peak, formatMinor(peak, -1))}}
+	reason := fmt.Sprintf("this cluster has run Kubernetes %s, and an API server older than %s may be unable to read its data; "+
+		"override this guard only after restoring an etcd snapshot from before the upgrade", peak, formatMinor(peak, -1))
+	return []Objection{HighestVersion.Object(reason, to, peak)}
 }

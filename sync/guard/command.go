@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -28,14 +27,10 @@ func checkContainerCommands(m render.Manifest, field string, containers []corev1
 			continue
 		}
 		flag, _, _ := strings.Cut(executable, "=") // The value may be a secret.
-		// Users copy the Of text into their fleet files. Do not change it.
-		objections = append(objections, Objection{
-			Guard: nodeselect.KubeletNotReady, BorrowsGuard: true,
-			Of: fmt.Sprintf("%s without a program in container %s", m, container.Name),
-			Reason: fmt.Sprintf("%s[%d].command in %s starts with the flag %s, so the container could not start; "+
-				"put the program first (a patch that sets command replaces the whole list), or move the flags to args",
-				field, i, m.File, flag),
-		})
+		reason := fmt.Sprintf("%s[%d].command in %s starts with the flag %s, so the container could not start; "+
+			"put the program first (a patch that sets command replaces the whole list), or move the flags to args",
+			field, i, m.File, flag)
+		objections = append(objections, CommandWithoutProgram.Object(reason, m, container.Name))
 	}
 	return objections
 }

@@ -5,7 +5,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -30,13 +29,9 @@ func checkMinCompatibility(c Change) (objections []Objection) {
 		objections = append(objections, checkCompatibleDowngrade(from, to, minimum)...)
 
 		if next := formatOptionalMinor(m.to.settings.MinCompatibilityVersion()); isOlderMinor(from, to) && isOlderMinor(from, next) {
-			// Users copy the Of text into their fleet files. Do not change it.
-			objections = append(objections, Objection{
-				Guard: nodeselect.VersionSkew,
-				Of:    fmt.Sprintf("%s %s -> %s %s=%s", apiServer, from, to, minCompatibilityFlag, next),
-				Reason: fmt.Sprintf("neither the other API servers nor a rollback to %s could rely on reading the data that this API server stores; "+
-					"raise the flag in a later commit, once all API servers run %s", from, to),
-			})
+			reason := fmt.Sprintf("neither the other API servers nor a rollback to %s could rely on reading the data that this API server stores; "+
+				"raise the flag in a later commit, once all API servers run %s", from, to)
+			objections = append(objections, MinCompatibilityUpgrade.Object(reason, from, to, next))
 		}
 	}
 	return objections
@@ -48,13 +43,9 @@ func checkCompatibleDowngrade(from, to, minimum string) []Objection {
 		return nil
 	}
 	minimum = parseMinor(minimum).String() // Another node may have published any text after the version.
-	// Users copy the Of text into their fleet files. Do not change it.
-	return []Objection{{
-		Guard: nodeselect.VersionSkew,
-		Of:    fmt.Sprintf("%s %s after %s=%s", apiServer, to, minCompatibilityFlag, minimum),
-		Reason: fmt.Sprintf("an API server of this cluster has run with the minimum compatibility version %s, so %s may be unable to read its data; "+
-			"override this guard only after restoring an etcd snapshot from before the flag was set", minimum, to),
-	}}
+	reason := fmt.Sprintf("an API server of this cluster has run with the minimum compatibility version %s, so %s may be unable to read its data; "+
+		"override this guard only after restoring an etcd snapshot from before the flag was set", minimum, to)
+	return []Objection{MinCompatibilityDowngrade.Object(reason, to, minimum)}
 }
 
 // checkMinCompatibilityRange objects to a minimum compatibility version with which a component exits
@@ -69,14 +60,9 @@ func checkMinCompatibilityRange(m render.Manifest) (objections []Objection) {
 		if minorDelta(minimum, p.effectiveVersion()) <= 0 && minorDelta(minimum, oldest) >= 0 {
 			continue
 		}
-		// Users copy the Of text into their fleet files. Do not change it.
-		objections = append(objections, Objection{
-			Guard: nodeselect.VersionSkew,
-			Of:    fmt.Sprintf("%s%s %s=%s", p, p.emulationSuffix(), minCompatibilityFlag, minimum),
-			Reason: fmt.Sprintf("%s exits unless the minimum compatibility version is between %s and %s; change or remove the flag",
-				p.component, formatMinor(oldest, 0), formatMinor(p.effectiveVersion(), 0)),
-			PreventsStart: true,
-		})
+		reason := fmt.Sprintf("%s exits unless the minimum compatibility version is between %s and %s; change or remove the flag",
+			p.component, formatMinor(oldest, 0), formatMinor(p.effectiveVersion(), 0))
+		objections = append(objections, MinCompatibilityRange.Object(reason, p.String()+p.emulationSuffix(), minimum))
 	}
 	return objections
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/lists"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -21,14 +20,11 @@ func checkControlPlaneRemoval(c Change) []Objection {
 		if len(lost) == 0 || len(podNames(c.After, kind.components)) > 0 {
 			continue
 		}
-		// The Of text is a released identifier. Do not change it.
-		return []Objection{{
-			Guard:    nodeselect.LastControlPlanePod,
-			Of:       strings.Join(podReleases(c.Before, kind.components), ", "),
-			FormerOf: strings.Join(lost, ", "),
-			Reason: "this change would remove the last " + kind.name + " from the node; " +
-				"check the selectors in the fleet file, the node's labels and the overlay's resources",
-		}}
+		reason := "this change would remove the last " + kind.name + " from the node; " +
+			"check the selectors in the fleet file, the node's labels and the overlay's resources"
+		objection := LastControlPlanePod.Object(reason, strings.Join(podReleases(c.Before, kind.components), ", "))
+		objection.FormerOf = strings.Join(lost, ", ")
+		return []Objection{objection}
 	}
 	return checkClientRemoval(c)
 }
@@ -48,14 +44,10 @@ func checkClientRemoval(c Change) (objections []Objection) {
 		if len(lost) == 0 || keepsPod || len(findInstances(c.After, client)) > 0 {
 			continue
 		}
-		// Users copy the Of text into their fleet files. Do not change it.
-		objections = append(objections, Objection{
-			Guard: nodeselect.LastControlPlanePod,
-			Of:    strings.Join(podReleases(c.Before, []string{client}), ", ") + " beside " + strings.Join(servers, ", "),
-			Reason: "this change would leave the API server on this node without a " + client + ", and no Pod would fail " +
-				"if every node lost it; check the overlay's resources",
-			KeepsServers: true,
-		})
+		reason := "this change would leave the API server on this node without a " + client + ", and no Pod would fail " +
+			"if every node lost it; check the overlay's resources"
+		releases := strings.Join(podReleases(c.Before, []string{client}), ", ")
+		objections = append(objections, LastControlPlaneClient.Object(reason, releases, strings.Join(servers, ", ")))
 	}
 	return objections
 }

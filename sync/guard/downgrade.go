@@ -3,8 +3,6 @@ package guard
 import (
 	"fmt"
 	"slices"
-
-	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // IsDowngrade reports whether the change lowers the binary version or the effective version of the API server.
@@ -39,13 +37,9 @@ func CheckDowngrade(c ClusterChange) []Objection {
 		return objections
 	}
 	slices.Sort(finalNodes)
-	// Users copy the Of text into their fleet files. Do not change it.
-	return append(objections, Objection{
-		Guard: nodeselect.VersionSkew,
-		Of:    fmt.Sprintf("%s %s after the final upgrade to %s", apiServer, c.After.Binary, parseMinor(final)),
-		Reason: fmt.Sprintf("the upgrade is final on %s, where the API server may have stored objects and fields that %s does not support; "+
-			"restore the commits of the upgrade, or override this guard to downgrade anyway", formatNodes(slices.Compact(finalNodes)), c.After.Binary),
-	})
+	reason := fmt.Sprintf("the upgrade is final on %s, where the API server may have stored objects and fields that %s does not support; "+
+		"restore the commits of the upgrade, or override this guard to downgrade anyway", formatNodes(slices.Compact(finalNodes)), c.After.Binary)
+	return append(objections, FinalUpgradeElsewhere.Object(reason, c.After.Binary, parseMinor(final)))
 }
 
 // revertsEmulatedUpgrade reports whether the change takes an emulating API server to a binary that is older than the

@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -96,14 +95,10 @@ func (p instance) emulationSuffix() string {
 
 // newVersionObjection returns an objection to the replacement of an API server. Earlier releases printed the subject
 // without the emulated versions.
-func (m versionChange) newVersionObjection(reason string) Objection {
-	to := m.to.String()
-	if m.from.name == m.to.name {
-		to = m.to.version.String()
-	}
-	objection := Objection{Guard: nodeselect.VersionSkew, Of: m.from.String() + m.from.emulationSuffix() + " -> " + to + m.to.emulationSuffix(), Reason: reason}
-	if objection.Of != m.String() {
-		objection.FormerOf = m.String()
+func (m versionChange) newVersionObjection(rule *Rule, reason string) Objection {
+	objection := rule.Object(reason, m.from.String()+m.from.emulationSuffix(), m.formatTarget()+m.to.emulationSuffix())
+	if former := rule.FormatSubject(m.from, m.formatTarget()); former != objection.Of {
+		objection.FormerOf = former
 	}
 	return objection
 }
@@ -134,7 +129,7 @@ func checkFinalUpgrade(c Change) []Objection {
 		default:
 			continue
 		}
-		objections = append(objections, m.newVersionObjection(fmt.Sprintf("the upgrade to %s is final: the API server may have stored "+
+		objections = append(objections, m.newVersionObjection(FinalUpgrade, fmt.Sprintf("the upgrade to %s is final: the API server may have stored "+
 			"objects and fields that %s does not support; %s, or override this guard to downgrade anyway",
 			formatMinor(m.from.effectiveVersion(), 0), formatMinor(m.to.effectiveVersion(), 0), advice)))
 	}
@@ -155,9 +150,8 @@ func checkEmulationOnlyFlags(m render.Manifest) (objections []Objection) {
 			continue
 		}
 		for _, flag := range server.settings.EmulationOnlyFlags() {
-			// Users copy the Of text into their fleet files. Do not change it.
-			objections = append(objections, Objection{Guard: nodeselect.VersionSkew, Of: server.String() + " --" + flag, BorrowsGuard: true, PreventsStart: true,
-				Reason: "the API server exits with this flag unless it emulates an older version; remove it together with --emulated-version"})
+			const reason = "the API server exits with this flag unless it emulates an older version; remove it together with --emulated-version"
+			objections = append(objections, EmulationOnlyFlag.Object(reason, server, flag))
 		}
 	}
 	return objections

@@ -13,17 +13,9 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// endpointSubject is the Of text of objections about the control-plane endpoint. It is a released identifier. Do not change it.
-const endpointSubject = "control-plane endpoint"
-
-// EndpointOverride returns the override that lets the commit with the given content take the control-plane endpoint away.
-func EndpointOverride(contentID string) nodeselect.Override {
-	return nodeselect.Override{Guard: nodeselect.LastControlPlanePod, Of: endpointSubject + contentSeparator + contentID}
-}
-
 // AllowsEndpointLoss reports whether resolved overrides let a change take the control-plane endpoint away.
 func AllowsEndpointLoss(overrides []nodeselect.Override) bool {
-	return slices.Contains(overrides, nodeselect.Override{Guard: nodeselect.LastControlPlanePod, Of: endpointSubject})
+	return slices.Contains(overrides, ControlPlaneEndpoint.Override())
 }
 
 // CheckEndpointAddress objects if a Pod other than the control plane names the host or an address of the control-plane
@@ -38,12 +30,8 @@ func CheckEndpointAddress(before, after render.Manifests, host string, addresses
 	if i < 0 || slices.ContainsFunc(after, namesEndpoint) {
 		return nil
 	}
-	return []Objection{{
-		Guard:        nodeselect.LastControlPlanePod,
-		Of:           endpointSubject,
-		BorrowsGuard: true,
-		Reason:       fmt.Sprintf("clients reach the cluster at %s; Pod %s names that address, and after this change no Pod on the node would", host, before[i]),
-	}}
+	reason := fmt.Sprintf("clients reach the cluster at %s; Pod %s names that address, and after this change no Pod on the node would", host, before[i])
+	return []Objection{ControlPlaneEndpoint.Object(reason)}
 }
 
 // NamesHost reports whether a manifest or its mounted files contain a host, or one of its addresses.

@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/version"
-
-	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // checkEtcdVersionChanges runs all checks that apply when the version of etcd changes.
@@ -38,8 +36,7 @@ func checkEtcdVersion(m versionChange) []Objection {
 	default:
 		return nil
 	}
-	// The Of text is a released identifier. Do not change it.
-	return []Objection{{Guard: nodeselect.EtcdVersion, Of: m.String(), Reason: reason}}
+	return []Objection{EtcdVersion.Object(reason, m.from, m.formatTarget())}
 }
 
 // formatMinor formats the major and minor version, such as "3.6", after adding offset to the minor version.

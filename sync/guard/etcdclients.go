@@ -7,13 +7,8 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
-
-// etcdAddressSubject is the Of text of an objection to a changed address, which differs between hosts. Users copy it into their
-// fleet files. Do not change it.
-const etcdAddressSubject = "client address of etcd"
 
 const etcdMoveAdvice = "to move etcd, first listen on both URLs and advertise only the new one, then change --etcd-servers, and then drop the old URL"
 
@@ -24,9 +19,9 @@ type EtcdCutoff struct {
 }
 
 // IsAddressChange reports whether etcd keeps the scheme and the port of the URL.
-func (c EtcdCutoff) IsAddressChange() bool { return isAddressSubject(c.Of) }
-
-func isAddressSubject(of string) bool { return of == etcdAddressSubject || of == peerAddressSubject }
+func (c EtcdCutoff) IsAddressChange() bool {
+	return c.Rule == EtcdClientAddress || c.Rule == EtcdPeerAddress
+}
 
 // FindEtcdCutoffs returns the URLs that a change takes from the clients of a host without an API server. It is not part of
 // Check, because only the host can tell whether such a URL still answers.
@@ -96,7 +91,7 @@ func isCutOff(advertised controlplane.Listener, before, after []controlplane.Lis
 }
 
 func newEtcdCutoff(pod string, advertised controlplane.Listener, after []controlplane.Listener) EtcdCutoff {
-	cutoff := newCutoff(pod+" client port", etcdAddressSubject, advertised, after)
+	cutoff := newCutoff(EtcdClientPort, EtcdClientAddress, pod, advertised, after)
 	cutoff.Reason = "API servers could no longer reach etcd on the port that it advertises; " + etcdMoveAdvice
 	if cutoff.IsAddressChange() {
 		cutoff.Reason = fmt.Sprintf("Pod %s would no longer listen on %s, which it advertises to the API servers; %s", pod, advertised.Endpoint, etcdMoveAdvice)
@@ -104,8 +99,8 @@ func newEtcdCutoff(pod string, advertised controlplane.Listener, after []control
 	return cutoff
 }
 
-// newCutoff returns a cutoff without a reason. Users copy its Of text into their fleet files. Do not change it.
-func newCutoff(portSubject, addressSubject string, lost controlplane.Listener, after []controlplane.Listener) EtcdCutoff {
+// newCutoff returns a cutoff without a reason.
+func newCutoff(portRule, addressRule *Rule, pod string, lost controlplane.Listener, after []controlplane.Listener) EtcdCutoff {
 	var ports []string
 	for _, listener := range after {
 		if !listener.IsLoopback() {
@@ -113,9 +108,9 @@ func newCutoff(portSubject, addressSubject string, lost controlplane.Listener, a
 		}
 	}
 	slices.Sort(ports)
-	objection := Objection{Guard: nodeselect.EtcdQuorum, BorrowsGuard: true, Of: addressSubject}
+	objection := addressRule.Object("")
 	if port := formatPort(lost); !slices.Contains(ports, port) {
-		objection.Of = fmt.Sprintf("%s %s -> %s", portSubject, port, cmp.Or(strings.Join(slices.Compact(ports), ", "), "none"))
+		objection = portRule.Object("", pod, port, cmp.Or(strings.Join(slices.Compact(ports), ", "), "none"))
 	}
 	return EtcdCutoff{Objection: objection, Endpoint: lost.Endpoint}
 }

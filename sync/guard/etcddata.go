@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -42,13 +41,9 @@ func checkForcedCluster(c Change) []Objection {
 		if members := findInstances(render.Manifests{m}, etcd); len(members) > 0 {
 			name = members[0].nameAndRelease()
 		}
-		// The Of text is a released identifier. Do not change it.
-		objections = append(objections, Objection{
-			Guard: nodeselect.EtcdQuorum,
-			Of:    name + " with --force-new-cluster",
-			Reason: "at every start, etcd would permanently remove all other members from its cluster; remove the setting; " +
-				`to recover from a lost quorum, follow "Quorum is lost" in docs/disaster.md`,
-		})
+		const reason = "at every start, etcd would permanently remove all other members from its cluster; remove the setting; " +
+			`to recover from a lost quorum, follow "Quorum is lost" in docs/disaster.md`
+		objections = append(objections, ForceNewCluster.Object(reason, name))
 	}
 	return objections
 }
@@ -134,13 +129,9 @@ func checkEtcdLocation(c Change) []Objection {
 		if keepsLocation {
 			continue
 		}
-		// The Of text is a released identifier. Do not change it.
-		objections = append(objections, Objection{
-			Guard: nodeselect.EtcdQuorum,
-			Of:    step.added.nameAndRelease() + " with its data in " + next.Location,
-			Reason: fmt.Sprintf("etcd would no longer use its data in %s, and could start an empty cluster; keep --data-dir, --wal-dir and their volumes; %s",
-				findStorageOf(step.removed[0], before).Location, MoveEtcdDataAdvice),
-		})
+		reason := fmt.Sprintf("etcd would no longer use its data in %s, and could start an empty cluster; keep --data-dir, --wal-dir and their volumes; %s",
+			findStorageOf(step.removed[0], before).Location, MoveEtcdDataAdvice)
+		objections = append(objections, EtcdDataLocation.Object(reason, step.added.nameAndRelease(), next.Location))
 	}
 	return objections
 }
@@ -152,11 +143,8 @@ func findReadOnlyEtcdData(set render.Manifests) (objections []Objection) {
 			continue
 		}
 		if dir := FindEtcdStorage(m, readNoHostFile).ReadOnlyDir; dir != "" {
-			// Users copy the Of text into their fleet files. Do not change it.
-			objections = append(objections, Objection{
-				Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: fmt.Sprintf("%s with a read-only %s", m, dir),
-				Reason: "etcd would exit, because it writes to this directory; remove readOnly from the volumeMount that holds it",
-			})
+			const reason = "etcd would exit, because it writes to this directory; remove readOnly from the volumeMount that holds it"
+			objections = append(objections, ReadOnlyEtcdData.Object(reason, m, dir))
 		}
 	}
 	return objections

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -23,9 +22,8 @@ func checkEtcdFlags(m versionChange) []Objection {
 	if len(removed) == 0 || !isUpgradeTo37 {
 		return nil
 	}
-	// The Of text is a released identifier. Do not change it.
-	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String() + " with " + strings.Join(removed, ", "), BorrowsGuard: true, PreventsStart: true,
-		Reason: "etcd 3.7 does not support --experimental-* flags; in the same commit, " + etcdFlagReplacements}}
+	const reason = "etcd 3.7 does not support --experimental-* flags; in the same commit, " + etcdFlagReplacements
+	return []Objection{EtcdExperimentalFlags.Object(reason, m.from, m.formatTarget(), strings.Join(removed, ", "))}
 }
 
 // EtcdFlagWarnings returns a warning for each etcd whose flags checkEtcdFlags would refuse at the next minor version. If another tool

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 )
 
 // defaultEtcdClientURL is the default of --listen-client-urls (https://etcd.io/docs/v3.6/op-guide/configuration/).
@@ -28,13 +27,9 @@ func checkEtcdInUse(c Change) []Objection {
 			if !dependsOn(server, member, remaining) {
 				continue
 			}
-			// The Of text is a released identifier. Do not change it.
-			objections = append(objections, Objection{
-				Guard: nodeselect.LastControlPlanePod,
-				Of:    member.nameAndRelease() + " used by " + server.name,
-				Reason: fmt.Sprintf("this change would remove etcd while the API server on this node still uses it; keep Pod %s in the overlay's resources, "+
-					"or point --etcd-servers at another etcd", member.name),
-			})
+			reason := fmt.Sprintf("this change would remove etcd while the API server on this node still uses it; keep Pod %s in the overlay's resources, "+
+				"or point --etcd-servers at another etcd", member.name)
+			objections = append(objections, EtcdInUse.Object(reason, member.nameAndRelease(), server.name))
 		}
 	}
 	return objections

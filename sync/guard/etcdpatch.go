@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -32,9 +31,7 @@ var EtcdPatchRules = map[string]PatchRule{
 	"3.6": {11, "3.6.11", "older versions may be incompatible with 3.7"},
 }
 
-// checkEtcdPatch objects to a minor upgrade of etcd from a patch release that is too old. It does not use the
-// EtcdVersion guard: the rollout treats that guard as a sign that an older etcd cannot read the data, whereas this rule
-// concerns upgrades.
+// checkEtcdPatch objects to a minor upgrade of etcd from a patch release that is too old.
 func checkEtcdPatch(c Change, m versionChange) []Objection {
 	from, to := m.from.version, m.to.version
 	rule, hasRule := EtcdPatchRules[formatMinor(from, 0)]
@@ -44,8 +41,7 @@ func checkEtcdPatch(c Change, m versionChange) []Objection {
 	}
 	reason := fmt.Sprintf("upgrading to etcd %s requires all members to run %s.%d or later (%s); %s",
 		formatMinor(to, 0), formatMinor(from, 0), rule.MinPatch, rule.reason, describeUpgradePath(from, to))
-	// The Of text is a released identifier. Do not change it.
-	return []Objection{{Guard: nodeselect.VersionSkew, Of: m.String(), Reason: reason}}
+	return []Objection{EtcdPatchVersion.Object(reason, m.from, m.formatTarget())}
 }
 
 // describeUpgradePath lists the steps for upgrading etcd to a later minor version. If the current patch release is

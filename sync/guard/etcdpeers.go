@@ -8,9 +8,6 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// peerAddressSubject is like etcdAddressSubject, for the address on which a member serves its peers. Do not change it.
-const peerAddressSubject = "peer address of etcd"
-
 // PeerCutoff is a listener for peers that a member would give up.
 type PeerCutoff struct {
 	EtcdCutoff
@@ -35,7 +32,7 @@ func FindPeerCutoffs(c Change) (cutoffs []PeerCutoff) {
 		after, isKnown := listEtcdListeners(successors, controlplane.EtcdPeerURLs)
 		for _, listener := range before {
 			if remains && isKnown && isCutOff(listener, before, after) {
-				cutoff := newCutoff(old.String()+" peer port", peerAddressSubject, listener, after)
+				cutoff := newCutoff(EtcdPeerPort, EtcdPeerAddress, old.String(), listener, after)
 				cutoff.Reason = fmt.Sprintf("the other members could no longer connect to %s, and etcd loses its quorum once all have such a change; "+
 					"to move a peer URL, first list both in --listen-peer-urls, then run `etcdctl member update`, and then drop the old one", listener)
 				cutoffs = append(cutoffs, PeerCutoff{EtcdCutoff: cutoff, Member: old, AdvertisedURLs: next.List("initial-advertise-peer-urls"), before: before, after: after})

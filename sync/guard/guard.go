@@ -1,8 +1,8 @@
 // Package guard checks a change for known hazards before anything is written.
 //
-// An operator can force a refused change by adding an override to the fleet file, exactly as the refusal prints it.
-// Because the match is exact, a leftover override does not cover the next change. The subject of an objection never
-// includes a node name, so one override applies to all nodes.
+// Each objection belongs to a rule of the table in rules.go. An operator can force a refused change by adding an override
+// to the fleet file, exactly as the refusal prints it. Because the match is exact, a leftover override does not cover the
+// next change. The subject of an objection never includes a node name, so one override applies to all nodes.
 //
 // Check considers the manifests of a single node, CheckHost and CheckConnections also its machine, and CheckCluster the version
 // skew between nodes.
@@ -11,7 +11,6 @@ package guard
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"k8s.io/utils/ptr"
 
@@ -65,9 +64,8 @@ func (c Change) establishedPods() render.Manifests {
 
 // Objection is a reason to refuse a change.
 type Objection struct {
-	Guard nodeselect.Guard
-	// Of is the subject of the objection, which an override must match. It is the same on every node. Users copy it
-	// into their fleet files, so its format must never change.
+	Rule *Rule
+	// Of is the subject of the objection, which an override must match. It has the form of Rule.Subject.
 	Of string
 	// Reason explains the objection and how to resolve it.
 	Reason string
@@ -76,28 +74,19 @@ type Objection struct {
 
 	// FormerOf is the broader subject that earlier releases printed. Overrides may still use it.
 	FormerOf string
-	// IsTransient is true if the objection is expected to clear without intervention, so no override is suggested.
-	IsTransient bool
-	// BorrowsGuard is true if the name of the guard does not describe the objection. Such an objection uses an existing
-	// name, because released agents reject a fleet file with any other.
-	BorrowsGuard bool
-	// PreventsStart is true if the component would exit because its version does not accept one of its flags.
-	PreventsStart bool
-	// KeepsServers is true if the objection concerns the removal of a Pod that no request to the cluster passes through.
-	KeepsServers bool
 }
 
-// String formats the objection as it appears in a refusal. A borrowed name appears only in the override.
-func (o Objection) String() string {
-	if o.BorrowsGuard {
-		return o.Of + ": " + o.Reason
-	}
-	return fmt.Sprintf("%s: %s: %s", o.Guard, o.Of, o.Reason)
+// String formats the objection as it appears in a refusal.
+func (o Objection) String() string { return fmt.Sprintf("%s: %s: %s", o.Rule.Name, o.Of, o.Reason) }
+
+// Override returns the override for the objection, without a limit to one commit.
+func (o Objection) Override() nodeselect.Override {
+	return nodeselect.Override{Guard: o.Rule.Guard, Of: o.Of}
 }
 
 func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
 	matchesFormerOf := o.FormerOf != "" && override.Of == o.FormerOf
-	return override.Guard == o.Guard && (override.Of == o.Of || matchesFormerOf)
+	return override.Guard == o.Rule.Guard && (override.Of == o.Of || matchesFormerOf)
 }
 
 // Check returns the objections to a change in a stable order. The version guards skip Pods whose version is unknown;
@@ -107,20 +96,6 @@ func Check(c Change) []Objection {
 	return slices.Concat(checkEtcdVersionChanges(c), checkFinalUpgrade(c), checkDowngradeLimit(c), checkMinCompatibility(c),
 		checkVersionSkew(c), introduced, checkControlPlaneRemoval(c), checkEtcdInUse(c), checkEtcdData(c), checkAPIServerFlags(c), checkProbeTargets(c), checkKMSPlugins(c),
 		checkUnrehearsedFlags(c))
-}
-
-// KubeletNotReadyObjection returns the objection to a change that the kubelet would not apply.
-func KubeletNotReadyObjection(reason string) Objection {
-	// The Of text is a released identifier. Do not change it.
-	return Objection{Guard: nodeselect.KubeletNotReady, Of: kubelet, Reason: reason}
-}
-
-// UnmanagedFileObjection returns the objection to a change that conflicts with an unmanaged file. The file name must
-// not include the directory, which may differ between nodes.
-func UnmanagedFileObjection(file, reason string) Objection {
-	// A fleet file cannot contain invalid UTF-8.
-	// The Of text is a released identifier. Do not change it.
-	return Objection{Guard: nodeselect.ForeignFile, Of: strings.ToValidUTF8(file, "\uFFFD"), Reason: reason}
 }
 
 // RemoveOverridden returns the objections that match none of the overrides. Overrides that are limited to a commit's

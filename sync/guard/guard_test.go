@@ -53,8 +53,8 @@ func objects(t *testing.T, c Change, guard nodeselect.Guard, want ...string) {
 	t.Helper()
 	var got []string
 	for _, o := range Check(c) {
-		if o.Guard != guard {
-			t.Errorf("%s: %s: %s", o.Guard, o.Of, o.Reason)
+		if o.Rule.Guard != guard {
+			t.Errorf("%s: %s: %s", o.Rule.Guard, o.Of, o.Reason)
 		}
 		if o.Reason == "" {
 			t.Errorf("no reason for %s", o.Of)
@@ -130,7 +130,7 @@ func TestARefusalSaysEverythingAndWhatToAdd(t *testing.T) {
 		After:          node(t, "etcd=registry.k8s.io/etcd:3.6.16-0 kube-apiserver=a:v1.36.5 kube-controller-manager=c:v1.36.5 kube-scheduler=s:v1.36.5"),
 		KubeletVersion: "v1.37.2",
 	})
-	objections = append(objections, KubeletNotReadyObjection("it does not answer"), UnmanagedFileObjection("etcd.yaml.bak", "it defines Pod kube-system/etcd as well"))
+	objections = append(objections, KubeletNotReady.Object("it does not answer"), DuplicatePod.Object("it defines Pod kube-system/etcd as well", "etcd.yaml.bak"))
 	objections = append(objections, Check(Change{Before: node(t, "etcd=e")})...)
 	const golden = "testdata/refusal.txt"
 	got := (&Error{Objections: objections, ContentID: contentID}).Error() + "\n"
@@ -156,9 +156,9 @@ func TestWhatARefusalPrintsOverridesIt(t *testing.T) {
 	if len(objections) != 2 {
 		t.Fatalf("got %v", objections)
 	}
-	objections = append(objections, KubeletNotReadyObjection("it is away"))
+	objections = append(objections, KubeletNotReady.Object("it is away"))
 	for _, name := range []string{"etcd.yaml.bak", `a "b" \c`, "tab\tnew\nline\x01\x7f", "no\u00a0break\u2028é", "not \xff UTF-8", "# : {}"} {
-		objections = append(objections, UnmanagedFileObjection(name, "it is there"))
+		objections = append(objections, DuplicatePod.Object("it is there", name))
 	}
 	err := NewError(objections)
 	var refused *Error
@@ -177,7 +177,7 @@ func TestWhatARefusalPrintsOverridesIt(t *testing.T) {
 }
 
 func TestNothingToObjectToIsNoRefusal(t *testing.T) {
-	overridden := RemoveOverridden([]Objection{KubeletNotReadyObjection("x")}, []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}})
+	overridden := RemoveOverridden([]Objection{KubeletNotReady.Object("x")}, []nodeselect.Override{{Guard: nodeselect.KubeletNotReady, Of: "kubelet"}})
 	for _, objections := range [][]Objection{nil, {}, overridden} {
 		if err := NewError(objections); err != nil {
 			t.Errorf("got %v", err)

@@ -9,7 +9,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -41,13 +40,9 @@ func checkHostPaths(c Change, host Host) (objections []Objection) {
 				continue
 			}
 			if problem := c.explainUnusablePath(host, m, volume); problem != "" {
-				// Users copy the Of text into their fleet files. Do not change it.
-				objections = append(objections, Objection{
-					Guard: nodeselect.KubeletNotReady, BorrowsGuard: true,
-					Of: fmt.Sprintf("%s with hostPath %s of type %s", m, volume.path, volume.pathType),
-					Reason: fmt.Sprintf("%s on this node, so the kubelet would not start the Pod; correct the path or the type "+
-						"of volume %q, or correct the node", problem, volume.name),
-				})
+				reason := fmt.Sprintf("%s on this node, so the kubelet would not start the Pod; correct the path or the type "+
+					"of volume %q, or correct the node", problem, volume.name)
+				objections = append(objections, HostPathType.Object(reason, m, volume.path, volume.pathType))
 			}
 		}
 	}

@@ -9,12 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
-
-// kmsSubject starts the subject of an objection to a changed KMS plugin. It is a released identifier. Do not change it.
-const kmsSubject = "other settings for the KMS plugin "
 
 // FileReader reads a file in a container; see volumes.Dir.ReadMountedFile.
 type FileReader func(m render.Manifest, container corev1.Container, file string) ([]byte, error)
@@ -85,9 +81,9 @@ func checkKMSPlugins(c Change) (objections []Objection) {
 			continue
 		}
 		for _, plugin := range withoutSettingsOf(before, after) {
-			objections = appendUnique(objections, Objection{Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: kmsSubject + plugin.String(),
-				Reason: "its command, arguments, environment or files change; with another key, it would look healthy until the API server restarts, " +
-					"and a revert would then lose the newer Secrets; to change the key, add a second plugin as docs/secrets.md describes"})
+			const reason = "its command, arguments, environment or files change; with another key, it would look healthy until the API server restarts, " +
+				"and a revert would then lose the newer Secrets; to change the key, add a second plugin as docs/secrets.md describes"
+			objections = appendUnique(objections, KMSPluginSettings.Object(reason, plugin))
 		}
 	}
 	return objections
@@ -115,18 +111,12 @@ func CheckKMSSockets(c Change, host Host) (objections []Objection) {
 		if found.Kind == PathSocket {
 			description = "a socket without a listener"
 		}
-		// Users copy the Of text into their fleet files. Do not change it.
-		objections = appendUnique(objections, Objection{
-			Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: fmt.Sprintf("%s without the KMS socket %s", m, socket),
-			Reason: fmt.Sprintf("this path is %s on this node, so the API server would not become ready; "+
-				"start the plugin, or make its socket and the endpoint in the encryption configuration agree", description),
-		})
+		reason := fmt.Sprintf("this path is %s on this node, so the API server would not become ready; "+
+			"start the plugin, or make its socket and the endpoint in the encryption configuration agree", description)
+		objections = appendUnique(objections, KMSSocket.Object(reason, m, socket))
 	}
 	return objections
 }
-
-// IsAboutKMSPlugin reports whether the objection is to a changed KMS plugin.
-func (o Objection) IsAboutKMSPlugin() bool { return strings.HasPrefix(o.Of, kmsSubject) }
 
 // withoutSettingsOf returns the Pods of a set whose settings none of the others has, whatever its name.
 func withoutSettingsOf(set, others render.Manifests) render.Manifests {

@@ -5,37 +5,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
-// contentSeparator joins a condition and a content ID in an override. It is a released identifier. Do not change it.
-//
-// Some objections concern a condition of the node, such as a two-member etcd cluster. Their Of text is the same for
-// every change, so an override that names only the condition disables the guard. A refusal therefore prints the
-// condition together with the content ID of the commit: "2 members for content 3f2a9c1d0b7e". Earlier releases printed
-// the bare condition, which remains valid.
-const contentSeparator = " for content "
-
-// isCondition reports whether an objection or an override names a condition of the node rather than a change.
-func isCondition(guard nodeselect.Guard, of string) bool {
-	if strings.Contains(of, contentSeparator) {
-		return false
-	}
-	switch guard {
-	case nodeselect.KubeletNotReady:
-		return of == kubelet
-	case nodeselect.LastControlPlanePod:
-		return of == endpointSubject
-	case nodeselect.VersionSkew:
-		return strings.HasPrefix(of, kmsSubject) || strings.HasPrefix(of, listenSubject)
-	case nodeselect.EtcdQuorum:
-		// These texts are released identifiers. Do not change them.
-		return of == "2 members" || of == "alarm NOSPACE" || isAddressSubject(of) || of == etcdServersSubject || strings.HasPrefix(of, "a new cluster of ")
-	default:
-		return false
-	}
+// disablesRule reports whether an override names only a condition, and therefore allows every change.
+func disablesRule(override nodeselect.Override) bool {
+	isCondition := func(r *Rule) bool { return r.Scope == ScopeCondition }
+	return !strings.Contains(override.Of, contentSeparator) && slices.ContainsFunc(FindRules(override), isCondition)
 }
 
 // ResolveOverrides returns the overrides that apply to the commit with the given content ID. These are the given
@@ -49,7 +28,7 @@ func ResolveOverrides(overrides []nodeselect.Override, contentID string) []nodes
 	for _, override := range overrides {
 		condition, isLimited := strings.CutSuffix(override.Of, contentSeparator+contentID)
 		bare := nodeselect.Override{Guard: override.Guard, Of: condition}
-		if isLimited && isCondition(bare.Guard, bare.Of) && !slices.Contains(resolved, bare) {
+		if isLimited && disablesRule(bare) && !slices.Contains(resolved, bare) {
 			resolved = append(resolved, bare)
 		}
 	}
@@ -63,9 +42,9 @@ func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []l
 	for _, override := range overrides {
 		name := fmt.Sprintf("the override {guard: %s, of: %q} in the fleet file %s", override.Guard, override.Of, nodeselect.File)
 		switch {
-		case isCondition(override.Guard, override.Of):
+		case disablesRule(override):
 			warnings = append(warnings, lifecycle.Advice{
-				Problem: name + " disables this check for every change",
+				Problem: name + " disables the rule " + NameRules(override) + " for every change",
 				Fix:     "remove it, and the next refusal will print an override that allows only one change",
 			})
 		case allowsRemoval(override, set):
@@ -78,10 +57,16 @@ func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []l
 	return warnings
 }
 
+// NameRules returns the names of the rules whose override a text may be, as in "A or B". It returns an empty string if the
+// text has the form of no rule.
+func NameRules(override nodeselect.Override) string {
+	return strings.Join(lists.Map(FindRules(override), func(r *Rule) string { return r.Name }), " or ")
+}
+
 // allowsRemoval reports whether an override would allow a change that removes the control plane or one of its
 // components from a set.
 func allowsRemoval(override nodeselect.Override, set render.Manifests) bool {
-	if override.Guard != nodeselect.LastControlPlanePod {
+	if !slices.ContainsFunc(FindRules(override), func(r *Rule) bool { return r.ProtectsPod }) {
 		return false
 	}
 	outcomes := []render.Manifests{nil}

@@ -11,10 +11,10 @@ const contentID = "3f2a9c1d0b7e"
 
 func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 	for _, objection := range []Objection{
-		KubeletNotReadyObjection("it is starting"),
-		{Guard: nodeselect.EtcdQuorum, Of: "2 members"},
-		{Guard: nodeselect.EtcdQuorum, Of: "alarm NOSPACE"},
-		{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of kube-system/etcd"},
+		KubeletNotReady.Object("it is starting"),
+		{Rule: TwoEtcdMembers, Of: "2 members"},
+		{Rule: EtcdNoSpace, Of: "alarm NOSPACE"},
+		{Rule: NewEtcdCluster, Of: "a new cluster of kube-system/etcd"},
 	} {
 		t.Run(objection.Of, func(t *testing.T) {
 			objections := []Objection{objection}
@@ -22,7 +22,7 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 				return len(RemoveOverridden(objections, ResolveOverrides(overrides, content))) == 0
 			}
 			refusal := &Error{Objections: objections, ContentID: contentID}
-			if strings.Contains(refusal.Error(), "revert") {
+			if objection.Rule.ClearsByItself && strings.Contains(refusal.Error(), "revert") {
 				t.Errorf("a revert does not resolve a condition of the node: %v", refusal)
 			}
 			printed := refusal.suggestedOverrides()
@@ -32,7 +32,7 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 			if warnings := OverrideWarnings(printed, nil); len(warnings) > 0 {
 				t.Errorf("warnings for the printed override: %q", warnings)
 			}
-			released := []nodeselect.Override{{Guard: objection.Guard, Of: objection.Of}}
+			released := []nodeselect.Override{{Guard: objection.Rule.Guard, Of: objection.Of}}
 			if !isAllowed(released, contentID) || len(OverrideWarnings(released, nil)) != 1 {
 				t.Errorf("%v has to work, with a warning", released)
 			}
@@ -63,7 +63,7 @@ func TestStanding_LastControlPlanePodExpiresWithAnUpgrade(t *testing.T) {
 func TestError_RollbackPrintsTheWholeCommand(t *testing.T) {
 	refusal := &Error{
 		Cause:             CauseRollback,
-		Objections:        []Objection{UnmanagedFileObjection("ann's copy", "it is in the way"), {Guard: nodeselect.EtcdQuorum, Of: "2 members"}},
+		Objections:        []Objection{DuplicatePod.Object("it is in the way", "ann's copy"), {Rule: TwoEtcdMembers, Of: "2 members"}},
 		ExistingOverrides: []nodeselect.Override{{Guard: nodeselect.EtcdVersion, Of: "a -> b"}},
 	}
 	const want = `perch rollback --override 'EtcdVersion: a -> b' --override 'ForeignFile: ann'\''s copy' --override 'EtcdQuorum: 2 members'`
@@ -73,8 +73,8 @@ func TestError_RollbackPrintsTheWholeCommand(t *testing.T) {
 }
 
 func TestRemoveOverridden_IgnoresAnOverrideWithoutASubject(t *testing.T) {
-	objection := KubeletNotReadyObjection("it is starting")
-	if len(RemoveOverridden([]Objection{objection}, []nodeselect.Override{{Guard: objection.Guard}})) == 0 {
+	objection := KubeletNotReady.Object("it is starting")
+	if len(RemoveOverridden([]Objection{objection}, []nodeselect.Override{{Guard: objection.Rule.Guard}})) == 0 {
 		t.Error("an override without a subject disables the guard")
 	}
 }

@@ -36,11 +36,11 @@ func TestError_PrintsThePinnedOverrides(t *testing.T) {
 		got = append(got, change.name+": "+describeOverrides(change.objections[0]))
 	}
 	for _, override := range []nodeselect.Override{
-		RehearsalOverride(contentID),
-		RehearsalCheckOverride("new-pods", contentID),
-		EndpointOverride(contentID),
-		AccessOverride(contentID),
-		DropKeysOverride,
+		Rehearsal.OverrideFor(contentID),
+		RehearsalCheck.OverrideFor(contentID, "new-pods"),
+		ControlPlaneEndpoint.OverrideFor(contentID),
+		AgentAccess.OverrideFor(contentID),
+		EncryptionKeyOfRollback.Override(),
 	} {
 		got = append(got, fmt.Sprintf("outside a guard's refusal: %s: %s", override.Guard, override.Of))
 	}
@@ -263,20 +263,20 @@ func listBadKMSChanges(t *testing.T) []badChange {
 
 // listBadStates returns the objections that other packages raise. Their own tests pin the values in the subjects.
 func listBadStates() []badChange {
-	unreachable := KubeletNotReadyObjection("reason")
-	unreachable.IsTransient = true
+	raise := func(rule *Rule, values ...any) []Objection { return []Objection{rule.Object("reason", values...)} }
 	return []badChange{
-		{"the kubelet is initializing", []Objection{KubeletNotReadyObjection("reason")}},
-		{"the kubelet does not respond", []Objection{unreachable}},
-		{"another file defines the Pod", []Objection{UnmanagedFileObjection("etcd.yaml.bak", "reason")}},
-		{"another file has the port", []Objection{UnmanagedFileObjection("a\xff.yaml", "reason")}},
-		{"the staticPodURL defines the Pod", []Objection{UnmanagedFileObjection("staticPodURL: kube-system/web", "reason")}},
-		{"etcd has two members", []Objection{{Guard: nodeselect.EtcdQuorum, Of: "2 members"}}},
-		{"etcd is full", []Objection{{Guard: nodeselect.EtcdQuorum, Of: "alarm NOSPACE"}}},
-		{"another member has an old patch", []Objection{{Guard: nodeselect.EtcdQuorum, Of: "members older than 3.6.11"}}},
-		{"etcd would start a second cluster", []Objection{{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of kube-system/etcd"}}},
-		{"a fix lacks a key", []Objection{{Guard: nodeselect.VersionSkew, Of: RehearsalCheckOverride("stored-objects", contentID).Of}}},
-		{"a rollback lacks a key", []Objection{{Guard: DropKeysOverride.Guard, Of: DropKeysOverride.Of}}},
+		{"the kubelet is initializing", raise(KubeletNotReady)},
+		{"the kubelet does not respond", raise(KubeletUnreachable)},
+		{"another file defines the Pod", raise(DuplicatePod, "etcd.yaml.bak")},
+		{"another file has the port", raise(HostPortConflict, "a\xff.yaml")},
+		{"the staticPodURL defines the Pod", raise(StaticPodURLConflict, "kube-system/web")},
+		{"another member is down", raise(EtcdHealth)},
+		{"etcd has two members", raise(TwoEtcdMembers)},
+		{"etcd is full", raise(EtcdNoSpace)},
+		{"another member has an old patch", raise(EtcdMemberPatchVersion, "3.6.11")},
+		{"etcd would start a second cluster", raise(NewEtcdCluster, "kube-system/etcd")},
+		{"a fix lacks a key", raise(EncryptionKeyOfFix)},
+		{"a rollback lacks a key", raise(EncryptionKeyOfRollback)},
 	}
 }
 

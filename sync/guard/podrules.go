@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -69,14 +68,9 @@ func checkPodFields(c Change, m render.Manifest) (objections []Objection) {
 		return nil
 	}
 	for _, p := range (podcheck.Kubelet{Version: c.KubeletVersion, Features: c.Node.FeatureGates}).Validate(m.Content()) {
-		// The Of text is a released identifier. Do not change it.
-		objections = append(objections, Objection{
-			Guard: nodeselect.VersionSkew,
-			Of:    "kubelet " + v.String() + " with " + m.String() + " " + p.Field,
-			Reason: p.Message + "; the kubelet ignores an invalid manifest and terminates its Pod; remove the field, or first upgrade this " +
-				"node's kubelet to a version that enables it",
-			BorrowsGuard: true,
-		})
+		reason := p.Message + "; the kubelet ignores an invalid manifest and terminates its Pod; remove the field, or first upgrade this " +
+			"node's kubelet to a version that enables it"
+		objections = append(objections, KubeletPodField.Object(reason, v, m, p.Field))
 	}
 	return objections
 }
@@ -104,12 +98,8 @@ func checkNodeAffinity(c Change, m render.Manifest) []Objection {
 	if field == "" {
 		return nil
 	}
-	// The Of text is a released identifier. Do not change it.
-	return []Objection{{
-		Guard: nodeselect.KubeletNotReady,
-		Of:    m.String() + " " + field,
-		Reason: "the Pod requires node labels that the kubelet can only get from the API server: if this node boots while " +
-			"the API server is down, the kubelet rejects the Pod (NodeAffinity) and does not retry; remove the field, " +
-			"since the fleet file already selects the nodes, or use a label from the kubelet's --node-labels",
-	}}
+	const reason = "the Pod requires node labels that the kubelet can only get from the API server: if this node boots while " +
+		"the API server is down, the kubelet rejects the Pod (NodeAffinity) and does not retry; remove the field, " +
+		"since the fleet file already selects the nodes, or use a label from the kubelet's --node-labels"
+	return []Objection{NodeAffinity.Object(reason, m, field)}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/lists"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -18,13 +17,13 @@ func checkProbeTargets(c Change) []Objection {
 	if c.IsDriftRepair {
 		return nil
 	}
-	return c.findUnservedProbes(c.mayBeServedByOthers)
+	return c.findUnservedProbes(ProbeTarget, c.mayBeServedByOthers)
 }
 
 // checkProbeListeners objects to a moved probe that only an unchanged Pod could serve, unless something listens there now. A wrong
 // liveness probe may outlast the soak, after which the kubelet keeps killing the component.
 func checkProbeListeners(ctx context.Context, c Change, host Host) []Objection {
-	return c.findUnservedProbes(func(m render.Manifest, target controlplane.Endpoint, wasTaken bool) bool {
+	return c.findUnservedProbes(ProbeListener, func(m render.Manifest, target controlplane.Endpoint, wasTaken bool) bool {
 		isRefused := !c.mayBeServedByOthers(m, target, wasTaken) // checkProbeTargets objects.
 		mayBeProvided := c.mayProvideAddress(m) || c.mayBeServedByOthers(m, target, true)
 		isJudged := c.isIncoming(m) && m.Pod.Spec.HostNetwork && !isRefused && !mayBeProvided
@@ -36,7 +35,7 @@ func checkProbeListeners(ctx context.Context, c Change, host Host) []Objection {
 type probeExcuse func(probed render.Manifest, target controlplane.Endpoint, wasTaken bool) bool
 
 // findUnservedProbes objects to each changed component with a probe that it would not serve, and that has no excuse.
-func (c Change) findUnservedProbes(isExcused probeExcuse) (objections []Objection) {
+func (c Change) findUnservedProbes(rule *Rule, isExcused probeExcuse) (objections []Objection) {
 	for _, m := range c.After {
 		old := c.establishedPods().Of(m.File)
 		if old == nil || old.Digest == m.Digest {
@@ -48,7 +47,7 @@ func (c Change) findUnservedProbes(isExcused probeExcuse) (objections []Objectio
 				continue
 			}
 			if probe, isLost := findLostProbe(m, previous, next, isExcused); isLost {
-				objections = append(objections, newProbeObjection(m, next, probe))
+				objections = append(objections, newProbeObjection(rule, m, next, probe))
 			}
 		}
 	}
@@ -100,7 +99,7 @@ func mayListen(component controlplane.Component, target controlplane.Endpoint) b
 	return !isKnown || slices.ContainsFunc(listeners, func(listener controlplane.Listener) bool { return listener.MayAccept(target) })
 }
 
-func newProbeObjection(m render.Manifest, component controlplane.Component, probe controlplane.NetworkProbe) Objection {
+func newProbeObjection(rule *Rule, m render.Manifest, component controlplane.Component, probe controlplane.NetworkProbe) Objection {
 	listeners, _ := component.Listeners()
 	addresses := lists.Map(listeners, controlplane.Listener.String)
 	listens := "listens on no port"
@@ -111,11 +110,6 @@ func newProbeObjection(m render.Manifest, component controlplane.Component, prob
 	if probe.Target.Port == 0 {
 		connects = "names a port that the container does not have"
 	}
-	// The Of text has no address, which would differ between nodes. Users copy it into their fleet files. Do not change it.
-	return Objection{
-		Guard:        nodeselect.VersionSkew,
-		Of:           findInstances(render.Manifests{m}, component.Name)[0].nameAndRelease() + " with an unserved " + probe.Field,
-		Reason:       fmt.Sprintf("the probe %s, but %s %s, so the Pod would fail; change the probes and the flags together", connects, component.Name, listens),
-		BorrowsGuard: true,
-	}
+	reason := fmt.Sprintf("the probe %s, but %s %s, so the Pod would fail; change the probes and the flags together", connects, component.Name, listens)
+	return rule.Object(reason, findInstances(render.Manifests{m}, component.Name)[0].nameAndRelease(), probe.Field)
 }

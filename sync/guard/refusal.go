@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -24,8 +25,8 @@ type Error struct {
 	// Objections has at least one element.
 	Objections []Objection
 	Cause      Cause
-	// ContentID identifies the content of the commit. If it is empty, the message suggests no fleet file overrides for
-	// node conditions.
+	// ContentID identifies the content of the commit. If it is empty, the message suggests no override that is
+	// limited to one commit.
 	ContentID string
 	// ExistingOverrides holds the overrides that the change already has. Running `perch rollback --override` again
 	// replaces them, so the suggested command must repeat them.
@@ -58,7 +59,7 @@ func (e *Error) Details() string {
 	case e.Cause == CauseRollback:
 		command := "perch rollback"
 		for _, override := range slices.Concat(e.ExistingOverrides, overrides) {
-			command += " --override " + shellQuote(fmt.Sprintf("%s: %s", override.Guard, override.Of))
+			command += " --override " + shell.Quote(fmt.Sprintf("%s: %s", override.Guard, override.Of))
 		}
 		lines = append(lines, "to force this rollback, run:", command)
 	default:
@@ -71,22 +72,28 @@ func (e *Error) Details() string {
 	return strings.Join(lines, "\n")
 }
 
+// ListRules returns the names of the rules that object, each once.
+func (e *Error) ListRules() (names []string) {
+	for _, o := range e.Objections {
+		names = lists.AppendUnique(names, o.Rule.Name)
+	}
+	return names
+}
+
 func (e *Error) headline() string {
 	const refused = "change refused, nothing was changed; "
-	isAboutChange := slices.ContainsFunc(e.Objections, func(o Objection) bool {
-		return !isCondition(o.Guard, o.Of) || o.Of == endpointSubject || isAddressSubject(o.Of)
-	})
+	needsOtherChange := slices.ContainsFunc(e.Objections, func(o Objection) bool { return !o.Rule.ClearsByItself })
 	switch {
-	case e.Cause == CauseRollback && isAboutChange:
+	case e.Cause == CauseRollback && needsOtherChange:
 		return refused + "run `perch release` to cancel the rollback, or use --override to force it:"
 	case e.Cause == CauseRollback:
 		return refused + "the rollback will start once this is resolved, unless you cancel it with `perch release`:"
-	case !isAboutChange:
+	case !needsOtherChange:
 		return refused + "it is retried on every sync and will start once this is resolved:"
 	case e.Cause == CauseDriftRepair:
 		return refused + "manual edits stay in place until this is resolved or overridden:"
 	default:
-		return refused + "push a revert or, if the change is intended, the overrides below:"
+		return refused + "push a revert, a fix or, if the change is intended, the overrides below:"
 	}
 }
 
@@ -94,21 +101,16 @@ func (e *Error) headline() string {
 func (e *Error) suggestedOverrides() []nodeselect.Override {
 	var overrides []nodeselect.Override
 	for _, o := range e.Objections {
-		override := nodeselect.Override{Guard: o.Guard, Of: o.Of}
+		override := o.Override()
 		// The overrides of a rollback expire with its hold, so they need not be limited to a commit's content.
-		needsLimit := isCondition(o.Guard, o.Of) && e.Cause != CauseRollback
-		if o.IsTransient || (needsLimit && e.ContentID == "") {
+		needsLimit := o.Rule.IsLimited() && e.Cause != CauseRollback
+		if o.Rule.Scope == ScopeNone || (needsLimit && e.ContentID == "") {
 			continue
 		}
 		if needsLimit {
-			override.Of += contentSeparator + e.ContentID
+			override = limitOverride(override, e.ContentID)
 		}
 		overrides = lists.AppendUnique(overrides, override)
 	}
 	return overrides
-}
-
-// shellQuote quotes text as a single POSIX shell word.
-func shellQuote(text string) string {
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -45,9 +45,9 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 		{"VersionSkew", "kube-system/kube-scheduler 1.38.0 with kube-system/kube-apiserver 1.37.2", replace("", "kube-apiserver=a:v1.37.2 kube-scheduler=s:v1.38.0")},
 		{"VersionSkew", "kubelet 1.38 with kube-system/kube-apiserver 1.37.2", Check(Change{After: node(t, controlPlane), KubeletVersion: "v1.38.4"})},
 		{"LastControlPlanePod", "kube-system/etcd, kube-system/kube-apiserver", replace("etcd=e kube-apiserver=a", "")},
-		{"KubeletNotReady", "kubelet", []Objection{KubeletNotReadyObjection("reason")}},
-		{"ForeignFile", "etcd.yaml.bak", []Objection{UnmanagedFileObjection("etcd.yaml.bak", "reason")}},
-		{"ForeignFile", "a\uFFFD.yaml", []Objection{UnmanagedFileObjection("a\xff.yaml", "reason")}},
+		{"KubeletNotReady", "kubelet", []Objection{KubeletNotReady.Object("reason")}},
+		{"ForeignFile", "etcd.yaml.bak", []Objection{DuplicatePod.Object("reason", "etcd.yaml.bak")}},
+		{"ForeignFile", "a\uFFFD.yaml", []Objection{DuplicatePod.Object("reason", "a\xff.yaml")}},
 
 		// These texts were first released in 2796997.
 		{"VersionSkew", "kube-system/etcd 3.5.21 -> 3.6.16", replace("etcd=etcd:3.5.21-0", "etcd=etcd:3.6.16-0")},
@@ -70,7 +70,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 		{"VersionSkew", "kube-system/api 1.37.2 without --etcd-prefix=/registry", replaceFlags("", "--etcd-prefix=/other")},
 	} {
 		t.Run(tt.of, func(t *testing.T) {
-			if len(tt.objections) != 1 || tt.objections[0].Guard != tt.guard || tt.objections[0].Of != tt.of {
+			if len(tt.objections) != 1 || tt.objections[0].Rule.Guard != tt.guard || tt.objections[0].Of != tt.of {
 				t.Errorf("got %q, want one objection {guard: %s, of: %q}", tt.objections, tt.guard, tt.of)
 			}
 		})

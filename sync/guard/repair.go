@@ -11,7 +11,7 @@ import (
 // gets it either way.
 func CheckUpgradeRepair(base, last, repaired render.Manifest) []Objection {
 	after := render.Manifests{repaired}
-	objections := slices.DeleteFunc(Check(Change{Before: render.Manifests{base}, After: after}), func(o Objection) bool { return !o.PreventsStart })
+	objections := slices.DeleteFunc(Check(Change{Before: render.Manifests{base}, After: after}), func(o Objection) bool { return !o.Rule.PreventsStart })
 	return slices.Concat(objections,
 		checkEtcdLocation(Change{Before: render.Manifests{last}, After: after}),
 		checkAPIServerFlags(Change{Before: render.Manifests{last}, After: after, IsDriftRepair: true}))

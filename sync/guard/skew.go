@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -56,7 +55,7 @@ func checkAPIServerVersion(steps []transition) []Objection {
 		if m.from.version.Major() == m.to.version.Major() {
 			reason += fmt.Sprintf("; move to %s first, in a separate commit", formatMinor(m.from.effectiveVersion(), min(max(delta, -1), 1)))
 		}
-		objections = append(objections, m.newVersionObjection(reason))
+		objections = append(objections, m.newVersionObjection(APIServerVersion, reason))
 	}
 	return objections
 }
@@ -108,14 +107,16 @@ func (s skew) isWorseThan(others []skew) bool {
 }
 
 func (s skew) toObjection(skipsMinor bool) Objection {
-	// The Of text is a released identifier. Do not change it.
-	objection := Objection{
-		Guard:  nodeselect.VersionSkew,
-		Of:     s.client.String() + s.client.emulationSuffix() + " with " + s.server.String() + s.server.emulationSuffix(),
-		Reason: s.describeRule() + "; " + s.advice(skipsMinor),
+	rule := VersionSkew
+	client := s.client.String()
+	if s.client.component == kubelet {
+		rule = KubeletVersionSkew
+		client = s.client.version.String()
 	}
+	reason := s.describeRule() + "; " + s.advice(skipsMinor)
+	objection := rule.Object(reason, client+s.client.emulationSuffix(), s.server.name, s.server.version.String()+s.server.emulationSuffix())
 	if s.client.isEmulating() || s.server.isEmulating() {
-		objection.FormerOf = s.client.String() + " with " + s.server.String()
+		objection.FormerOf = rule.FormatSubject(client, s.server.name, s.server.version)
 	}
 	return objection
 }
@@ -162,7 +163,7 @@ var prerequisiteComponents = map[string]string{
 }
 
 func appendUnique(objections []Objection, o Objection) []Objection {
-	isDuplicate := func(other Objection) bool { return other.Guard == o.Guard && other.Of == o.Of }
+	isDuplicate := func(other Objection) bool { return other.Override() == o.Override() }
 	if slices.ContainsFunc(objections, isDuplicate) {
 		return objections
 	}

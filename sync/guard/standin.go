@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/standin"
 )
@@ -12,12 +11,8 @@ func checkStandIn(c Change, m render.Manifest) []Objection {
 	if !standin.IsStandIn(m.Pod) || !c.Node.HasStaticPodURL {
 		return nil
 	}
-	// The Of text is a released identifier. Do not change it.
-	return []Objection{{
-		Guard: nodeselect.KubeletNotReady,
-		Of:    m.String() + " beside a staticPodURL",
-		Reason: "the Pod is a stand-in and the kubelet has a staticPodURL: if the node boots while that URL is " +
-			"unavailable, the kubelet terminates no Pods, so the stand-in would block the regular Pod; move the Pods " +
-			"from that URL into Git, and remove staticPodURL from the kubelet configuration",
-	}}
+	const reason = "the Pod is a stand-in and the kubelet has a staticPodURL: if the node boots while that URL is " +
+		"unavailable, the kubelet terminates no Pods, so the stand-in would block the regular Pod; move the Pods " +
+		"from that URL into Git, and remove staticPodURL from the kubelet configuration"
+	return []Objection{StandInWithStaticPodURL.Object(reason, m)}
 }

@@ -81,11 +81,14 @@ func (m versionChange) minorDelta() int {
 	return minorDelta(m.to.effectiveVersion(), m.from.effectiveVersion())
 }
 
-// String formats the change, such as "kube-system/etcd 3.7.3 -> 3.6.16". The format is a released identifier in
+// String formats the change, such as "kube-system/etcd 3.7.3 -> 3.6.16".
+func (m versionChange) String() string { return m.from.String() + " -> " + m.formatTarget() }
+
+// formatTarget names the new version, and the Pod only if it is another one. The format is a released identifier in
 // overrides. Do not change it.
-func (m versionChange) String() string {
+func (m versionChange) formatTarget() string {
 	if m.from.name == m.to.name {
-		return m.from.String() + " -> " + m.to.version.String()
+		return m.to.version.String()
 	}
-	return m.from.String() + " -> " + m.to.String()
+	return m.to.String()
 }

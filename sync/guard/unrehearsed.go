@@ -1,19 +1,16 @@
 package guard
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// This file judges the real values of flags that a rehearsal replaces or drops. Users copy its Of texts into their fleet files.
-// Do not change them.
+// This file judges the real values of flags that a rehearsal replaces or drops.
 
 // checkUnrehearsedFlags returns the objections that a commit introduces.
 func checkUnrehearsedFlags(c Change) []Objection {
@@ -42,16 +39,9 @@ func checkLoopbackEtcd(c Change) []Objection {
 	if !losesMember || slices.ContainsFunc(unserved, mayHaveOtherServer) || len(checkEtcdInUse(c)) > 0 {
 		return nil
 	}
-	return []Objection{{
-		Guard: nodeselect.EtcdQuorum, BorrowsGuard: true,
-		Of: formatLocalProxySubject(unserved),
-		Reason: "etcd would listen on none of these URLs, so the API server would fail; make this flag and etcd's --listen-client-urls agree, " +
-			"and use the override only if a local proxy listens there",
-	}}
-}
-
-func formatLocalProxySubject(urls []string) string {
-	return "--etcd-servers=" + strings.Join(urls, ",") + " without a local member"
+	const reason = "etcd would listen on none of these URLs, so the API server would fail; make this flag and etcd's --listen-client-urls agree, " +
+		"and use the override only if a local proxy listens there"
+	return []Objection{LocalEtcdServers.Object(reason, strings.Join(unserved, ","))}
 }
 
 // splitEtcdServers divides the --etcd-servers of a node by whether a local member may serve them. Both results are empty if the
@@ -77,28 +67,27 @@ func findUnusableFiles(set render.Manifests) (objections []Objection) {
 	for _, m := range set {
 		for _, component := range controlplane.Detect(m.Pod) {
 			for _, flag := range component.Flags() {
-				if reason := explainUnusableFile(m, component, flag); reason != "" {
-					subject := fmt.Sprintf("%s with --%s=%s", m, flag, component.Get(flag))
-					objections = append(objections, Objection{Guard: nodeselect.VersionSkew, BorrowsGuard: true, Of: subject, Reason: reason})
-				}
+				objections = append(objections, checkFileFlag(m, component, flag)...)
 			}
 		}
 	}
 	return objections
 }
 
-func explainUnusableFile(m render.Manifest, c controlplane.Component, flag string) string {
+func checkFileFlag(m render.Manifest, c controlplane.Component, flag string) []Objection {
 	switch {
 	case c.IncompleteReason != "":
-		return ""
+		return nil
 	// The API server opens its log even without a policy (k8s.io/apiserver/pkg/server/options, AuditOptions.ApplyTo).
 	case flag == "audit-log-path" && isReadOnly(c, c.Get(flag)):
-		return "the API server would exit, because this path is on a read-only mount, as every ConfigMap and Secret is; " +
+		const reason = "the API server would exit, because this path is on a read-only mount, as every ConfigMap and Secret is; " +
 			"mount a writable hostPath for the log, or use --audit-log-path=-"
+		return []Objection{ReadOnlyAuditLog.Object(reason, m, c.Get(flag))}
 	case c.NeedsUnrehearsedFile(flag) && isMissingFromVolume(m, c, c.Get(flag)):
-		return c.Name + " would exit, because the ConfigMap or Secret that is mounted there has no such file; add the file, or correct the path"
+		reason := c.Name + " would exit, because the ConfigMap or Secret that is mounted there has no such file; add the file, or correct the path"
+		return []Objection{MissingMountedFile.Object(reason, m, flag, c.Get(flag))}
 	default:
-		return ""
+		return nil
 	}
 }
 

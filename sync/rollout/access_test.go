@@ -63,7 +63,7 @@ func TestRollout_RollsBackALockoutOfTheAgent(t *testing.T) {
 		if took := time.Since(started); took < 2*time.Minute || took > 130*time.Second || !c.isBlocked(next) {
 			t.Errorf("the rollback came after %s, and has blocked the revision: %t", took, c.isBlocked(next))
 		}
-		next.Overrides = []nodeselect.Override{guard.AccessOverride("other"), guard.EndpointOverride(next.ContentID)}
+		next.Overrides = []nodeselect.Override{guard.AgentAccess.OverrideFor("other"), guard.ControlPlaneEndpoint.OverrideFor(next.ContentID)}
 		_, refusal := c.Apply(t.Context(), next)
 		next.Overrides = parsePrintedOverride(t, refusal)
 		c.mustApply(next, lifecycle.Confirmed)
@@ -170,7 +170,7 @@ func TestRollout_BlamesALockoutOnlyWithEvidence(t *testing.T) {
 		},
 		"an operator uses --alone": func(c *usedCluster, _ *state.Revision) { c.IsAlone = func() bool { return true } },
 		"the fleet file allows the loss": func(_ *usedCluster, next *state.Revision) {
-			next.Overrides = []nodeselect.Override{guard.AccessOverride(next.ContentID)}
+			next.Overrides = []nodeselect.Override{guard.AgentAccess.OverrideFor(next.ContentID)}
 		},
 	} {
 		runUsedCluster(t, "access that stays lost keeps the revision waiting until "+name, func(t *testing.T, c *usedCluster) {
@@ -226,7 +226,7 @@ func TestRollout_ConfirmsAChangeThatKeepsTheAgentsAccess(t *testing.T) {
 	})
 	runUsedCluster(t, "a deliberate lockout of the kubelet includes the agent", func(t *testing.T, c *usedCluster) {
 		next := newRevisionWithServerFlag(t, deniesAgent)
-		next.Overrides = []nodeselect.Override{guard.RehearsalCheckOverride(rehearsal.CheckKubeletCredential, next.ContentID)}
+		next.Overrides = []nodeselect.Override{guard.RehearsalCheck.OverrideFor(next.ContentID, rehearsal.CheckKubeletCredential)}
 		c.mustApply(next, lifecycle.Confirmed)
 	})
 	runUsedCluster(t, "--alone during the change ends the check", func(t *testing.T, c *usedCluster) {

@@ -24,7 +24,7 @@ func (pf *preflight) checkAdmissionBackend(_ context.Context, p *plan) error {
 	if refusal == "" {
 		return nil
 	}
-	override := guard.RehearsalCheckOverride(rehearsal.CheckNewPods, p.next.ContentID)
+	override := guard.RehearsalCheck.OverrideFor(p.next.ContentID, rehearsal.CheckNewPods)
 	reason := fmt.Sprintf("revision %s of commit %s is waiting because its API server cannot reach an admission backend: %s\n"+
 		"start the backend, or push its correct address; perch tries again every five minutes, and after `perch retry`\n%s",
 		p.next.Short(), p.next.ShortCommit(), refusal, formatOverrideAdvice("to apply it anyway, and get no new Pods for now", override))

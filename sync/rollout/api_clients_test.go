@@ -114,7 +114,7 @@ func TestRollout_ChecksTheEndpointOfAMovedAPIServerBeforeItsClients(t *testing.T
 			}
 		}
 		next := newUsedRevision(t, "c2", map[string]string{"kube-apiserver": losesEndpoint, "kube-scheduler": "--v=2", "vip": change})
-		next.Overrides = []nodeselect.Override{guard.EndpointOverride(next.ContentID)}
+		next.Overrides = []nodeselect.Override{guard.ControlPlaneEndpoint.OverrideFor(next.ContentID)}
 		c.mustApply(next, lifecycle.RolledBack, "the scheduler is not ready")
 	})
 	runUsedCluster(t, "without a move, a load balancer has until the scheduler is healthy", func(t *testing.T, c *usedCluster) {

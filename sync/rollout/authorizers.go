@@ -21,7 +21,7 @@ func (pf *preflight) checkAuthorizers(_ context.Context, p *plan) error {
 		return nil
 	}
 	advice := formatOverrideAdvice("to skip this check, which may lock out administrators, but not the agent",
-		guard.RehearsalCheckOverride(rehearsal.CheckAuthorizers, p.next.ContentID))
+		guard.RehearsalCheck.OverrideFor(p.next.ContentID, rehearsal.CheckAuthorizers))
 	return pf.awaitNextRehearsal(p, fmt.Sprintf(
 		"revision %s of commit %s is waiting because an authorizer of its API server does not work: %s\n"+
 			"start the authorization webhook, push its correct address, or make it allow or deny the unknown user %s; "+

@@ -43,7 +43,7 @@ func TestRollout_WaitsForAnAuthorizer(t *testing.T) {
 		_ = h.apply(next, lifecycle.Confirmed)
 	})
 	run("only the printed override applies the commit", func(h *policyHost, next state.Revision, wait error) {
-		next.Overrides = []nodeselect.Override{guard.RehearsalCheckOverride(rehearsal.CheckNewPods, next.ContentID)}
+		next.Overrides = []nodeselect.Override{guard.RehearsalCheck.OverrideFor(next.ContentID, rehearsal.CheckNewPods)}
 		_ = h.apply(next, lifecycle.Held)
 		next.Overrides = parsePrintedOverride(h.t, wait)
 		_ = h.apply(next, lifecycle.Confirmed)

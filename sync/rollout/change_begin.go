@@ -187,10 +187,10 @@ func (r *Rollout) logChangeStart(p *plan) {
 	}
 	log := ledger.WithOrigin(r.log, p.next.Origin)
 	for _, objection := range p.overridden {
-		log.WithFields(logrus.Fields{"guard": objection.Guard, "of": objection.Of}).Warn("overridden by the fleet file: " + objection.Reason)
+		log.WithFields(logrus.Fields{"rule": objection.Rule.Name, "guard": objection.Rule.Guard, "of": objection.Of}).Warn("overridden by the fleet file: " + objection.Reason)
 	}
 	for _, objection := range p.preexisting {
-		log.WithFields(logrus.Fields{"guard": objection.Guard, "of": objection.Of}).Warn("ignoring a preexisting problem: " + objection.Reason)
+		log.WithFields(logrus.Fields{"rule": objection.Rule.Name, "guard": objection.Rule.Guard, "of": objection.Of}).Warn("ignoring a preexisting problem: " + objection.Reason)
 	}
 	if p.restart != nil {
 		log.WithField("files", p.restart.files).Info("restarting Pods")

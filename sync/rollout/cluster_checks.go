@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
@@ -53,7 +52,7 @@ func (pf *preflight) checkAccessIsBack(ctx context.Context, p *plan) error {
 		return nil
 	}
 	if err := pf.clusterChecks.CheckAccessIsBack(ctx, p.clusterPlan()); err != nil {
-		advice := formatOverrideAdvice("if the agent is meant to lose its access", guard.AccessOverride(p.next.ContentID))
+		advice := formatOverrideAdvice("if the agent is meant to lose its access", guard.AgentAccess.OverrideFor(p.next.ContentID))
 		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", err, advice))
 	}
 	return nil
@@ -70,7 +69,7 @@ func (p *plan) clusterPlan() clusterchecks.Plan {
 
 // allowsEndpointLoss reports whether the fleet file lets the change take the endpoint away, or the node's API server with it.
 func (p *plan) allowsEndpointLoss() bool {
-	removesServer := func(o guard.Objection) bool { return o.Guard == nodeselect.LastControlPlanePod && !o.KeepsServers }
+	removesServer := func(o guard.Objection) bool { return o.Rule.ProtectsEndpoint }
 	return guard.AllowsEndpointLoss(p.next.Overrides) || slices.ContainsFunc(p.overridden, removesServer)
 }
 

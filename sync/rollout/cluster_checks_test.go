@@ -143,7 +143,7 @@ func TestRollout_KeepsTheEndpoint(t *testing.T) {
 			if took := time.Since(started); took < 30*time.Second || took > 32*time.Second || !c.isBlocked(next) {
 				t.Errorf("the rollback came after %s, and has blocked the revision: %t", took, c.isBlocked(next))
 			}
-			override := guard.EndpointOverride(next.ContentID)
+			override := guard.ControlPlaneEndpoint.OverrideFor(next.ContentID)
 			c.mustApply(next, lifecycle.Refused, override.Of)
 			next.Overrides = []nodeselect.Override{override}
 			c.mustApply(next, lifecycle.Confirmed)
@@ -224,9 +224,9 @@ func TestRollout_RefusesToDropTheEndpointsAddress(t *testing.T) {
 	wrongAddress := map[string]string{"vip": "--address=192.0.2.20, " + losesEndpoint}
 	runUsedCluster(t, "the printed override also lifts the check after the change", func(t *testing.T, c *usedCluster) {
 		next := newUsedRevision(t, "c2", wrongAddress)
-		override := guard.EndpointOverride(next.ContentID)
+		override := guard.ControlPlaneEndpoint.OverrideFor(next.ContentID)
 		c.mustApply(next, lifecycle.Refused, "push a revert", "Pod kube-system/vip names that address", override.Of)
-		next.Overrides = []nodeselect.Override{guard.EndpointOverride("other")}
+		next.Overrides = []nodeselect.Override{guard.ControlPlaneEndpoint.OverrideFor("other")}
 		c.mustApply(next, lifecycle.Refused)
 		next.Overrides = []nodeselect.Override{override}
 		c.mustApply(next, lifecycle.Confirmed)

@@ -183,7 +183,7 @@ func newControlError(p *plan, failure state.ControlFailure) error {
 		failure, lifecycle.RuntimeAdvice)
 	if p.restart == nil {
 		override := formatOverrideAdvice("not even a rollback may bring a stopped Pod back; to proceed anyway",
-			guard.RehearsalOverride(p.next.ContentID))
+			guard.Rehearsal.OverrideFor(p.next.ContentID))
 		reason = fmt.Sprintf("revision %s of commit %s is waiting because %s; nothing was changed\n%s\n%s",
 			p.next.Short(), p.next.ShortCommit(), failure, lifecycle.RuntimeAdvice, override)
 	}

@@ -252,7 +252,7 @@ func TestRollout_ProceedsWithoutAControl(t *testing.T) {
 		},
 		"a node without a control plane on the host's network": func(n *controlNode) {
 			moved := n.commit("c2", podEdit{name: "kube-apiserver", usesPodNetwork: true}, podEdit{name: schedulerName, usesPodNetwork: true})
-			moved.Overrides = []nodeselect.Override{guard.RehearsalOverride(moved.ContentID)}
+			moved.Overrides = []nodeselect.Override{guard.Rehearsal.OverrideFor(moved.ContentID)}
 			n.mustApply(moved, lifecycle.Confirmed)
 			n.confirmed = moved
 			n.mustApply(n.commit("c3", podEdit{name: balancerName}), lifecycle.Confirmed)

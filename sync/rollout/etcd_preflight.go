@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -36,13 +35,9 @@ func (pf *preflight) checkEtcdBootstrap(ctx context.Context, p *plan) error {
 		// A member that has lost its data must keep the flag that makes it exit, even if the commit that added it is reverted.
 		hasNoCluster := change.Old == nil || etcd.MustJoinCluster(change.Old.Pod)
 		if change.New != nil && hasNoCluster && wouldBootstrap(*change.New) {
-			// The Of text is a released identifier. Do not change it.
-			objections = append(objections, guard.Objection{
-				Guard: nodeselect.EtcdQuorum,
-				Of:    "a new cluster of " + change.Pod(),
-				Reason: fmt.Sprintf("Pod %s has no data on this node and lists no other member, so it would bootstrap a new cluster although this node already belongs to one; "+
-					"add it to the existing cluster (etcdctl member add), list all members in --initial-cluster, and set --initial-cluster-state=existing", change.Pod()),
-			})
+			reason := fmt.Sprintf("Pod %s has no data on this node and lists no other member, so it would bootstrap a new cluster although this node already belongs to one; "+
+				"add it to the existing cluster (etcdctl member add), list all members in --initial-cluster, and set --initial-cluster-state=existing", change.Pod())
+			objections = append(objections, guard.NewEtcdCluster.Object(reason, change.Pod()))
 		}
 	}
 	if err := p.checkObjections(objections...); err != nil {

@@ -101,7 +101,7 @@ func TestEtcdIsAskedBeforeAndAfterTheSlotIsAcquiredAndThenKept(t *testing.T) {
 
 func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 	for name, spoil := range map[string]func(*member){
-		"another member is down": func(e *member) { e.objection = &guard.Objection{Reason: "member cp-2 is not healthy"} },
+		"another member is down": func(e *member) { e.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 is not healthy"} },
 		"nobody can tell":        func(e *member) { e.mute = errors.New("no certificate") },
 		"there is no snapshot":   func(e *member) { e.noRoom = errors.New("no room") },
 	} {
@@ -124,7 +124,7 @@ func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 func TestEtcdIsAskedAgainOnceTheSlotIsThere(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.AcquireSlot = func(context.Context, state.Revision, bool) error {
-		etcd.objection = &guard.Objection{Reason: "member cp-2 has died meanwhile"}
+		etcd.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 has died meanwhile"}
 		return nil
 	}
 	has(t, m.apply(revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1"), lifecycle.Held), "died meanwhile")
@@ -135,7 +135,7 @@ func TestEtcdIsAskedAgainOnceTheSlotIsThere(t *testing.T) {
 
 func TestAnEtcdOfTwoMembersIsChangedIfTheFleetFileSaysSo(t *testing.T) {
 	m, etcd := withEtcd(t)
-	etcd.objection = &guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}
+	etcd.objection = &guard.Objection{Rule: guard.TwoEtcdMembers, Of: "2 members", Reason: "both are a quorum"}
 	next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 	next.ContentID = "3f2a9c1d0b7e"
 	has(t, m.apply(next, lifecycle.Held), "guard: EtcdQuorum", `of: "2 members for content 3f2a9c1d0b7e"`)
@@ -155,7 +155,7 @@ func TestTheWayBackAsksNobody(t *testing.T) {
 func TestWhatSomebodyChangedByHandIsPutRightOnlyIfEtcdCanBearIt(t *testing.T) {
 	m, etcd := withEtcd(t)
 	m.write("etcd.yaml", pod("etcd", "edited:1"))
-	etcd.objection = &guard.Objection{Reason: "member cp-2 is down"}
+	etcd.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 is down"}
 	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), lifecycle.Held) //nolint:errcheck // the outcome tells
 	*etcd = member{}
 	m.apply(revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1"), lifecycle.Confirmed) //nolint:errcheck // the outcome tells
@@ -173,7 +173,7 @@ func TestAnEditIsNotUndoneAtTheCostOfQuorum(t *testing.T) {
 			if m.Store.State().InProgress == nil {
 				return nil, nil
 			}
-			return []guard.Objection{{Reason: "member cp-2 has died meanwhile"}}, nil
+			return []guard.Objection{{Rule: guard.EtcdHealth, Reason: "member cp-2 has died meanwhile"}}, nil
 		}
 		outcome, err := m.Heal(t.Context())
 		no, waits := errors.AsType[*rollout.PreflightError](err)
@@ -193,7 +193,7 @@ func TestEtcdIsAskedAgainAfterALateSnapshot(t *testing.T) {
 		m, etcd := withEtcd(t)
 		m.Etcd.Snapshot = func(context.Context, render.Manifest) error {
 			if m.Store.State().InProgress != nil {
-				etcd.objection = &guard.Objection{Reason: "member cp-2 has died meanwhile"}
+				etcd.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 has died meanwhile"}
 			}
 			return nil
 		}
@@ -242,7 +242,7 @@ func TestAMemberIsNotTakenDownInTheMiddleOfAChangeEither(t *testing.T) {
 						if m.files() != "etcd.yaml=etcd:3.6.1 kube-scheduler.yaml=s:1" || m.Store.State().InProgress == nil {
 							t.Errorf("etcd is asked about %s", m.files())
 						}
-						return []guard.Objection{{Reason: "member cp-2 is not healthy"}}, nil
+						return []guard.Objection{{Rule: guard.EtcdHealth, Reason: "member cp-2 is not healthy"}}, nil
 					}
 					return nil, nil
 				}
@@ -263,7 +263,7 @@ func TestAnOverrideCoversNoObjectionThatCameLater(t *testing.T) {
 		asked := 0
 		m.Cluster.Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 			if asked++; asked > 2 {
-				return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}}, nil
+				return []guard.Objection{{Rule: guard.TwoEtcdMembers, Of: "2 members", Reason: "both are a quorum"}}, nil
 			}
 			return nil, nil
 		}

@@ -38,11 +38,10 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 	case isInitializing && p.replaces != nil:
 		return nil // A fix puts no healthy Pod at risk.
 	}
-	objection := guard.KubeletNotReadyObjection(fmt.Sprintf("%v; perch could not verify the health of the node after the change", err))
-	objection.IsTransient = true
+	objection := guard.KubeletUnreachable.Object(fmt.Sprintf("%v; perch could not verify the health of the node after the change", err))
 	if isInitializing {
 		// This may never clear by itself, because the change may be the fix that brings the API server back.
-		objection = guard.KubeletNotReadyObjection(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
+		objection = guard.KubeletNotReady.Object(fmt.Sprintf("%v: it would start a changed Pod but not terminate the old one; restore the API server or the kubelet's "+
 			"connection to it; override this only if the API server cannot recover without this change, and restart the kubelet as soon as perch has "+
 			"written the manifest; if the kubelet uses a virtual address that is gone, the override does not help: see %s", err, clusterchecks.EndpointRunbookEntry))
 	}
@@ -154,8 +153,7 @@ func (pf *preflight) findPortConflicts(p *plan) (objections []guard.Objection) {
 			for _, conflict := range podcheck.FindConflicts(change.New.Pod, other.Pod) {
 				reason := fmt.Sprintf("%s; %s is not part of this revision and stays in place: move it out of the manifest directory, or use another port",
 					conflict.Message, filepath.Join(pf.dir.Path(), other.File))
-				// The Of text is a released identifier. Do not change it.
-				objections = append(objections, guard.UnmanagedFileObjection(other.File, reason))
+				objections = append(objections, guard.HostPortConflict.Object(reason, other.File))
 			}
 		}
 	}
@@ -172,8 +170,7 @@ func (pf *preflight) findStaticPodURLConflicts(ctx context.Context, p *plan) (ob
 	for _, manifest := range duplicates {
 		reason := fmt.Sprintf("the kubelet's staticPodURL also defines Pod %s, and the kubelet runs only one Pod with that name at a time; "+
 			"remove it from the manifests that the URL serves", manifest)
-		// The Of text is a released identifier. Do not change it.
-		objections = append(objections, guard.UnmanagedFileObjection("staticPodURL: "+manifest.String(), reason))
+		objections = append(objections, guard.StaticPodURLConflict.Object(reason, manifest))
 	}
 	return objections
 }

@@ -111,7 +111,7 @@ func TestKeepPods_WritesNothingBeforeTheGateOpens(t *testing.T) {
 		m, etcd := withEtcd(t)
 		m.updates()
 		m.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) { // The first checks have passed by now.
-			etcd.objection = &guard.Objection{Reason: "a member is down"}
+			etcd.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "a member is down"}
 			return nil, nil
 		}
 		if _, err := m.prepareKubeletUpgrade(); err == nil || m.read("etcd.yaml").Stamp.UID != "" {

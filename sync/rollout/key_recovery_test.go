@@ -431,7 +431,7 @@ func TestRollback_DropsAKeyWithoutEvidence(t *testing.T) {
 		if err := os.WriteFile(n.configFile("dead"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		bad.Overrides = []nodeselect.Override{guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, bad.ContentID)}
+		bad.Overrides = []nodeselect.Override{guard.RehearsalCheck.OverrideFor(bad.ContentID, rehearsal.CheckStoredObjects)}
 		n.mustApply(bad, lifecycle.RolledBack, unclearedNote)
 		n.wantServer("old")
 	})
@@ -547,7 +547,7 @@ func TestFix_KeepsAKeyThatStoredObjectsNeed(t *testing.T) {
 			n.leaveUnready()
 			n.store(secretPath, "new")
 			next := n.newRevision("old", flag)
-			override := guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, next.ContentID)
+			override := guard.RehearsalCheck.OverrideFor(next.ContentID, rehearsal.CheckStoredObjects)
 			n.mustApply(next, lifecycle.Refused, "secrets that need the secretbox key new", override.Of)
 			n.wantKeys("new-old")
 		})
@@ -555,7 +555,7 @@ func TestFix_KeepsAKeyThatStoredObjectsNeed(t *testing.T) {
 			n.leaveUnready()
 			n.store(configMapPath, "new")
 			next := n.newRevision("old", flag)
-			next.Overrides = []nodeselect.Override{guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, next.ContentID)}
+			next.Overrides = []nodeselect.Override{guard.RehearsalCheck.OverrideFor(next.ContentID, rehearsal.CheckStoredObjects)}
 			n.mustApply(next, lifecycle.Confirmed)
 			n.wantKeys("old")
 		})
@@ -619,7 +619,7 @@ func TestFix_KeepsAKeyThatStoredObjectsNeed(t *testing.T) {
 	runUnreadyWriter(t, "an operator's revision without the key is refused", func(_ *testing.T, n *unreadyWriterNode) {
 		n.leaveUnready()
 		n.store(secretPath, "new")
-		n.mustApply(fromOperator(n.newRevision("old", "--v=2")), lifecycle.Refused, "--override", guard.DropKeysOverride.Of)
+		n.mustApply(fromOperator(n.newRevision("old", "--v=2")), lifecycle.Refused, "--override", guard.EncryptionKeyOfRollback.Override().Of)
 	})
 	runUnreadyWriter(t, "a fix with the key does not ask etcd", func(t *testing.T, n *unreadyWriterNode) {
 		n.leaveUnready()
@@ -644,7 +644,7 @@ func TestRollout_KeepsANeededKeyInAnOperatorsRollback(t *testing.T) {
 	}{
 		"new-old":      {storedKey: "new"},
 		"old":          {storedKey: "old"},
-		"old-override": {storedKey: "new", overrides: []nodeselect.Override{guard.DropKeysOverride}},
+		"old-override": {storedKey: "new", overrides: []nodeselect.Override{guard.EncryptionKeyOfRollback.Override()}},
 	} {
 		runUnreadyWriter(t, "it ends with the keys "+keys, func(t *testing.T, n *unreadyWriterNode) {
 			n.mustApply(n.newRevision("old", "--v=2"), lifecycle.Confirmed)

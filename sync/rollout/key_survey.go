@@ -81,14 +81,12 @@ func (pf *preflight) checkKeysOfReplacedChange(ctx context.Context, p *plan, nex
 	} else {
 		return nil
 	}
-	override := guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, p.next.ContentID)
+	rule := guard.EncryptionKeyOfFix
 	if p.next.Source != state.SourceGit {
-		override = guard.DropKeysOverride
+		rule = guard.EncryptionKeyOfRollback
 	}
-	return newRefusalError(lifecycle.CheckGuard, p.newGuardError([]guard.Objection{{
-		Guard: override.Guard, Of: override.Of, BorrowsGuard: true,
-		Reason: reason + "; this revision lacks that key, so push a fix that keeps it",
-	}}))
+	reason += "; this revision lacks that key, so push a fix that keeps it"
+	return newRefusalError(lifecycle.CheckGuard, p.newGuardError([]guard.Objection{rule.Object(reason)}))
 }
 
 // dropsServedKey reports whether an API server lacks a key with which that of the replaced change has been ready.
@@ -102,11 +100,11 @@ func mayDropKeys(next state.Revision) bool {
 	if next.Source == state.SourceGit {
 		return isSurveyOverridden(next)
 	}
-	return slices.Contains(next.Overrides, guard.DropKeysOverride)
+	return slices.Contains(next.Overrides, guard.EncryptionKeyOfRollback.Override())
 }
 
 func isSurveyOverridden(next state.Revision) bool {
-	return slices.Contains(listOverriddenChecks(next), rehearsal.CheckStoredObjects) || slices.Contains(next.Overrides, guard.RehearsalOverride(next.ContentID))
+	return slices.Contains(listOverriddenChecks(next), rehearsal.CheckStoredObjects) || slices.Contains(next.Overrides, guard.Rehearsal.OverrideFor(next.ContentID))
 }
 
 // startSurvey returns the survey that an earlier sync started for the same change, or a new one.
@@ -161,7 +159,7 @@ func newSurveyWaitError(p *plan, cause error, hasAdvanced bool) error {
 	if hasAdvanced {
 		return &PreflightError{Wait: wait}
 	}
-	override := guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, p.next.ContentID)
+	override := guard.RehearsalCheck.OverrideFor(p.next.ContentID, rehearsal.CheckStoredObjects)
 	wait.Reason = fmt.Sprintf("commit %s is waiting because it drops an encryption key, and perch cannot search etcd for objects that need it: %v\n%s",
 		p.next.ShortCommit(), cause, formatOverrideAdvice("if you are sure that all objects have been rewritten", override))
 	wait.RetryAt = time.Now().Add(surveyRetryInterval)
@@ -177,7 +175,7 @@ func newSurveyWaitError(p *plan, cause error, hasAdvanced bool) error {
 // preflight checks.
 func (r *Rollout) KeepKeys(ctx context.Context, requested state.Revision) (state.Revision, error) {
 	old := manifestset.FindAPIServer(requested.Manifests)
-	if old == nil || manifestset.LocateEncryptionConfig(old) == "" || slices.Contains(requested.Overrides, guard.DropKeysOverride) {
+	if old == nil || manifestset.LocateEncryptionConfig(old) == "" || slices.Contains(requested.Overrides, guard.EncryptionKeyOfRollback.Override()) {
 		return requested, nil
 	}
 	p := r.planner.planChange(requested, Standalone())

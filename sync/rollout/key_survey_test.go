@@ -122,7 +122,7 @@ func TestRollout_DropsAKeyOnlyAfterASurvey(t *testing.T) {
 	runSurveyedNode(t, "a commit without etcd yields to a newer one or to the printed override", "new-old", func(_ *testing.T, n *surveyedNode) {
 		n.etcdErr = errors.New("connection refused")
 		next := n.newRevision("new", "--v=1")
-		override := guard.RehearsalCheckOverride(rehearsal.CheckStoredObjects, next.ContentID)
+		override := guard.RehearsalCheck.OverrideFor(next.ContentID, rehearsal.CheckStoredObjects)
 		n.mustWaitForSurvey(next, override.Of)
 		n.mustApply(n.newRevision("new-old", "--v=2"), lifecycle.Confirmed)
 		next.Overrides = []nodeselect.Override{override}
@@ -131,7 +131,7 @@ func TestRollout_DropsAKeyOnlyAfterASurvey(t *testing.T) {
 }
 
 func TestRollout_KeepsKeysInAnOperatorsRollback(t *testing.T) {
-	for keys, overrides := range map[string][]nodeselect.Override{"new-old": nil, "old": {guard.DropKeysOverride}} {
+	for keys, overrides := range map[string][]nodeselect.Override{"new-old": nil, "old": {guard.EncryptionKeyOfRollback.Override()}} {
 		runSurveyedNode(t, "it ends with the keys "+keys, "old", func(t *testing.T, n *surveyedNode) {
 			first := n.Store.State().Confirmed.Digest
 			n.mustApply(n.newRevision("new-old", "--v=2"), lifecycle.Confirmed)

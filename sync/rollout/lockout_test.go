@@ -57,10 +57,10 @@ func TestRollout_KeepsTheKubeletsView(t *testing.T) {
 		override nodeselect.Override
 		want     lifecycle.Outcome
 	}{
-		"the override of the check turns it off": {guard.RehearsalCheckOverride(rehearsal.CheckKubeletCredential, "new"), lifecycle.Confirmed},
-		"an override for other content does not": {guard.RehearsalCheckOverride(rehearsal.CheckKubeletCredential, "old"), lifecycle.RolledBack},
-		"the override of another check does not": {guard.RehearsalCheckOverride(rehearsal.CheckTokenKeys, "new"), lifecycle.RolledBack},
-		"the override of the rehearsal does not": {guard.RehearsalOverride("new"), lifecycle.RolledBack},
+		"the override of the check turns it off": {guard.RehearsalCheck.OverrideFor("new", rehearsal.CheckKubeletCredential), lifecycle.Confirmed},
+		"an override for other content does not": {guard.RehearsalCheck.OverrideFor("old", rehearsal.CheckKubeletCredential), lifecycle.RolledBack},
+		"the override of another check does not": {guard.RehearsalCheck.OverrideFor("new", rehearsal.CheckTokenKeys), lifecycle.RolledBack},
+		"the override of the rehearsal does not": {guard.Rehearsal.OverrideFor("new"), lifecycle.RolledBack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			next := revision("c2", "web=web:2")

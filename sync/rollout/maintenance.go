@@ -28,9 +28,6 @@ const (
 	recoveryTimeout = 15 * time.Second
 )
 
-// twoMembers is the objection to stopping a member of a cluster that can never spare one.
-var twoMembers = nodeselect.Override{Guard: nodeselect.EtcdQuorum, Of: "2 members"}
-
 // PrepareMaintenance returns nil once the node may stop: it holds a slot, the other members and API servers are healthy, and it does not
 // lead etcd, unless that Pod is kept. It completes the maintenance before it requests the slot.
 // A *PreflightError makes the maintenance wait, or refuses it.
@@ -94,7 +91,7 @@ func listControlPlaneStops(installed render.Manifests, o Options) (stops []stopg
 	for _, m := range installed {
 		stop := stopgate.Stop{Name: m.String(), Old: m.Pod, Next: m.Pod, Desired: installed.ListPods(), HasSlot: o.Fleet.HasSlots(), IsAlone: o.Caller.IsAlone}
 		if o.Caller.IsAlone() {
-			stop.Overrides = []nodeselect.Override{twoMembers}
+			stop.Overrides = []nodeselect.Override{guard.TwoEtcdMembers.Override()}
 		}
 		if stop.StopsAPIServer() {
 			stops = append(stops, stop)
@@ -123,7 +120,7 @@ func (pf *preflight) checkMaintenanceStop(ctx context.Context, stop stopgate.Sto
 		switch {
 		case err != nil:
 			return newMaintenanceWaitError(lifecycle.CheckEtcd, "etcd cannot spare this node's member: %v", err)
-		case slices.ContainsFunc(objections, func(o guard.Objection) bool { return o.Of == twoMembers.Of }):
+		case slices.ContainsFunc(objections, func(o guard.Objection) bool { return o.Rule == guard.TwoEtcdMembers }):
 			return newRefusalError(lifecycle.CheckEtcd, errors.New("nothing was changed: etcd has two members, so it is down while either is; "+
 				"add a third member, or pass --alone to accept the downtime"))
 		case len(objections) > 0:

@@ -19,7 +19,7 @@ import (
 func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, etcd := withEtcd(t)
-		etcd.objection = &guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "both are a quorum"}
+		etcd.objection = &guard.Objection{Rule: guard.TwoEtcdMembers, Of: "2 members", Reason: "both are a quorum"}
 		next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 		next.ContentID = "3f2a9c1d0b7e"
 		next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "2 members for content 3f2a9c1d0b7e"}}

@@ -151,8 +151,7 @@ func (pl *planner) computeChanges(p *plan) error {
 	}
 	var shadows []guard.Objection
 	for _, shadow := range scan.FindDuplicates(p.next.Manifests) {
-		// The Of text is a released identifier. Do not change it.
-		shadows = append(shadows, guard.UnmanagedFileObjection(shadow.File, shadow.String()+"; move it out of the manifest directory"))
+		shadows = append(shadows, guard.DuplicatePod.Object(shadow.String()+"; move it out of the manifest directory", shadow.File))
 	}
 	if err := p.checkObjections(shadows...); err != nil {
 		return err

@@ -122,7 +122,7 @@ func TestPolicy_SelectsTheSafeguards(t *testing.T) {
 		"it keeps its member once etcd objects": {"Update Rollback Fix DriftRepair Restart", func(n *policyNode) bool {
 			n.Cluster.Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 				if n.isUnderWay() {
-					return []guard.Objection{{Reason: "member cp-2 is still a learner"}}, nil
+					return []guard.Objection{{Rule: guard.EtcdHealth, Reason: "member cp-2 is still a learner"}}, nil
 				}
 				return nil, nil
 			}
@@ -179,7 +179,7 @@ func TestBootstrap_ProtectsAMemberThatHasStartedMeanwhile(t *testing.T) {
 		}
 	})
 	run("it is not replaced while etcd objects", func(t *testing.T, n *policyNode) {
-		n.member.objection = &guard.Objection{Reason: "member cp-2 is still a learner"}
+		n.member.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 is still a learner"}
 		outcome, err := n.Resume(t.Context())
 		if wantErrorText(t, err, "still a learner"); outcome != lifecycle.RolledBack {
 			t.Errorf("the outcome is %s, want a rollback", outcome)

@@ -211,11 +211,11 @@ func (pf *preflight) checkNotBlocked(_ context.Context, p *plan) error {
 	}
 	err := checkDigestNotBlocked(pf.store.State(), p.next.Digest)
 	if rejection != nil && rejection.Check == state.CheckEndpoint && p.next.ContentID != "" {
-		advice := formatOverrideAdvice("if the endpoint is meant to move", guard.EndpointOverride(p.next.ContentID))
+		advice := formatOverrideAdvice("if the endpoint is meant to move", guard.ControlPlaneEndpoint.OverrideFor(p.next.ContentID))
 		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", errors.Unwrap(err), advice))
 	}
 	if rejection != nil && rejection.Check == state.CheckAccess && p.next.ContentID != "" {
-		advice := formatOverrideAdvice("if the agent is meant to lose its access", guard.AccessOverride(p.next.ContentID))
+		advice := formatOverrideAdvice("if the agent is meant to lose its access", guard.AgentAccess.OverrideFor(p.next.ContentID))
 		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", errors.Unwrap(err), advice))
 	}
 	return err

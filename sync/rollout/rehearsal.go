@@ -150,7 +150,7 @@ func (rs *rehearsals) isSubjectToRehearsal(p *plan) bool {
 
 // skipsRehearsal reports whether the agent configuration or an override turns off the rehearsal of a revision.
 func (rs *rehearsals) skipsRehearsal(next state.Revision) bool {
-	return rs.areSkipped || slices.Contains(next.Overrides, guard.RehearsalOverride(next.ContentID))
+	return rs.areSkipped || slices.Contains(next.Overrides, guard.Rehearsal.OverrideFor(next.ContentID))
 }
 
 // rehearsalChange returns the Pods that a plan introduces. It omits those whose drift the change repairs.
@@ -166,7 +166,7 @@ func (p *plan) rehearsalChange() rehearsal.Change {
 // listOverriddenChecks returns the checks of the control plane that the fleet file turns off for a revision.
 func listOverriddenChecks(next state.Revision) []string {
 	return slices.DeleteFunc(rehearsal.CheckNames(), func(check string) bool {
-		return !slices.Contains(next.Overrides, guard.RehearsalCheckOverride(check, next.ContentID))
+		return !slices.Contains(next.Overrides, guard.RehearsalCheck.OverrideFor(next.ContentID, check))
 	})
 }
 
@@ -205,10 +205,10 @@ func DescribeFailedRehearsal(failure rehearsal.Result) string {
 }
 
 func newRehearsalError(next state.Revision, rejection state.Rejection) error {
-	override := guard.RehearsalOverride(next.ContentID)
+	override := guard.Rehearsal.OverrideFor(next.ContentID)
 	purpose := "to skip the rehearsal"
 	if rejection.Check != "" {
-		override = guard.RehearsalCheckOverride(rejection.Check, next.ContentID)
+		override = guard.RehearsalCheck.OverrideFor(next.ContentID, rejection.Check)
 		purpose = "if this is deliberate"
 	}
 	remedy := "push a fix, or run `perch retry` if the cause was on this node"

@@ -203,7 +203,7 @@ func TestRestart_RenewsTheRequestIfEtcdStopsIt(t *testing.T) {
 		m.useEtcd(etcd.hooks())
 		restart := rollout.Restart{
 			Trigger: state.Trigger{Kind: state.TriggerRestart, Operator: "ada"},
-			OnStart: func() { etcd.objection = &guard.Objection{Reason: "member n2 is down"} },
+			OnStart: func() { etcd.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member n2 is down"} },
 		}
 		m.restartPods(restart, lifecycle.Held) //nolint:errcheck // The outcome is checked.
 		m.wantReplaced()

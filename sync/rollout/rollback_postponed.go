@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
@@ -154,7 +155,7 @@ func (ins *installer) waitToStopMember(ctx context.Context, in installation, cha
 // awaitsThirdVoter reports whether a rollback has been waiting, so that two voters mean that an operator has removed a dead
 // member. The wait then lasts until its replacement votes, unless an operator has accepted the outage.
 func (in installation) awaitsThirdVoter() bool {
-	acceptsOutage := in.options.Caller.IsAlone() || slices.Contains(in.Overrides, twoMembers)
+	acceptsOutage := in.options.Caller.IsAlone() || slices.Contains(in.Overrides, guard.TwoEtcdMembers.Override())
 	return (in.KeepsMember || in.IsPostponed()) && !acceptsOutage
 }
 

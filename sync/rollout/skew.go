@@ -78,8 +78,8 @@ func (s *SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.
 	}
 	var reasons, overrides []string
 	for _, delay := range guard.RemoveOverridden(verdict.Delays, p.next.Overrides) {
-		reasons = append(reasons, delay.Reason)
-		overrides = append(overrides, fmt.Sprintf("{guard: %s, of: %q}", delay.Guard, delay.Of))
+		reasons = append(reasons, delay.Rule.Name+": "+delay.Reason)
+		overrides = append(overrides, fmt.Sprintf("{guard: %s, of: %q}", delay.Rule.Guard, delay.Of))
 	}
 	return newSkewWaitError(p, strings.Join(reasons, "; ")+"; update those nodes first or, to force the change, add to the overrides in the fleet file: "+strings.Join(overrides, ", "))
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -110,7 +109,7 @@ func TestPause_IsLeftToTheClusterOrToAnOperator(t *testing.T) {
 
 func TestMaintenance_StopsOneOfTwoMembersOnlyAlone(t *testing.T) {
 	runStacked(t, "it is refused before it takes a slot", func(t *testing.T, n *stackedNode) {
-		n.member.objection = &guard.Objection{Guard: nodeselect.EtcdQuorum, Of: "2 members"}
+		n.member.objection = &guard.Objection{Rule: guard.TwoEtcdMembers, Of: "2 members"}
 		wantErrorText(t, n.PrepareMaintenance(t.Context(), &state.Maintenance{}, n.options()), "pass --alone to accept the downtime")
 		n.IsAlone = alwaysAlone
 		if err := n.PrepareMaintenance(t.Context(), &state.Maintenance{}, n.options()); err != nil {

@@ -251,7 +251,7 @@ func (pf *preflight) recordRepairs(p *plan, results rehearsal.Results) error {
 }
 
 func newHostFilesError(next state.Revision, failure state.StartFailure) error {
-	advice := formatOverrideAdvice("if the rehearsal is right, not even a rollback would bring the Pod back; to stop it anyway", guard.RehearsalOverride(next.ContentID))
+	advice := formatOverrideAdvice("if the rehearsal is right, not even a rollback would bring the Pod back; to stop it anyway", guard.Rehearsal.OverrideFor(next.ContentID))
 	reason := fmt.Sprintf("revision %s of commit %s is waiting because %s\n%s", next.Short(), next.ShortCommit(), failure, advice)
 	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckHostFiles, Reason: reason, RetryAt: time.Now().Add(hostFilesInterval)}}
 }

@@ -131,7 +131,7 @@ func TestRollout_ProtectsNoClientOfAServerThatIsDown(t *testing.T) {
 		delete(h.pods, "kube-apiserver.yaml")
 		withoutServer := h.edit()
 		withoutServer.Overrides = append(parsePrintedOverride(h.t, h.apply(withoutServer, lifecycle.Refused)),
-			guard.RehearsalOverride(withoutServer.ContentID))
+			guard.Rehearsal.OverrideFor(withoutServer.ContentID))
 		h.mustApply(withoutServer, lifecycle.Confirmed)
 		_ = h.restartPods(newRenewal("etcd"), lifecycle.Held)
 	})

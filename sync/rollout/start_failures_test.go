@@ -295,7 +295,7 @@ func TestRestart_KeepsTheServersOfAClientThatCannotStartAgain(t *testing.T) {
 		next := withPods(h.newRevision("c2", "--v=1", ""), "etcd=etcd:3.6.11")
 		scheduler := strings.ReplaceAll(h.runtime.APIServerYAML("--kubeconfig=/host/config"), "kube-apiserver", "kube-scheduler")
 		next.Manifests = append(next.Manifests, manifestOf(h.t, "kube-scheduler.yaml", scheduler))
-		next.Overrides = []nodeselect.Override{guard.RehearsalOverride(next.ContentID)}
+		next.Overrides = []nodeselect.Override{guard.Rehearsal.OverrideFor(next.ContentID)}
 		h.mustApply(withPods(next), lifecycle.Confirmed)
 		h.replaced = nil
 

@@ -75,7 +75,7 @@ func TestRollout_RunsNoNeedlessControl(t *testing.T) {
 	runOnControlNode(t, "a node without a control does not wait for the lock of another process", func(n *controlNode) {
 		moved := n.commit("c2",
 			podEdit{name: "kube-apiserver", usesPodNetwork: true}, podEdit{name: schedulerName, usesPodNetwork: true})
-		moved.Overrides = []nodeselect.Override{guard.RehearsalOverride(moved.ContentID)}
+		moved.Overrides = []nodeselect.Override{guard.Rehearsal.OverrideFor(moved.ContentID)}
 		n.mustApply(moved, lifecycle.Confirmed)
 		n.confirmed = moved
 		lock, err := n.Dir.LockRehearsal()

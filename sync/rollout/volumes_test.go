@@ -95,7 +95,7 @@ func TestVolumes_AreRestoredWhileChangeBlocks(t *testing.T) {
 			m.useEtcd((&member{}).hooks())
 			m.Cluster.Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 				if m.Store.State().InProgress != nil && isBlocked() {
-					return []guard.Objection{{Reason: "another member is down"}}, nil
+					return []guard.Objection{{Rule: guard.EtcdHealth, Reason: "another member is down"}}, nil
 				}
 				return nil, nil
 			}

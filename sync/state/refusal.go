@@ -7,6 +7,8 @@ import "strings"
 type Refusal struct {
 	// Reason is the reason of a gitsrc.Refusal, or one of the Reason constants.
 	Reason string `json:"reason"`
+	// Rule is the name of the first rule that objects. It is set only if Reason starts with ReasonGuard.
+	Rule string `json:"rule,omitempty"`
 	// Commit is empty if the commit is unknown.
 	Commit string `json:"commit,omitempty"`
 }

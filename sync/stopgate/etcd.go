@@ -51,7 +51,7 @@ func (g Gate) QueryQuorum(ctx context.Context, stop Stop) ([]guard.Objection, er
 	}
 	objections, err := g.Etcd.CheckRestart(ctx, stop.Old, stop.Next)
 	for _, objection := range objections {
-		if objection.Of == "" {
+		if objection.Rule.Scope == guard.ScopeNone {
 			return nil, errors.New(objection.Reason)
 		}
 	}

@@ -53,7 +53,7 @@ func (c *cluster) RoundTrip(request *http.Request) (*http.Response, error) {
 
 func (c *cluster) checkRestart(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
 	if c.isMemberNeeded(time.Since(c.start)) {
-		return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Of: "needed", Reason: "a member is down"}}, nil
+		return []guard.Objection{{Rule: guard.TwoEtcdMembers, Of: "needed", Reason: "a member is down"}}, nil
 	}
 	return nil, nil
 }
@@ -146,7 +146,7 @@ func TestGate_KeepsTheQuorum(t *testing.T) {
 	})
 	runCluster(t, "an objection that cannot be overridden is an error, so that no override is suggested", func(t *testing.T, c *cluster) {
 		c.gates[0].Etcd.CheckRestart = func(context.Context, *corev1.Pod, *corev1.Pod) ([]guard.Objection, error) {
-			return []guard.Objection{{Guard: nodeselect.EtcdQuorum, Reason: "a member is down"}}, nil
+			return []guard.Objection{{Rule: guard.EtcdHealth, Reason: "a member is down"}}, nil
 		}
 		if objections, err := c.gates[0].QueryQuorum(t.Context(), stopgate.Stop{Old: c.member}); err == nil {
 			t.Errorf("QueryQuorum() = %v, want an error", objections)

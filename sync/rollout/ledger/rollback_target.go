@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -143,5 +142,5 @@ func (t *Change) IsIrreversible(next render.Manifest) bool {
 		return false
 	}
 	objections := guard.Check(guard.Change{Before: render.Manifests{next}, After: render.Manifests{*old}})
-	return slices.ContainsFunc(objections, func(o guard.Objection) bool { return o.Guard == nodeselect.EtcdVersion })
+	return slices.ContainsFunc(objections, func(o guard.Objection) bool { return o.Rule.ProtectsStoredFormat })
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/control"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -130,7 +129,7 @@ var plans = map[string]Preview{
 	"window": notBegun(lifecycle.Held, "revision bbbbbbbbbbbb of commit b0b0b0b0b0b0 waits for a maintenance window, which opens at 2026-03-07 02:00 CET", waiting),
 	"blocked": notBegun(lifecycle.Refused, "revision bbbbbbbbbbbb is blocked on this node since 2026-03-01 02:40:00Z, and is tried again only when its content changes, or after `perch retry`. What was wrong: "+golden.EtcdUnhealthy,
 		func(p *Preview) *string { return &p.BlockReason }),
-	"refused": notBegun(lifecycle.Refused, guard.NewError([]guard.Objection{{Guard: nodeselect.EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16",
+	"refused": notBegun(lifecycle.Refused, guard.NewError([]guard.Objection{{Rule: guard.EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16",
 		Reason: "an older etcd does not start on data that a newer one has written; first enable the downgrade on the cluster (etcdctl downgrade enable 3.6), then override this"}}).Error(), refusing),
 	"held-and-refused": planned(func(p *Preview) {
 		p.Outcome, p.Error, p.WaitReason, p.RefusalReason = lifecycle.Held, held, held, "this change is refused, nothing was changed: …"

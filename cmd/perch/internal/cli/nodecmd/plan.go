@@ -142,6 +142,9 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 			p.BlockReason = failure.Reason
 		case failure.Refusal != nil:
 			p.RefusalReason = failure.Reason
+			if refusal, ok := errors.AsType[*guard.Error](failure); ok {
+				p.Rules = refusal.ListRules()
+			}
 		case p.WaitReason == "":
 			// Report only the first wait reason, as the agent does.
 			p.WaitReason = failure.Reason

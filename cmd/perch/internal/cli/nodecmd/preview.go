@@ -30,8 +30,10 @@ type Preview struct {
 	// BlockReason is the reason why the revision is blocked on this node.
 	BlockReason string `json:"rejected,omitempty"`
 	// RefusalReason is the reason why a guard or another node refuses the revision.
-	RefusalReason string           `json:"refused,omitempty"`
-	Changes       []explain.Change `json:"changes"`
+	RefusalReason string `json:"refused,omitempty"`
+	// Rules names the rules of the guards that refuse the change.
+	Rules   []string         `json:"rules,omitempty"`
+	Changes []explain.Change `json:"changes"`
 	// WaitReason is the reason why the agent would wait.
 	WaitReason string `json:"waits,omitempty"`
 	// Outcome is the outcome of the next sync if that sync would not start a change. Otherwise it is empty.

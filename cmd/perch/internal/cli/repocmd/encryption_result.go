@@ -9,8 +9,8 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/encryption"
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/shell"
 )
 
 // EncryptionResult is the output of perch encryption enable and rotate.

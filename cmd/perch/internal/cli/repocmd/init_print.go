@@ -9,7 +9,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/render"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 

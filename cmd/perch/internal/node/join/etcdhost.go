@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
+	"github.com/perch-gitops/perch/internal/shell"
 )
 
 // EtcdCAKeyCaution applies to every etcd host that leaves. kubeadm's guide keeps the key on the first host only.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
+	"github.com/perch-gitops/perch/internal/shell"
 )
 
 // DefaultPatchDir is where perch prepare-join writes its patches for kubeadm.

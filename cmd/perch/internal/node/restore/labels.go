@@ -5,8 +5,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/selinux"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/state"

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"

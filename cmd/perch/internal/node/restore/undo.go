@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/etcd"

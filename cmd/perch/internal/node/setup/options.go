@@ -11,8 +11,8 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
-	"github.com/perch-gitops/perch/cmd/perch/internal/shell"
 	"github.com/perch-gitops/perch/gitsrc/signature"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 

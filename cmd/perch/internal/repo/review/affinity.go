@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kubeletapis "k8s.io/kubelet/pkg/apis"
 
-	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 )
@@ -22,11 +21,11 @@ func hasNodeAffinity(m render.Manifest) bool {
 
 // dependsOnKubeletLabels reports whether an objection concerns labels that a node's kubelet may have.
 func dependsOnKubeletLabels(o guard.Objection, set render.Manifests) bool {
-	return o.Guard == nodeselect.KubeletNotReady && slices.ContainsFunc(set, func(m render.Manifest) bool {
+	return o.Rule == guard.NodeAffinity && slices.ContainsFunc(set, func(m render.Manifest) bool {
 		switch o.Of {
-		case m.String() + " spec.nodeSelector":
+		case o.Rule.FormatSubject(m, "spec.nodeSelector"):
 			return !slices.ContainsFunc(slices.Collect(maps.Keys(m.Pod.Spec.NodeSelector)), isReservedLabel)
-		case m.String() + " spec.affinity.nodeAffinity":
+		case o.Rule.FormatSubject(m, "spec.affinity.nodeAffinity"):
 			return slices.ContainsFunc(listRequiredTerms(m.Pod), canKubeletSatisfy)
 		default:
 			return false

@@ -27,6 +27,8 @@ type Finding struct {
 	Field    string   `json:"field,omitempty"`
 	// Message describes the problem. If it mentions a node, it is the message for the first affected node.
 	Message string `json:"message"`
+	// Rule is the name of the guards' rule that the finding predicts or overrides.
+	Rule string `json:"rule,omitempty"`
 
 	// IsKnown is true for advice that already applies to the earlier revision; see Options.MarkKnownAdvice.
 	IsKnown bool `json:"-"`

@@ -33,23 +33,23 @@ func checkGuards(c *comparison) {
 		}
 		for _, cutoff := range peerCutoffs[key] {
 			if !c.suppress(t.Target, cutoff.Objection) {
-				c.warnings.addFor(t.Target, Finding{Message: "a node with other etcd members would refuse this change while the member list has the old URL: " + cutoff.String()})
+				c.warnings.addFor(t.Target, Finding{Message: "a node with other etcd members would refuse this change while the member list has the old URL: " + cutoff.String(), Rule: cutoff.Rule.Name})
 			}
 		}
 		for _, o := range slices.Concat(byChange[key], c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
 			switch {
-			case o.Guard == nodeselect.LastControlPlanePod && !t.IsNode():
+			case o.Rule.ProtectsPod && !t.IsNode():
 				// The Pod may have moved to another overlay of the same nodes.
 			case c.suppress(t.Target, o):
-			case c.before.hasStalledKeys && isEncryptionObjection(o):
+			case c.before.hasStalledKeys && o.Rule == guard.EncryptionConfig:
 				c.warnAboutStalledKeys(t.Target, o.String())
 			case dependsOnKubeletLabels(o, t.after):
-				c.warnings.addFor(t.Target, Finding{Message: "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String()})
+				c.warnings.addFor(t.Target, Finding{Message: "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String(), Rule: o.Rule.Name})
 			case c.hop != nil:
 				message := fmt.Sprintf("nodes would refuse the change from %s to %s, which barriers require: %s; %s", c.hop.from, c.hop.to, o, route.AdviseCancellation(c.hop.barriers...))
-				c.refusals.addFor(t.Target, Finding{Message: message, Objection: &o})
+				c.refusals.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name, Objection: &o})
 			default:
-				c.refusals.addFor(t.Target, Finding{Message: "nodes would refuse this change: " + describeWithOverride(o), Objection: &o})
+				c.refusals.addFor(t.Target, Finding{Message: "nodes would refuse this change: " + describeWithOverride(o), Rule: o.Rule.Name, Objection: &o})
 			}
 		}
 	}
@@ -61,7 +61,7 @@ func (c *comparison) checkEtcdCutoffs(target Target, cutoffs []guard.EtcdCutoff)
 	for _, cutoff := range cutoffs {
 		switch {
 		case cutoff.IsAddressChange() || !target.IsNode():
-			c.warnings.addFor(target, Finding{Message: "a host without an API server would refuse this change while the old URL answers: " + cutoff.String()})
+			c.warnings.addFor(target, Finding{Message: "a host without an API server would refuse this change while the old URL answers: " + cutoff.String(), Rule: cutoff.Rule.Name})
 		case !slices.Contains(objections, cutoff.Objection):
 			objections = append(objections, cutoff.Objection)
 		}
@@ -89,7 +89,7 @@ func checkClusterSkew(c *comparison) {
 		change.Others = slices.DeleteFunc(slices.Clone(cluster), func(node guard.ClusterNode) bool { return node.Name == t.Node.Name })
 		for _, o := range guard.CheckCluster(change).Delays {
 			if !c.suppress(t.Target, o) {
-				c.warnings.addFor(t.Target, Finding{Message: "nodes with rollout slots would wait until the kubelets are updated: " + describeWithOverride(o)})
+				c.warnings.addFor(t.Target, Finding{Message: "nodes with rollout slots would wait until the kubelets are updated: " + describeWithOverride(o), Rule: o.Rule.Name})
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func (c *comparison) suppress(target Target, o guard.Objection) bool {
 		return false
 	}
 	c.suppressed = lists.AppendUnique(c.suppressed, o)
-	c.overridden.addFor(target, Finding{Message: "an override suppresses this refusal: " + o.String()})
+	c.overridden.addFor(target, Finding{Message: "an override suppresses this refusal: " + o.String(), Rule: o.Rule.Name})
 	return true
 }
 
@@ -113,8 +113,12 @@ func checkAddedOverrides(c *comparison) {
 	for _, override := range c.after.File.Overrides {
 		isExplained := slices.ContainsFunc(c.suppressed, func(o guard.Objection) bool { return isOverridden(o, override) })
 		if !isExplained && !slices.Contains(c.before.File.Overrides, override) {
-			c.overridden.add(Finding{Message: fmt.Sprintf("the new override {guard: %s, of: %q} may suppress a refusal "+
-				"that depends on an earlier commit or on the state of a node", override.Guard, override.Of)})
+			refusal := "a refusal"
+			if rules := guard.NameRules(override); rules != "" {
+				refusal += " by the rule " + rules
+			}
+			c.overridden.add(Finding{Message: fmt.Sprintf("the new override {guard: %s, of: %q} may suppress %s "+
+				"that depends on an earlier commit or on the state of a node", override.Guard, override.Of, refusal)})
 		}
 	}
 }
@@ -136,7 +140,7 @@ func isOverridden(o guard.Objection, overrides ...nodeselect.Override) bool {
 }
 
 func describeWithOverride(o guard.Objection) string {
-	return fmt.Sprintf("%s; to force it, add this override to the fleet file (%s): {guard: %s, of: %q}", o, nodeselect.File, o.Guard, o.Of)
+	return fmt.Sprintf("%s; to force it, add this override to the fleet file (%s): {guard: %s, of: %q}", o, nodeselect.File, o.Rule.Guard, o.Of)
 }
 
 func describeVersions(set render.Manifests) guard.Versions {

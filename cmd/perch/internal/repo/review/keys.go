@@ -3,7 +3,6 @@ package review
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/keyring"
@@ -47,10 +46,6 @@ func checkKeys(c *comparison) {
 func (c *comparison) warnAboutStalledKeys(target Target, cause string) {
 	c.hopWarnings.addFor(target, Finding{Message: "this reverts a change of the encryption keys for which the nodes wait; " +
 		"a node that has applied it anyway would refuse the revert: " + cause})
-}
-
-func isEncryptionObjection(o guard.Objection) bool {
-	return strings.HasSuffix(o.Of, "--"+controlplane.EncryptionConfigFlag)
 }
 
 // revertsStalledKeys reports whether next returns to the keys that old has replaced in one change for which all nodes wait.

@@ -162,9 +162,9 @@ func checkGuards(before, after Fleet, step Step) (warnings []string, err error) 
 	}
 	var reasons []string
 	for _, refusal := range report.Refusals {
-		if step.IsRecord && !refusal.Objection.PreventsStart {
+		if step.IsRecord && !refusal.Objection.Rule.PreventsStart {
 			warnings = lists.AppendUnique(warnings, fmt.Sprintf("upgraded nodes accept this commit, but `perch diff` and other nodes refuse it "+
-				"unless you override the guard %s for %q", refusal.Objection.Guard, refusal.Objection.Of))
+				"by the rule %s, unless you add the override {guard: %s, of: %q}", refusal.Rule, refusal.Objection.Rule.Guard, refusal.Objection.Of))
 			continue
 		}
 		reasons = lists.AppendUnique(reasons, refusal.Objection.String())
