@@ -84,7 +84,7 @@ func TestEngine_ReportsOverrides(t *testing.T) {
 		"a new override suppresses a refusal":        {oneNode, downgrade, "3.6.11", "suppresses this refusal: EtcdVersion"},
 		"a leftover override suppresses a refusal":   {downgrade, downgrade, "3.6.11", "suppresses this refusal: EtcdVersion"},
 		"a leftover override has no effect":          {downgrade, downgrade, "3.7.1", ""},
-		"a new override concerns the state of nodes": {oneNode, quorum, "3.7.1", "the new override {guard: EtcdQuorum"},
+		"a new override concerns the state of nodes": {oneNode, quorum, "3.7.1", `the new override {guard: EtcdQuorum, of: "2 members for content 0123456789ab"} may suppress a refusal by the rule TwoEtcdMembers`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			report := reviewFiles(t, Options{}, newTree(c.before, newPod("etcd", "3.7.0")), newTree(c.after, newPod("etcd", c.version)))
