@@ -105,8 +105,3 @@ func (c Component) RunsSigner() bool {
 	}
 	return len(c.Values("controllers")) == 0 || slices.Contains(controllers, "*")
 }
-
-// IsWithin reports whether a path is dir or lies below it. It does not resolve symbolic links.
-func IsWithin(name, dir string) bool {
-	return strings.HasPrefix(path.Clean(name)+"/", strings.TrimSuffix(path.Clean(dir), "/")+"/")
-}

@@ -2,7 +2,6 @@ package controlplane
 
 import (
 	"net"
-	"slices"
 	"strings"
 	"time"
 )
@@ -48,19 +47,4 @@ func interfaceAddresses() (found []string) {
 		}
 	}
 	return found
-}
-
-// IsLocalIP reports whether an IP address belongs to this machine, so that traffic to it never reaches the network.
-func IsLocalIP(ip net.IP) bool {
-	if ip.IsLoopback() {
-		return true
-	}
-	addresses, err := net.InterfaceAddrs()
-	if err != nil || ip == nil {
-		return false
-	}
-	return slices.ContainsFunc(addresses, func(address net.Addr) bool {
-		network, ok := address.(*net.IPNet)
-		return ok && network.IP.Equal(ip)
-	})
 }

@@ -4,6 +4,7 @@ package lists
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Map returns the result of convert for each item, or nil if there are no items.
@@ -30,4 +31,12 @@ func Abbreviate(items []string, limit int, format string) []string {
 		return items
 	}
 	return append(slices.Clone(items[:limit]), fmt.Sprintf(format, len(items)-limit))
+}
+
+// JoinFirst names the first limit items and counts the others, as in "a, b, c and 2 more".
+func JoinFirst(items []string, limit int) string {
+	if len(items) <= limit {
+		return strings.Join(items, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(items[:limit], ", "), len(items)-limit)
 }

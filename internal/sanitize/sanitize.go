@@ -4,7 +4,6 @@ package sanitize
 
 import (
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
@@ -59,14 +58,6 @@ func TruncateMiddle(text string, maxBytes int) string {
 
 // OneLine collapses each run of whitespace, including line breaks, into a single space.
 func OneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
-
-// List names the first limit items and counts the others, as in "a, b, c and 2 more".
-func List(items []string, limit int) string {
-	if len(items) <= limit {
-		return strings.Join(items, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:limit], ", "), len(items)-limit)
-}
 
 // ShortHash abbreviates a commit hash or digest for display. It returns "none" for an empty string.
 func ShortHash(hash string) string {

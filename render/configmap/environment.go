@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/lists"
 )
 
 // resolveEnv replaces a container's ConfigMap references with literal variables. It keeps the kubelet's order: envFrom
@@ -95,5 +95,5 @@ func formatNames(names []string) string {
 	if len(names) == 0 {
 		return "none"
 	}
-	return sanitize.List(names, maxListed)
+	return lists.JoinFirst(names, maxListed)
 }

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -95,7 +95,7 @@ func adviseOnMissingPaths(pod string, paths []string) lifecycle.Advice {
 	paths = slices.Compact(slices.Sorted(slices.Values(paths)))
 	return lifecycle.Advice{
 		Problem: fmt.Sprintf("Pod %s may not survive a restart, because a path that it needs has disappeared", pod),
-		Detail:  sanitize.List(paths, maxNamed),
+		Detail:  lists.JoinFirst(paths, maxNamed),
 		Fix:     "put it back, or push a commit that no longer uses it",
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/localnet"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 )
@@ -129,7 +129,7 @@ func isForeignURL(text string) bool {
 		return false
 	}
 	ip := net.ParseIP(u.Hostname())
-	return ip != nil && !controlplane.IsLocalIP(ip)
+	return ip != nil && !localnet.IsLocalIP(ip)
 }
 
 // reportsNoLeader reports whether the health endpoint on the metrics listener shows that there is no leader. A member

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -211,7 +211,7 @@ func formatNodes(names []string) string {
 	if len(names) == 1 {
 		return "node " + names[0]
 	}
-	return "nodes " + sanitize.List(names, maxListedNodes)
+	return "nodes " + lists.JoinFirst(names, maxListedNodes)
 }
 
 // checkHighestVersion objects to a downgrade by more than one minor version below the highest one that has run. Stored

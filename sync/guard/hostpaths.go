@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -58,7 +58,7 @@ func listHostVolumes(m render.Manifest) (volumes []hostVolume) {
 	}
 	for _, v := range m.Pod.Spec.Volumes {
 		isUsed := slices.ContainsFunc(mounts, func(mount corev1.VolumeMount) bool { return mount.Name == v.Name })
-		if v.HostPath == nil || !isUsed || controlplane.IsWithin(v.HostPath.Path, configmap.Root) {
+		if v.HostPath == nil || !isUsed || paths.IsWithin(v.HostPath.Path, configmap.Root) {
 			continue
 		}
 		volume := hostVolume{name: v.Name, path: v.HostPath.Path, pathType: ptr.Deref(v.HostPath.Type, corev1.HostPathUnset)}
@@ -109,7 +109,7 @@ func (c Change) mayCreatePath(host Host, user render.Manifest, resolved string) 
 			source := host.InspectPath(volume.path).Resolved
 			createsDirectories := volume.pathType == corev1.HostPathUnset || volume.pathType == corev1.HostPathDirectoryOrCreate
 			createsFile := volume.pathType == corev1.HostPathFileOrCreate && source == resolved
-			if createsFile || (createsDirectories && controlplane.IsWithin(source, resolved)) {
+			if createsFile || (createsDirectories && paths.IsWithin(source, resolved)) {
 				return true
 			}
 		}
@@ -127,7 +127,7 @@ func (c Change) mayOtherPodWrite(host Host, user render.Manifest, resolved strin
 			return true
 		}
 		for _, volume := range listHostVolumes(m) {
-			if volume.isWritable && controlplane.IsWithin(resolved, host.InspectPath(volume.path).Resolved) {
+			if volume.isWritable && paths.IsWithin(resolved, host.InspectPath(volume.path).Resolved) {
 				return true
 			}
 		}

@@ -17,7 +17,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/localnet"
 )
 
 // APIConfig configures access to the /pods endpoint of the kubelet's HTTPS server. The files are reloaded for every
@@ -60,7 +60,7 @@ func (k APIConfig) baseURL() string {
 }
 
 func isLocalHost(host string) bool {
-	return host == "localhost" || controlplane.IsLocalIP(net.ParseIP(host))
+	return host == "localhost" || localnet.IsLocalIP(net.ParseIP(host))
 }
 
 // PollPods returns the kubelet's desired Pods from its /pods endpoint, including those that have not started yet. For

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/localnet"
 	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
@@ -91,7 +92,7 @@ func (c *checker) compareAdvertisedAddress() error {
 	current := net.ParseIP(c.currentServer.Get("advertise-address"))
 	next := net.ParseIP(c.nextServer.Get("advertise-address"))
 	// The API server or the kubelet replaces an absent, unspecified or variable address with one of the node's.
-	isOwn := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() || controlplane.IsLocalIP(ip) }
+	isOwn := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() || localnet.IsLocalIP(ip) }
 	switch {
 	case next.Equal(current), isOwn(next):
 		return nil

@@ -133,7 +133,7 @@ func (b Backups) Clone() *Backups {
 // ReadBackups returns the results of this node's backups, or nil if there are none. The backups themselves do not depend on
 // this file, so a damaged one counts as missing.
 func ReadBackups(dir string) *Backups {
-	return readOrZero[*Backups](dir, backupsFile)
+	return durable.ReadJSONOrZero[*Backups](filepath.Join(dir, backupsFile))
 }
 
 // SaveBackups replaces the results. The caller must hold the lock of the backups.

@@ -60,7 +60,7 @@ type SavedEdit struct {
 
 // ReadEdits returns the stored facts. Without them, every edit is repaired, and put back if its repair fails.
 func ReadEdits(dir string) Edits {
-	return readOrZero[Edits](dir, editsFile)
+	return durable.ReadJSONOrZero[Edits](filepath.Join(dir, editsFile))
 }
 
 // SaveEdits stores the facts durably, because a node that is being repaired is often rebooted.

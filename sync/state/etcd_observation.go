@@ -43,7 +43,7 @@ type EtcdObservation struct {
 
 // ReadEtcdObservation returns the last observation, or nil.
 func ReadEtcdObservation(dir string) *EtcdObservation {
-	return readOrZero[*EtcdObservation](dir, etcdObservationFile)
+	return durable.ReadJSONOrZero[*EtcdObservation](filepath.Join(dir, etcdObservationFile))
 }
 
 // SaveEtcdObservation records an observation, or that there is no member if it is nil. The file is advisory.
@@ -67,7 +67,7 @@ type Defragmentation struct {
 
 // ReadDefragmentation returns the last such restart, or nil.
 func ReadDefragmentation(dir string) *Defragmentation {
-	return readOrZero[*Defragmentation](dir, defragmentationFile)
+	return durable.ReadJSONOrZero[*Defragmentation](filepath.Join(dir, defragmentationFile))
 }
 
 // SaveDefragmentation records a restart durably.

@@ -10,7 +10,7 @@ const hostFilesFile = "host-files.json"
 
 // ReadHostFiles returns the host paths that Pods have needed, and that the agent has seen to exist.
 func ReadHostFiles(dir string) []string {
-	return readOrZero[[]string](dir, hostFilesFile)
+	return durable.ReadJSONOrZero[[]string](filepath.Join(dir, hostFilesFile))
 }
 
 // SaveHostFiles records those paths. The file is advisory.

@@ -20,7 +20,7 @@ type Placement struct {
 
 // ReadPlacement returns nil if no placement is stored, or if it cannot be decoded.
 func ReadPlacement(dir string) *Placement {
-	return readOrZero[*Placement](dir, placementFile)
+	return durable.ReadJSONOrZero[*Placement](filepath.Join(dir, placementFile))
 }
 
 // SavePlacement stores the placement of a revision, unless it is stored already.

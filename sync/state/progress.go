@@ -32,5 +32,5 @@ func (s *Store) SaveProgress(progress Progress) error {
 
 // ReadProgress returns the stored progress, or nil if no step is in progress.
 func ReadProgress(dir string) *Progress {
-	return readOrZero[*Progress](dir, progressFile)
+	return durable.ReadJSONOrZero[*Progress](filepath.Join(dir, progressFile))
 }

@@ -67,12 +67,12 @@ func (r RestartRequest) CanMerge(pending RestartRequest) bool {
 
 // ReadRestartRequest returns the pending restart request. It returns nil if there is none or it cannot be decoded.
 func ReadRestartRequest(dir string) *RestartRequest {
-	return readOrZero[*RestartRequest](dir, restartFile)
+	return durable.ReadJSONOrZero[*RestartRequest](filepath.Join(dir, restartFile))
 }
 
 // ReadCanceledRestart returns the last request that was canceled, or nil.
 func ReadCanceledRestart(dir string) *RestartRequest {
-	return readOrZero[*RestartRequest](dir, canceledRestartFile)
+	return durable.ReadJSONOrZero[*RestartRequest](filepath.Join(dir, canceledRestartFile))
 }
 
 // SaveNewChange saves a state whose change has just begun. If the change is for a restart request that is no longer pending, it

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"path/filepath"
 	"slices"
+
+	"github.com/perch-gitops/perch/internal/durable"
 )
 
 const retriesFile = "retries.json"
@@ -26,7 +29,7 @@ func (s *Store) RemoveRetries(digests []string) error {
 }
 
 func readRetries(dir string) []string {
-	return readOrZero[[]string](dir, retriesFile)
+	return durable.ReadJSONOrZero[[]string](filepath.Join(dir, retriesFile))
 }
 
 func updateRetries(dir string, update func([]string) []string) error {

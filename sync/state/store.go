@@ -183,15 +183,6 @@ func readJSON(path string, target any) error {
 	return json.Unmarshal(data, target)
 }
 
-// readOrZero returns the content of a file in dir, or the zero value if the file is missing or damaged.
-func readOrZero[T any](dir, file string) T {
-	var content, zero T
-	if readJSON(filepath.Join(dir, file), &content) != nil {
-		return zero
-	}
-	return content
-}
-
 // Read returns the state of a node without taking the lock. It returns the empty state if there is no state file.
 func Read(dir string) (State, error) {
 	state, err := readStateFile(dir)

@@ -54,7 +54,7 @@ type KubeadmLag struct {
 
 // ReadKubeadmLag returns the recorded lag, or the zero value.
 func ReadKubeadmLag(dir string) KubeadmLag {
-	return readOrZero[KubeadmLag](dir, kubeadmLagFile)
+	return durable.ReadJSONOrZero[KubeadmLag](filepath.Join(dir, kubeadmLagFile))
 }
 
 // SaveKubeadmLag records a lag, or that there is none if it is the zero value. The file is advisory.

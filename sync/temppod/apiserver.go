@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -155,7 +156,7 @@ func (r *Runner) checkRemovedFiles(pod *Pod, component controlplane.Component) e
 			continue
 		}
 		hostFile, err := controlplane.HostFile(pod.Source.Pod, component.Container, file)
-		if err == nil && !controlplane.IsWithin(hostFile, configmap.Root) && r.Host.IsMissing(hostFile) {
+		if err == nil && !paths.IsWithin(hostFile, configmap.Root) && r.Host.IsMissing(hostFile) {
 			return &MissingFileError{usedBy: "--" + flag, path: hostFile}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/kubeconfig"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
@@ -178,7 +179,7 @@ func (r *Runner) readFile(pod *Pod, c controlplane.Component, usedBy, file strin
 		return data, nil
 	}
 	hostFile, _ := controlplane.HostFile(pod.Source.Pod, c.Container, file) // A file without a host path may be in the image.
-	isMissing := errors.Is(err, fs.ErrNotExist) && (controlplane.IsWithin(hostFile, configmap.Root) || r.Host.IsMissing(hostFile))
+	isMissing := errors.Is(err, fs.ErrNotExist) && (paths.IsWithin(hostFile, configmap.Root) || r.Host.IsMissing(hostFile))
 	if isMissing && !pod.isUncertain(file) {
 		return nil, &MissingFileError{usedBy: usedBy, path: file}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
@@ -66,7 +66,7 @@ var hiddenDirs = []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp", "/d
 
 // IsHiddenFromService reports whether the sandbox of the systemd unit hides a path.
 func IsHiddenFromService(path string) bool {
-	return slices.ContainsFunc(hiddenDirs, func(dir string) bool { return controlplane.IsWithin(path, dir) })
+	return slices.ContainsFunc(hiddenDirs, func(dir string) bool { return paths.IsWithin(path, dir) })
 }
 
 // IsMissing implements Host.

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -48,7 +49,7 @@ func (r *Runner) copyMounts(pod *Pod, env Environment, source corev1.Container) 
 				return nil, err
 			}
 		// An installed manifest comes without its Volumes, which exist already.
-		case controlplane.IsWithin(volume.HostPath.Path, configmap.Root), !r.Host.IsMissing(filepath.Join(volume.HostPath.Path, mount.SubPath)):
+		case paths.IsWithin(volume.HostPath.Path, configmap.Root), !r.Host.IsMissing(filepath.Join(volume.HostPath.Path, mount.SubPath)):
 			pod.mountsPrivateFiles = true
 		// A missing path is never mounted, because the kubelet or the container runtime might create it on the host.
 		case mount.SubPath == "" && hasType(volume.HostPath, corev1.HostPathUnset, corev1.HostPathDirectoryOrCreate):
@@ -102,7 +103,7 @@ func findVolume(pod *corev1.Pod, name string) *corev1.Volume {
 
 // findDirectory returns the ConfigMap or Secret files that a hostPath stands for, or nil.
 func findDirectory(m render.Manifest, hostPath *corev1.HostPathVolumeSource) *configmap.Directory {
-	if hostPath == nil || !controlplane.IsWithin(hostPath.Path, configmap.Root) {
+	if hostPath == nil || !paths.IsWithin(hostPath.Path, configmap.Root) {
 		return nil
 	}
 	if i := slices.IndexFunc(m.Volumes, func(d configmap.Directory) bool { return d.Digest() == path.Base(hostPath.Path) }); i >= 0 {
@@ -138,7 +139,7 @@ func isWrittenByIncomingPod(env Environment, reader render.Manifest, hostPath *c
 		}
 		containers := slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers)
 		for _, volume := range m.Pod.Spec.Volumes {
-			overlaps := volume.HostPath != nil && (controlplane.IsWithin(volume.HostPath.Path, hostPath.Path) || controlplane.IsWithin(hostPath.Path, volume.HostPath.Path))
+			overlaps := volume.HostPath != nil && (paths.IsWithin(volume.HostPath.Path, hostPath.Path) || paths.IsWithin(hostPath.Path, volume.HostPath.Path))
 			if overlaps && slices.ContainsFunc(containers, func(c corev1.Container) bool { return canWrite(c, volume.Name) }) {
 				return true
 			}

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/render/podcheck"
@@ -250,7 +251,7 @@ func (pod *Pod) finish(result Result) Result {
 }
 
 func (pod *Pod) isUncertain(file string) bool {
-	return slices.ContainsFunc(pod.uncertainPaths, func(dir string) bool { return controlplane.IsWithin(file, dir) })
+	return slices.ContainsFunc(pod.uncertainPaths, func(dir string) bool { return paths.IsWithin(file, dir) })
 }
 
 // newTemporaryPod returns a Pod without containers and volumes. It copies only known fields, so that a field of a future

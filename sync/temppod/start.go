@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
@@ -222,7 +222,7 @@ func (r *Runner) needsMountPoint(source *corev1.Pod, container corev1.Container)
 
 // resolveRunDir cleans a path in a container. In most images, /var/run is a link to /run.
 func resolveRunDir(path string) string {
-	if path = filepath.Clean(path); controlplane.IsWithin(path, "/var/run") {
+	if path = filepath.Clean(path); paths.IsWithin(path, "/var/run") {
 		return strings.TrimPrefix(path, "/var")
 	}
 	return path

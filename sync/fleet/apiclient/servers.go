@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/localnet"
 )
 
 // ServerStatus describes an API server that an agent may use.
@@ -46,7 +46,7 @@ func isLocalURL(address string) bool {
 	if err != nil {
 		return false
 	}
-	return server.Hostname() == "localhost" || controlplane.IsLocalIP(net.ParseIP(server.Hostname()))
+	return server.Hostname() == "localhost" || localnet.IsLocalIP(net.ParseIP(server.Hostname()))
 }
 
 // IsReachable reports whether any of the cluster's API servers responds, even if it rejects the credential.

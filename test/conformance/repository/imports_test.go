@@ -103,6 +103,8 @@ var floor = map[string]int{
 	"internal/selinux":                       -3,
 	"internal/sanitize":                      -3,
 	"internal/lists":                         -3,
+	"internal/localnet":                      -3,
+	"internal/paths":                         -3,
 	"internal/required":                      -3,
 	"internal/faults":                        -3,
 	"internal/wait":                          -2,

@@ -10,7 +10,7 @@ import (
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/localnet"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
@@ -87,7 +87,7 @@ func lookupHostsFile(name string, preferIPv6 bool) net.IP {
 	}
 	var fallback net.IP
 	for _, ip := range addresses {
-		if !ip.IsGlobalUnicast() || !controlplane.IsLocalIP(ip) {
+		if !ip.IsGlobalUnicast() || !localnet.IsLocalIP(ip) {
 			continue
 		}
 		if isIPv6 := ip.To4() == nil; isIPv6 == preferIPv6 {

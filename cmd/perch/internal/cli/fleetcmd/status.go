@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
@@ -161,7 +162,7 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 		printField("Kubernetes", s.Kubernetes.String(), terminal.NoColor)
 	}
 	for _, kubelets := range s.Kubelets {
-		text, color := kubelets.Version+" on "+sanitize.List(kubelets.Nodes, maxListedNodes), terminal.NoColor
+		text, color := kubelets.Version+" on "+lists.JoinFirst(kubelets.Nodes, maxListedNodes), terminal.NoColor
 		if kubelets.BlocksNextMinor {
 			text, color = text+"; upgrade these before the next minor version of the control plane", colors.Yellow
 		}
@@ -276,7 +277,7 @@ func describeWait(n fleetview.Node) string {
 func (s Status) listWarnings() (lines []string) {
 	const maxWarnings = 20
 	for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings)] {
-		lines = append(lines, sanitize.List(warning.Nodes, maxListedNodes)+": "+warning.Message)
+		lines = append(lines, lists.JoinFirst(warning.Nodes, maxListedNodes)+": "+warning.Message)
 	}
 	if more := len(s.Warnings) - maxWarnings; more > 0 {
 		lines = append(lines, fmt.Sprintf("%d more; run `perch fleet status -o json`", more))

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
 	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
@@ -213,4 +214,4 @@ func (r *WaitResult) formatLines() []string {
 }
 
 // listNodes names the first few nodes.
-func listNodes(names []string) string { return sanitize.List(names, maxWaitingNodes) }
+func listNodes(names []string) string { return lists.JoinFirst(names, maxWaitingNodes) }

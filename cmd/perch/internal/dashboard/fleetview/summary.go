@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -156,7 +156,7 @@ func (v *view) listNodeProblems(n Node) []string {
 func formatNodes(names []string) string { return formatNames("node", names) }
 
 func formatNames(noun string, names []string) string {
-	return pluralize(len(names), noun) + " " + sanitize.List(names, maxListedNodes)
+	return pluralize(len(names), noun) + " " + lists.JoinFirst(names, maxListedNodes)
 }
 
 // formatCount formats a count with its noun, as in "1 node" or "2 nodes".

@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/localnet"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
@@ -54,7 +55,7 @@ func LoadCopiedConfig(path, node string) (config.AgentConfiguration, error) {
 
 func isForeignAddress(address string) bool {
 	ip := net.ParseIP(address)
-	return ip != nil && !ip.IsUnspecified() && !controlplane.IsLocalIP(ip)
+	return ip != nil && !ip.IsUnspecified() && !localnet.IsLocalIP(ip)
 }
 
 // FindAdvertiseAddress returns the literal address of the API server among some Pods, or an empty string.

@@ -8,6 +8,7 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -49,9 +50,9 @@ func (r *Repository) describeOverlay(running render.Manifests) error {
 	for _, entry := range o.patches {
 		switch {
 		case entry.isRemoval:
-			addOnce(&r.AbsentPods, entry.pod)
+			r.AbsentPods = lists.AppendUnique(r.AbsentPods, entry.pod)
 		case entry.isGeneratedFile():
-			addOnce(&r.PatchedPods, entry.pod)
+			r.PatchedPods = lists.AppendUnique(r.PatchedPods, entry.pod)
 		}
 		if entry.patch.isOmissions {
 			r.OmissionPatches = append(r.OmissionPatches, entry.file)
@@ -65,7 +66,7 @@ func (r *Repository) describeOverlay(running render.Manifests) error {
 			}
 			pod := kyaml.NewRNode(document.Root)
 			if isPod(pod) && pod.GetName() == m.Name && pod.GetNamespace() == m.Namespace {
-				addOnce(&r.OverlayOnlyPods, m.String())
+				r.OverlayOnlyPods = lists.AppendUnique(r.OverlayOnlyPods, m.String())
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -62,7 +63,7 @@ func listParts(set render.Manifests) map[string][]string {
 				ofContainer = append(ofContainer, nameProgram(m, container)+" --"+flag)
 			}
 			for _, variable := range container.Env {
-				addOnce(&ofContainer, m.Name+" variable "+variable.Name)
+				ofContainer = lists.AppendUnique(ofContainer, m.Name+" variable "+variable.Name)
 			}
 			parts[m.File+"/"+container.Name] = ofContainer
 		}

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -53,7 +54,7 @@ func selectOverlays(fleet nodeselect.Fleet, node nodeselect.Node) []string {
 	overlays, _ := fleet.Select(node) //nolint:errcheck // In a valid fleet file, the only error is that no overlay matches.
 	for _, entry := range fleet.Overlays {
 		if slices.Contains(entry.NodeNames, node.Name) {
-			addOnce(&overlays, entry.Path)
+			overlays = lists.AppendUnique(overlays, entry.Path)
 		}
 	}
 	return overlays

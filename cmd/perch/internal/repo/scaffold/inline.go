@@ -8,6 +8,7 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -111,8 +112,8 @@ func (in *inliner) findSharedText(t template, at site) (string, bool) {
 	for _, node := range in.fleet.Nodes {
 		vars := in.fleet.Variables(node)
 		if text, isDefined := t.expand(vars); isDefined {
-			addOnce(&literals, render.Escape(text))
-			addOnce(&templates, insertReferences(text, vars))
+			literals = lists.AppendUnique(literals, render.Escape(text))
+			templates = lists.AppendUnique(templates, insertReferences(text, vars))
 			sample = cmp.Or(text, sample)
 			users = append(users, vars)
 		}

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -26,9 +27,9 @@ func ListKubeadmOmissions(node string, set render.Manifests) []string {
 			mounts := configMapMountPaths(m.Pod.Spec, c.Container)
 			for _, arg := range findExtraArgs(c.Container, defaults, findCertificatesDir(set), func(string) bool { return false }) {
 				if hasPathUnder(mounts, arg.Value) {
-					addOnce(&omitted, fmt.Sprintf("%s --%s: refers to a file from a ConfigMap or Secret", c.Name, arg.Name))
+					omitted = lists.AppendUnique(omitted, fmt.Sprintf("%s --%s: refers to a file from a ConfigMap or Secret", c.Name, arg.Name))
 				} else if identity.isMentionedIn(arg.Value) {
-					addOnce(&omitted, fmt.Sprintf("%s --%s: contains this node's name or address", c.Name, arg.Name))
+					omitted = lists.AppendUnique(omitted, fmt.Sprintf("%s --%s: contains this node's name or address", c.Name, arg.Name))
 				}
 			}
 			args := listFlags(c.Container)
@@ -36,13 +37,13 @@ func ListKubeadmOmissions(node string, set render.Manifests) []string {
 				value, isDefault := defaults[flag]
 				isDefault = isDefault && (value == "" || value == c.Get(flag))
 				if !isDefault && !slices.ContainsFunc(args, func(arg controlplane.Flag) bool { return arg.Name == flag }) {
-					addOnce(&omitted, fmt.Sprintf("%s --%s: is set in a script", c.Name, flag))
+					omitted = lists.AppendUnique(omitted, fmt.Sprintf("%s --%s: is set in a script", c.Name, flag))
 				}
 			}
 			for _, volume := range m.Pod.Spec.Volumes {
 				isMounted := slices.ContainsFunc(c.Container.VolumeMounts, func(mount corev1.VolumeMount) bool { return mount.Name == volume.Name })
 				if reason := explainOmittedVolume(c.Name, volume); isMounted && reason != "" {
-					addOnce(&omitted, fmt.Sprintf("%s volume %s: %s", c.Name, volume.Name, reason))
+					omitted = lists.AppendUnique(omitted, fmt.Sprintf("%s volume %s: %s", c.Name, volume.Name, reason))
 				}
 			}
 		}

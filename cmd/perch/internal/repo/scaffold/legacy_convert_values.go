@@ -11,6 +11,7 @@ import (
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -161,7 +162,7 @@ func findSharedTemplate(all []legacyValues, key string, taken map[string]bool) (
 	hasComment := false
 	for _, values := range all {
 		if value, ok := values.find(key); ok {
-			addOnce(&texts, insertReferences(value, values.identity))
+			texts = lists.AppendUnique(texts, insertReferences(value, values.identity))
 		}
 		hasComment = hasComment || values.hasComment(key)
 	}

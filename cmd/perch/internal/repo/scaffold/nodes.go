@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/pitfalls"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -207,7 +208,7 @@ func (e *nodeEditor) inherit() error {
 			if !isComputed && differs && strings.HasPrefix(key, memberStateKey) {
 				value = ""
 			} else if !isGiven && !isComputed && (differs || identity.isOwnValue("", value)) {
-				addOnce(&missing, "--var "+key+"=VALUE")
+				missing = lists.AppendUnique(missing, "--var "+key+"=VALUE")
 			}
 			vars[key] = value
 		}
@@ -257,7 +258,7 @@ func (e *nodeEditor) checkOtherNodes(ctx context.Context) error {
 		case !slices.EqualFunc(before, after[node.Name], isAlike):
 			return fmt.Errorf("the edit would also change the Pods of node %s; edit %s by hand", node.Name, nodeselect.File)
 		case before.Digest() != after[node.Name].Digest():
-			addOnce(&e.notes, "--etcd-servers changes, so the commit restarts the running API servers, one at a time and within their maintenance windows")
+			e.notes = lists.AppendUnique(e.notes, "--etcd-servers changes, so the commit restarts the running API servers, one at a time and within their maintenance windows")
 		}
 	}
 	if e.IsEtcdHost {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -97,7 +98,7 @@ func (e *nodeEditor) editEtcdServers(ctx context.Context) error {
 			}
 			servers = withoutItems(servers, e.result.OldEndpoints)
 			for _, server := range added {
-				addOnce(&servers, server)
+				servers = lists.AppendUnique(servers, server)
 			}
 			return []byte(etcdServersPrefix + strings.Join(servers, ","))
 		}))

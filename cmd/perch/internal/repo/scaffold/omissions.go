@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -39,18 +40,18 @@ func (o *Omissions) addMissing(desired, running render.Manifests, isOwnValue fun
 			continue
 		}
 		for _, object := range listDetachedObjects(want, *got) {
-			addOnce(&o.DetachedObjects, object+" in "+want.Name)
+			o.DetachedObjects = lists.AppendUnique(o.DetachedObjects, object+" in "+want.Name)
 		}
 		for _, volume := range want.Pod.Spec.Volumes {
 			if !hasVolume(got.Pod, volume, isEquivalent) {
-				addOnce(&o.LostVolumes, want.Name+" "+volume.Name)
+				o.LostVolumes = lists.AppendUnique(o.LostVolumes, want.Name+" "+volume.Name)
 			}
 		}
 		containers := allContainers(got.Pod)
 		for _, container := range allContainers(want.Pod) {
 			at := slices.IndexFunc(containers, func(c corev1.Container) bool { return c.Name == container.Name })
 			if at < 0 {
-				addOnce(&o.LostContainers, want.Name+" "+container.Name)
+				o.LostContainers = lists.AppendUnique(o.LostContainers, want.Name+" "+container.Name)
 				continue
 			}
 			o.addMissingFromContainer(want, container, containers[at], isEquivalent)
@@ -78,19 +79,19 @@ func (o *Omissions) addMissingFromContainer(pod render.Manifest, want, got corev
 			return !slices.ContainsFunc(values, func(running string) bool { return isEquivalent(desired, running) })
 		}
 		if !found {
-			addOnce(&o.LostFlags, program+" --"+flag)
+			o.LostFlags = lists.AppendUnique(o.LostFlags, program+" --"+flag)
 		} else if slices.ContainsFunc(wantFlags[flag], isMissing) {
-			addOnce(&o.ChangedFlags, program+" --"+flag)
+			o.ChangedFlags = lists.AppendUnique(o.ChangedFlags, program+" --"+flag)
 		}
 	}
 	for _, mount := range want.VolumeMounts {
 		if !slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == mount.Name && m.MountPath == mount.MountPath }) {
-			addOnce(&o.LostVolumes, pod.Name+" "+mount.Name)
+			o.LostVolumes = lists.AppendUnique(o.LostVolumes, pod.Name+" "+mount.Name)
 		}
 	}
 	for _, variable := range want.Env {
 		if !slices.ContainsFunc(got.Env, func(e corev1.EnvVar) bool { return e.Name == variable.Name }) {
-			addOnce(&o.LostVariables, pod.Name+" "+variable.Name)
+			o.LostVariables = lists.AppendUnique(o.LostVariables, pod.Name+" "+variable.Name)
 		}
 	}
 }
@@ -128,12 +129,6 @@ func volumeHostPath(volume corev1.Volume) string {
 
 func allContainers(pod *corev1.Pod) []corev1.Container {
 	return slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)
-}
-
-func addOnce(list *[]string, item string) {
-	if !slices.Contains(*list, item) {
-		*list = append(*list, item)
-	}
 }
 
 // omissionRestorer adds the missing flags, volumes, variables and containers back to a running Pod. Their removal goes into

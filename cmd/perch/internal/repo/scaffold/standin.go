@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
@@ -266,7 +267,7 @@ func (s *StandIn) copyConfigMaps(pod *corev1.Pod, volumesDir string) (generated 
 func (s *StandIn) recordMissingReferences(spec *corev1.PodSpec) {
 	require := func(kind, name string) {
 		if isCopied := kind == "ConfigMap" && slices.Contains(s.ConfigMaps, name); !isCopied {
-			addOnce(&s.Missing, kind+" "+name)
+			s.Missing = lists.AppendUnique(s.Missing, kind+" "+name)
 		}
 	}
 	for _, v := range spec.Volumes {
