@@ -45,6 +45,11 @@ func ReadElection(pod *corev1.Pod) (Election, error) {
 		}
 		return data, nil
 	}
+	return ParseElection(component, readFile)
+}
+
+// ParseElection returns the leader election of a controller manager or scheduler, whose files readFile provides.
+func ParseElection(component Component, readFile func(file string) ([]byte, error)) (Election, error) {
 	config, err := readClientConfig(component, readFile)
 	if err != nil {
 		return Election{}, err

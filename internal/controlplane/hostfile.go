@@ -41,6 +41,11 @@ func HostFile(pod *corev1.Pod, c corev1.Container, file string) (string, error) 
 // IsMounted reports whether one of a container's volumeMounts covers a path.
 func IsMounted(c corev1.Container, file string) bool { return findMount(c, path.Clean(file)) != nil }
 
+// FindMount returns the innermost of a container's volumeMounts that covers a path, or nil.
+func FindMount(c corev1.Container, file string) *corev1.VolumeMount {
+	return findMount(c, path.Clean(file))
+}
+
 // IsMountedReadOnly reports whether a read-only mount covers a path.
 func IsMountedReadOnly(c corev1.Container, file string) bool {
 	mount := findMount(c, path.Clean(file))

@@ -22,20 +22,61 @@ import (
 // FileReader returns the content of a file that a container mounts.
 type FileReader func(m render.Manifest, container corev1.Container, file string) ([]byte, error)
 
-// Find returns the warnings about a manifest. They quote no value and no file, because either may be secret. Files that
-// cannot be read are not checked.
-func Find(m render.Manifest, read FileReader) (warnings []string) {
-	for _, container := range slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers) {
-		warnings = append(warnings, findArgumentSlips(m.Pod, container)...)
-	}
-	server := findAPIServer(m, read)
-	if server.rejectsKubeProxy() {
-		warnings = append(warnings, podSecurityWarning)
-	}
-	if flag, _ := server.findDiscoveryLimit(); flag != "" {
-		warnings = append(warnings, fmt.Sprintf(discoveryWarning, flag))
+// Warning describes a pitfall, and what to do about it. Its message quotes neither a file nor a value other than a mounted
+// path, because either may be secret.
+type Warning struct {
+	// Pod is the namespace/name of the Pod.
+	Pod     string
+	Message string
+}
+
+// subject is the manifest that a rule examines.
+type subject struct {
+	render.Manifest
+	// earlier holds the node's manifests that come before this one, so that a rule reports each pair only once.
+	earlier render.Manifests
+	read    FileReader
+}
+
+// rules lists the functions that return the messages about a manifest.
+var rules = []func(subject) []string{
+	checkArguments,
+	checkAPIServerPolicies,
+	checkMountedFiles,
+	checkEgressSockets,
+	checkSchedulerLease,
+	checkGracePeriod,
+	checkPriority,
+}
+
+// Find returns the warnings about the manifests of one node. Files that cannot be read are not checked.
+func Find(set render.Manifests, read FileReader) (warnings []Warning) {
+	for i, m := range set {
+		for _, rule := range rules {
+			for _, message := range rule(subject{Manifest: m, earlier: set[:i], read: read}) {
+				warnings = append(warnings, Warning{Pod: m.String(), Message: message})
+			}
+		}
 	}
 	return warnings
+}
+
+func checkArguments(s subject) (messages []string) {
+	for _, container := range slices.Concat(s.Pod.Spec.InitContainers, s.Pod.Spec.Containers) {
+		messages = append(messages, findArgumentSlips(s.Pod, container)...)
+	}
+	return messages
+}
+
+func checkAPIServerPolicies(s subject) (messages []string) {
+	server := findAPIServer(s.Manifest, s.read)
+	if server.rejectsKubeProxy() {
+		messages = append(messages, podSecurityWarning)
+	}
+	if flag, _ := server.findDiscoveryLimit(); flag != "" {
+		messages = append(messages, fmt.Sprintf(discoveryWarning, flag))
+	}
+	return messages
 }
 
 // NeedsDiscoveryFile reports whether kubeadm's token discovery may fail at an API server among the manifests. That includes

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -29,7 +30,13 @@ func newServer(t *testing.T, flags string, files ...configmap.File) render.Manif
 
 func expectWarning(t *testing.T, m render.Manifest, want string) {
 	t.Helper()
-	got := strings.Join(Find(m, ReadRenderedFile), "\n")
+	expectNodeWarning(t, render.Manifests{m}, want)
+}
+
+// expectNodeWarning checks the beginning of the first message. An empty want stands for no warning.
+func expectNodeWarning(t *testing.T, set render.Manifests, want string) {
+	t.Helper()
+	got := strings.Join(lists.Map(Find(set, ReadRenderedFile), func(w Warning) string { return w.Message }), "\n")
 	if (got == "") != (want == "") || !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

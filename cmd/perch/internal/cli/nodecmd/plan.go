@@ -103,10 +103,9 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 		p.Newest = polled.Newest()
 	}
 	p.Warnings = append(p.Warnings, polled.Warnings()...)
-	for _, m := range polled.Revision.Manifests {
-		for _, message := range pitfalls.Find(m, volumes.New(c.State.Volumes, c.Secrets.Identities...).ReadMountedFile) {
-			p.Warnings = append(p.Warnings, state.Warning{Kind: warningManifest, Message: "Pod " + m.String() + ": " + message})
-		}
+	readFile := volumes.New(c.State.Volumes, c.Secrets.Identities...).ReadMountedFile
+	for _, warning := range pitfalls.Find(polled.Revision.Manifests, readFile) {
+		p.Warnings = append(p.Warnings, state.Warning{Kind: warningManifest, Message: "Pod " + warning.Pod + ": " + warning.Message})
 	}
 	var agentStatus status.Node
 	if err := api.NewClient(c.Socket).Get(ctx, "status", &agentStatus); err == nil {

@@ -46,6 +46,7 @@ var checks = []check{
 	{run: warnAboutGracefulSettings, isAdvice: true},
 	{run: warnAboutRepeatedFlags},
 	{run: warnAboutPrivilegedPods},
+	{run: warnAboutStaleDigests},
 	{run: warnAboutPitfalls, isAdvice: true},
 	{run: warnAboutRemovedNodes},
 	{run: warnAboutLargeFiles},
@@ -176,11 +177,14 @@ func warnAboutGracefulSettings(c *comparison) {
 
 // warnAboutPitfalls warns about the settings that pass a rollout, and fail later.
 func warnAboutPitfalls(c *comparison) {
+	byDigest := map[string][]pitfalls.Warning{} // Warnings are cached because many nodes have the same manifests.
 	for _, result := range c.after.listValidResults() {
-		for _, m := range result.Manifests {
-			for _, message := range pitfalls.Find(m, pitfalls.ReadRenderedFile) {
-				c.warnings.addFor(result.Target, Finding{Pod: m.String(), Message: message})
-			}
+		digest := result.Manifests.Digest()
+		if _, isCached := byDigest[digest]; !isCached {
+			byDigest[digest] = pitfalls.Find(result.Manifests, pitfalls.ReadRenderedFile)
+		}
+		for _, warning := range byDigest[digest] {
+			c.warnings.addFor(result.Target, Finding{Pod: warning.Pod, Message: warning.Message})
 		}
 	}
 }
