@@ -52,6 +52,8 @@ type checker struct {
 	nodeErr error
 	// killed is the result of a component that has exceeded a lowered memory limit after its start.
 	killed *temppod.Result
+	// placements is nil unless the change has a new scheduler.
+	placements *placements
 }
 
 // newChecker returns nil if a change affects no check, or if the node has no API server whose functions it could lose.
@@ -68,6 +70,9 @@ func (r *Rehearser) newChecker(ctx context.Context, lock *manifestdir.RehearsalL
 	})
 	if len(c.checks) == 0 {
 		return nil
+	}
+	if _, isNew := c.findNewScheduler(); isNew {
+		c.placements = &placements{}
 	}
 	c.compare(ctx)
 	return c
@@ -109,6 +114,9 @@ func (c *checker) run(ctx context.Context, next *controlPlane, results Results) 
 	for _, check := range c.checks {
 		owner, _ := c.findOwner(check)
 		results.addCheck(owner.Manifest.String(), check, c.outcomes[check.name])
+	}
+	if c.placements != nil {
+		c.judgePlacement(ctx, results)
 	}
 }
 

@@ -111,6 +111,8 @@ func (c *scriptedCluster) ServeHTTP(w http.ResponseWriter, request *http.Request
 		w.WriteHeader(http.StatusInternalServerError)
 	case path == "/api" && fault == CheckNewTokens:
 		w.WriteHeader(http.StatusUnauthorized)
+	case request.URL.Query().Get("labelSelector") == misfitLabel:
+		body = listMisfits(fault)
 	case strings.HasSuffix(path, "/pods/"+objectName) && fault != CheckScheduling:
 		body = `{"spec": {"nodeName": "cp-1"}}`
 	}

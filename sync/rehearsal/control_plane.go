@@ -157,6 +157,9 @@ func (p *controlPlane) probe(ctx context.Context, probes []check, baseline time.
 	p.awaitClients(ctx)
 	p.await(ctx, ofClients, patience, results)
 	p.await(ctx, last, serverPatience, results)
+	if outcome, wasProbed := results[CheckScheduling]; wasProbed && outcome == nil && p.checker.placements != nil {
+		p.probePlacement(ctx)
+	}
 	return results
 }
 

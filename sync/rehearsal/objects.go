@@ -91,7 +91,11 @@ func (p *controlPlane) createNode(ctx context.Context) error {
 		return err
 	}
 	capacity := corev1.ResourceList{corev1.ResourcePods: resource.MustParse("10")}
-	return p.create(ctx, "/api/v1/nodes", "Node", corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: objectName}, Status: corev1.NodeStatus{Capacity: capacity}})
+	return p.create(ctx, "/api/v1/nodes", "Node", corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: objectName},
+		Spec:       corev1.NodeSpec{Taints: []corev1.Taint{nodeTaint}},
+		Status:     corev1.NodeStatus{Capacity: capacity},
+	})
 }
 
 // copyNode copies this node's Node, which it reads with the kubelet's credential.
@@ -106,17 +110,17 @@ func (p *controlPlane) copyNode(ctx context.Context) error {
 	return p.create(ctx, "/api/v1/nodes", "copy of the Node", node)
 }
 
-// realNode is the part of a Node that a copy needs. The spec and the status stay encoded, so that no field is lost.
+// realNode is the part of a Node that a copy needs. The spec and the status stay untyped, so that no field is lost.
 type realNode struct {
 	Metadata struct {
 		Name   string            `json:"name"`
 		Labels map[string]string `json:"labels,omitempty"`
 	} `json:"metadata"`
-	Spec   json.RawMessage `json:"spec,omitempty"`
+	Spec   map[string]any  `json:"spec,omitempty"`
 	Status json.RawMessage `json:"status,omitempty"`
 }
 
-// readRealNode asks the real cluster only once.
+// readRealNode asks the real cluster only once, and adds nodeTaint to the result.
 func (c *checker) readRealNode(ctx context.Context) (*realNode, error) {
 	if c.node == nil {
 		c.node = &realNode{}
@@ -124,6 +128,10 @@ func (c *checker) readRealNode(ctx context.Context) (*realNode, error) {
 		var kubelet kubeapi.Client
 		if kubelet, c.nodeErr = cluster.NewKubeletClient(""); c.nodeErr == nil {
 			c.nodeErr = kubelet.Get(ctx, kubeapi.NodePath(cluster.NodeName), c.node)
+		}
+		if spec := c.node.Spec; spec != nil {
+			taints, _ := spec["taints"].([]any)
+			spec["taints"] = append(taints, nodeTaint)
 		}
 	}
 	return c.node, c.nodeErr

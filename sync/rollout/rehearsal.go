@@ -224,6 +224,11 @@ func (rs *rehearsals) recordRehearsal(p *plan, results rehearsal.Results) error 
 	record := &state.Rehearsal{Digest: p.next.Digest, Time: ledger.Now(), BackendRefusal: rs.updateBackendRefusal(p.next, results)}
 	record.AuthorizerFailure = rs.updateAuthorizerFailure(p.next, results)
 	record.HadDownServer = len(p.downServers) > 0
+	for _, advice := range results.ListWarnings() {
+		ledger.WithOrigin(rs.log, p.next.Origin).Warn(advice.String())
+		advice.Detail = "in revision " + p.next.Short() + ", " + advice.Detail // The plan of a later revision shows it too.
+		record.Warnings = append(record.Warnings, state.NewWarning(state.WarningRehearsal, advice))
+	}
 	summary := "rehearsal was inconclusive; continuing: "
 	if record.AwaitsBackend() {
 		summary = "rehearsal was inconclusive; waiting: "
@@ -254,7 +259,7 @@ func (rs *rehearsals) isRehearsalBlockLifted(next state.Revision) bool {
 	return next.Source != state.SourceGit || rs.skipsRehearsal(next) || slices.Contains(listOverriddenChecks(next), rejection.Check)
 }
 
-// rehearsalWarnings reports the Pods whose last rehearsal was inconclusive.
+// rehearsalWarnings reports the Pods whose last rehearsal was inconclusive, and the warnings of that rehearsal.
 func (rs *rehearsals) rehearsalWarnings() (warnings []state.Warning) {
 	last := rs.store.State().Rehearsal
 	if last == nil || time.Since(last.Time).Abs() > rehearsalWarningDuration {
@@ -266,7 +271,7 @@ func (rs *rehearsals) rehearsalWarnings() (warnings []state.Warning) {
 			Detail:  fmt.Sprintf("in revision %s, %s", state.Origin{Digest: last.Digest}.Short(), pod.Reason),
 		}))
 	}
-	return warnings
+	return append(warnings, last.Warnings...)
 }
 
 // RemoveRehearsalLeftovers removes the temporary Pods of a rehearsal whose process was killed. It ignores holds, because

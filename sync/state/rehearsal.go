@@ -24,6 +24,8 @@ type Rehearsal struct {
 	ServerStart time.Duration `json:"serverStart,omitempty"`
 	// AuthorizerFailure is the error that only the new API server has returned to an ordinary user. The revision then waits too.
 	AuthorizerFailure string `json:"authorizerFailure,omitempty"`
+	// Warnings describes the harmful changes that the rehearsal has let pass.
+	Warnings []Warning `json:"warnings,omitempty"`
 }
 
 // AwaitsBackend reports whether there is a rehearsal, and its revision waits for an admission backend or an authorizer.

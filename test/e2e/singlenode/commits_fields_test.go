@@ -34,18 +34,18 @@ var fieldMistakes = []benchCommit{
 		}),
 	},
 	{
-		name: "a priority without its class", want: nodeConfirms, mayPassSilently: true,
+		name: "a priority without its class", want: nodeConfirms, warning: "mirror Pod",
 		edit: editsSpec(schedulerPod, func(spec *corev1.PodSpec) {
 			spec.PriorityClassName = ""
 			spec.Priority = new(int32(1000000))
 		}),
 	},
 	{
-		name: "a scheduler with only one filter", want: nodeConfirms, mayPassSilently: true,
+		name: "a scheduler with only one filter", want: nodeConfirms, warning: "ignores taints and node selectors",
 		edit: configures(schedulerPod, "--config", schedulerConfig(singleFilterProfile)),
 	},
 	{
-		name: "a grace period below the heartbeat", want: nodeConfirms, mayPassSilently: true,
+		name: "a grace period below the heartbeat", want: nodeConfirms, warning: "--node-monitor-grace-period",
 		edit: setsFlags(managerPod, "--node-monitor-grace-period=5s"),
 	},
 	{

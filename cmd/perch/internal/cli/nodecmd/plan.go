@@ -171,6 +171,7 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 // addRehearsal adds the results of a rehearsal. A failure refuses the revision, even if the agent would wait first.
 func (p *Preview) addRehearsal(results rehearsal.Results) {
 	p.Rehearsal = results
+	p.Warnings = append(p.Warnings, state.NewWarnings(state.WarningRehearsal, results.ListWarnings()...)...)
 	failure := results.Failure()
 	if failure == nil {
 		for _, result := range results {
