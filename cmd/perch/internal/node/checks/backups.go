@@ -21,21 +21,21 @@ import (
 )
 
 func checkBackups(ctx context.Context, n *Node) Result {
+	problems := checkBackupEndpoints(n.Config) // A node without a member may still restore from its destinations.
 	member, err := etcd.SelectMember(n.installed)
 	if errors.Is(err, etcd.ErrExternal) {
 		if described := temppod.DescribeEtcdImage(n.Config.Etcd.Image); described != nil { // checkEtcd reports a missing image.
 			member = described[0]
 		}
 	} else if errors.Is(err, etcd.ErrSeveralMembers) {
-		return warn(err.Error(), "rename the Pod in the repository")
+		return combine(append(problems, warn(err.Error(), "rename the Pod in the repository")), Result{})
 	} else if err != nil {
-		return skip(err.Error())
+		return combine(problems, skip(err.Error()))
 	}
 	c := n.Config
 	if c.NewEtcd(etcd.Config{}) == nil {
-		return skip("the agent configuration disables access to etcd")
+		return combine(problems, skip("the agent configuration disables access to etcd"))
 	}
-	var problems []Result
 	if c.Backup.Schedule == "" {
 		problems = append(problems, warn("this node takes no scheduled backups",
 			fmt.Sprintf("add `backup: {schedule: %q}` to %s", backup.RecommendedSchedule, n.options.ConfigPath)))

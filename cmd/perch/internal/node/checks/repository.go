@@ -53,7 +53,7 @@ func isSignatureRefusal(err error) bool {
 func checkSignature(_ context.Context, n *Node) Result {
 	switch {
 	case n.Config.Source.Verify.Mode != signature.ModeRequired:
-		return skip("signatures are not required (source.verify)")
+		return combine(checkUnsignedSources(n.Config.Source), skip("signatures are not required (source.verify)"))
 	case isSignatureRefusal(n.fetchErr):
 		return failWithError(n.fetchErr, "push a commit that is signed by a trusted key, or add the signer's key to source.verify")
 	case n.commit == nil:
