@@ -91,6 +91,9 @@ func (a *Access) knownHostsFiles() (paths []string, err error) {
 		if errors.Is(err, fs.ErrNotExist) && a.config.KnownHostsFile == "" {
 			continue
 		}
+		if err != nil && a.config.KnownHostsFile != "" {
+			return nil, fmt.Errorf("source.auth.knownHostsFile: open known hosts: %w", err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("open known hosts: %w", err)
 		}

@@ -51,7 +51,7 @@ func (c Config) Validate() (errs strictyaml.Problems) {
 	for _, f := range files {
 		switch {
 		case !filepath.IsAbs(f.path):
-			add(f.field, "%q is not an absolute path", f.path)
+			add(f.field, "is not an absolute path") // The value may be a key.
 		case seen[filepath.Clean(f.path)]:
 			add(f.field, "%q is listed more than once", f.path)
 		}

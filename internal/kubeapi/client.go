@@ -97,7 +97,7 @@ func (c Client) Post(ctx context.Context, path string, object, out any) error {
 func (c Client) do(ctx context.Context, method, path string, body []byte, out any) error {
 	request, err := http.NewRequestWithContext(ctx, method, c.URL+path, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return errors.New("the URL of the server is invalid") // The error quotes the URL, which may come from a Secret.
 	}
 	request.Header.Set("Accept", cmp.Or(c.Accept, "application/json, */*"))
 	request.Header.Set("User-Agent", "perch")
@@ -134,7 +134,8 @@ func (c Client) do(ctx context.Context, method, path string, body []byte, out an
 			Message string `json:"message"`
 		}
 		_ = content.Decode(&status) // The code is meaningful without a message.
-		return &StatusError{Code: response.StatusCode, Message: sanitize.Message(status.Message, maxMessageBytes)}
+		// An API server quotes the URL of a webhook that fails, which it may have read from a Secret.
+		return &StatusError{Code: response.StatusCode, Message: sanitize.Message(sanitize.ReduceURLs(status.Message), maxMessageBytes)}
 	}
 	if out == nil {
 		return nil

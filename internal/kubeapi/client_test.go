@@ -41,3 +41,21 @@ func TestClient_SendsATokenOnlyOverTLS(t *testing.T) {
 		})
 	}
 }
+
+func TestClient_OmitsThePathOfAURLInAnError(t *testing.T) {
+	cluster := startServer(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusInternalServerError)
+		_, _ = fmt.Fprintf(w, `{"message": %q}`, `Post "https://authz.test/`+strings.Repeat("hunter2", 99)+`": EOF`)
+	})
+	for server, want := range map[string]string{"": `Post "https://authz.test": EOF`, "https://127.0.0.1/hunter2%zz": "is invalid"} {
+		file := filepath.Join(t.TempDir(), "kubeconfig")
+		writeKubeconfig(t, file, cluster)
+		client, err := NewKubeletClient(file, "", server)
+		if err == nil {
+			err = client.Get(t.Context(), "/version", nil)
+		}
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

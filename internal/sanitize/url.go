@@ -50,3 +50,22 @@ func URLsInText(text, mask string) string {
 		return URL(url, mask) + match[len(url):]
 	})
 }
+
+var (
+	quotedURLPattern = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*://[^\s"]+`)
+	// originPattern captures the scheme and the host of a URL. It does not match if a malformed credential hides the host.
+	originPattern = regexp.MustCompile(`^([^:]+://)(?:[^/?#]*@)?((?:\[[\w:.%-]+\]|[\w.-]*)(?::\d+)?)(?:$|[/?#]|,[^@]*$)`)
+)
+
+// ReduceURLs keeps only the scheme, host and port of each URL in a text. It is for the text of a program that may have read the
+// URL from a Secret. Many webhooks have their credential in the path. Call it before any truncation, which could split a URL.
+func ReduceURLs(text string) string {
+	return quotedURLPattern.ReplaceAllStringFunc(text, func(match string) string {
+		url := strings.TrimRight(match, ":,;.)>'`\\")
+		origin := schemePattern.FindString(url) + Mask
+		if parts := originPattern.FindStringSubmatch(url); parts != nil {
+			origin = parts[1] + parts[2]
+		}
+		return origin + match[len(url):]
+	})
+}

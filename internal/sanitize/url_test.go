@@ -18,3 +18,22 @@ func TestURL_HidesEverySecret(t *testing.T) {
 		}
 	}
 }
+
+func TestReduceURLs_KeepsOnlySchemeAndHost(t *testing.T) {
+	for text, want := range map[string]string{
+		`Post "https://authz.test:8443/secret?timeout=3s": EOF`:   `Post "https://authz.test:8443": EOF`,
+		`("Post \"https://authz.test/secret\": EOF")`:             `("Post \"https://authz.test\": EOF")`,
+		"see https://a.test/secret, or (http://[::1]:80#secret).": "see https://a.test, or (http://[::1]:80).",
+		"https://user:se@cret@a.test/it's<secret>x":               "https://a.test",
+		"https://a.test/secret@secret/secret":                     "https://a.test",
+		"https://a.test?secret":                                   "https://a.test",
+		"https://user:se/cret@a.test":                             "https://xxxxx",
+		"https://a.test:1,https://b.test/secret":                  "https://a.test:1",
+		"https://a.test:2379 is down":                             "https://a.test:2379 is down",
+		`get /api/v1/nodes: 500`:                                  `get /api/v1/nodes: 500`,
+	} {
+		if got := ReduceURLs(text); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}

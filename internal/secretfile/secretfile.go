@@ -28,7 +28,7 @@ const byteOrderMark = "\uFEFF"
 // The name is an absolute path, or a bare name that is resolved in $CREDENTIALS_DIRECTORY (see LoadCredential= in
 // systemd.exec(5)). Symbolic links are followed, and the checks apply to their target. The file must be a regular file of
 // 1 byte to 64 KiB, must be owned by root or the current user, and must not grant any permissions to other users. Errors
-// include the file name and a suggested fix.
+// include a suggested fix, and the file name unless it may be the secret itself; see Quote.
 func Read(name string) ([]byte, error) {
 	data, err := readFile(name, secretPolicy)
 	if err != nil {
@@ -167,12 +167,15 @@ func openFile(name string, p policy) (*os.File, error) {
 	}
 	path, err := ResolvePath(name)
 	if err != nil {
-		return nil, fmt.Errorf("%s %q: %w", p.label, name, err)
+		return nil, fmt.Errorf("%s %s: %w", p.label, Quote(name), err)
 	}
 	// Without O_NONBLOCK, opening a named pipe would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil && IsCredentialName(name) && !IsKnownName(name) {
+		return nil, fmt.Errorf("%s %s: %w; it %s", p.label, Quote(name), unwrapPathError(err), nameRequirement)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%s %q: %w%s", p.label, name, unwrapPathError(err), sandboxHint(path))
+		return nil, fmt.Errorf("%s %s: %w%s", p.label, Quote(name), unwrapPathError(err), sandboxHint(path))
 	}
 	if err := checkFile(f, p); err != nil {
 		_ = f.Close()
@@ -219,19 +222,21 @@ func (p policy) newTooLargeError() error {
 	return fmt.Errorf("exceeds %d KiB; check that it is the right file", p.maxBytes>>10)
 }
 
+const nameRequirement = "must be an absolute path or the name of a systemd credential (LoadCredential=) of the perch service"
+
 // ResolvePath returns the path of a file that is given as an absolute path or as the name of a systemd credential.
 func ResolvePath(name string) (string, error) {
 	if filepath.IsAbs(name) {
 		return name, nil
 	}
 	if !IsCredentialName(name) {
-		return "", errors.New("must be an absolute path or the name of a systemd credential (LoadCredential=) of the perch service")
+		return "", errors.New(nameRequirement)
 	}
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
-		return "", fmt.Errorf("is a credential name, but $CREDENTIALS_DIRECTORY is not set: "+
-			"systemd provides credentials (LoadCredential=%s:PATH) only to the perch service; "+
-			"set CREDENTIALS_DIRECTORY=/run/credentials/perch.service while the service is running, or use an absolute path", name)
+		return "", errors.New("is a credential name, but $CREDENTIALS_DIRECTORY is not set: " +
+			"systemd provides credentials (LoadCredential=NAME:PATH) only to the perch service; " +
+			"set CREDENTIALS_DIRECTORY=/run/credentials/perch.service while the service is running, or use an absolute path")
 	}
 	return filepath.Join(dir, name), nil
 }
@@ -243,7 +248,7 @@ var privateKeyPattern = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1[0-9A-Z]{4
 var errKeyAsName = errors.New("is a private key, not a path: write the key to a file with mode 0600 and specify that file")
 
 // Validate returns an error if name is neither an absolute path nor a credential name. It does not check that the file
-// exists.
+// exists. The error omits the name, which may be the secret itself.
 func Validate(name string) error {
 	hasControl := strings.ContainsFunc(name, sanitize.IsControl)
 	switch {
@@ -254,7 +259,7 @@ func Validate(name string) error {
 	case hasControl:
 		return errors.New("must not contain control characters")
 	}
-	return fmt.Errorf("is %q, must be an absolute path or the name of a systemd credential (LoadCredential=) of the perch service", name)
+	return errors.New(nameRequirement)
 }
 
 // IsCredentialName reports whether name is a bare file name, which refers to a systemd credential.

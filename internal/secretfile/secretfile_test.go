@@ -108,7 +108,7 @@ func TestABareNameIsLookedUpAmongSystemdsCredentials(t *testing.T) {
 	write(t, filepath.Join(dir, "token"), "hunter2")
 	t.Setenv("CREDENTIALS_DIRECTORY", "")
 	_, err := secretfile.Read("token")
-	errorSays(t, err, `"token"`, "LoadCredential=token:PATH")
+	errorSays(t, err, "name not shown", "LoadCredential=NAME:PATH")
 
 	t.Setenv("CREDENTIALS_DIRECTORY", dir)
 	got, err := secretfile.Read("token")

@@ -39,6 +39,9 @@ func explainSyntaxError(data []byte, err error) Problem {
 			return Problem{Line: foundLine, Message: reason}
 		}
 	}
+	if p, isFound := explainAliasAsFileName(data, message); isFound {
+		return p
+	}
 	if message == "found unexpected end of stream" {
 		p.Message += ": the quote that opens on this line is not closed"
 	}
@@ -61,6 +64,20 @@ func explainSyntaxError(data []byte, err error) Problem {
 		}
 	}
 	return p
+}
+
+var fileAliasPattern = regexp.MustCompile(`(\w+File): +\*([\w-]+)`)
+
+// explainAliasAsFileName replaces the parser's message about an unknown anchor in a field that names a file. That message quotes
+// the value, which may be a password that starts with an asterisk.
+func explainAliasAsFileName(data []byte, message string) (p Problem, isFound bool) {
+	for _, match := range fileAliasPattern.FindAllSubmatch(data, -1) {
+		if strings.HasPrefix(message, "unknown anchor '"+string(match[2])+"'") {
+			line := lineAtOffset(data, bytes.Index(data, match[0]))
+			return Problem{Line: line, Message: fmt.Sprintf("invalid YAML: %s refers to an unknown anchor; it must name a file", match[1])}, true
+		}
+	}
+	return Problem{}, false
 }
 
 // splitParserError splits a parser error into its message and its line number, which is 0 if there is none.

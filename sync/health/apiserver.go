@@ -16,6 +16,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/faults"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
@@ -86,7 +87,8 @@ func checkAPIServerReady(ctx context.Context, url string) error {
 	case http.StatusOK, http.StatusUnauthorized, http.StatusForbidden:
 		return nil
 	default:
-		return fmt.Errorf("the API server is not ready: %s/readyz returned %d %s", url, status, bytes.TrimSpace(body))
+		// If an authorization webhook fails, the body quotes its URL, which may come from a Secret.
+		return fmt.Errorf("the API server is not ready: %s/readyz returned %d %s", url, status, sanitize.ReduceURLs(string(bytes.TrimSpace(body))))
 	}
 }
 

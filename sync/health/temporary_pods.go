@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -95,7 +94,7 @@ func (t *TemporaryPods) ObserveStart(ctx context.Context, manifest render.Manife
 	for _, found := range status.ContainerStatuses {
 		if found.Name == container && checkWaitingState(pods[i].Name, found) != nil {
 			progress.Reason = found.State.Waiting.Reason
-			progress.Message = logPrefixPattern.ReplaceAllString(strings.TrimSpace(found.State.Waiting.Message), "")
+			progress.Message = describeWaitingState(found.State.Waiting)
 		}
 	}
 	return progress

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
@@ -30,7 +31,7 @@ func checkWaitingState(podName string, container corev1.ContainerStatus) error {
 	if waiting == nil {
 		return nil
 	}
-	err := fmt.Errorf("pod %s, container %s: %s: %s", podName, container.Name, waiting.Reason, logPrefixPattern.ReplaceAllString(strings.TrimSpace(waiting.Message), ""))
+	err := fmt.Errorf("pod %s, container %s: %s: %s", podName, container.Name, waiting.Reason, describeWaitingState(waiting))
 	switch waiting.Reason {
 	case "", "ContainerCreating", "PodInitializing", "CrashLoopBackOff":
 		// The container is starting or has already run.
@@ -45,6 +46,16 @@ func checkWaitingState(podName string, container corev1.ContainerStatus) error {
 	// Remove the image name, which could match the pattern by accident.
 	message := strings.ReplaceAll(waiting.Reason+": "+waiting.Message, container.Image, "")
 	return &waitingError{err, outagePattern.MatchString(message)}
+}
+
+// describeWaitingState returns the kubelet's message in the form in which it may be published.
+func describeWaitingState(waiting *corev1.ContainerStateWaiting) string {
+	message := logPrefixPattern.ReplaceAllString(strings.TrimSpace(waiting.Message), "")
+	// Only this message has the output of a program that can read the Pod's Secrets (pkg/kubelet/lifecycle, handlerRunner.Run).
+	if waiting.Reason == "PostStartHookError" {
+		return sanitize.ReduceURLs(message)
+	}
+	return message
 }
 
 // logPrefixPattern matches the start of a line that runc has logged. Its time differs on every attempt.

@@ -26,6 +26,8 @@ var admissionFaults = map[string]int{
 
 func TestRehearser_ComparesAdmission(t *testing.T) {
 	const onlyNew = "no verdict on new-pods, because only with the new manifests, the API server does not admit the check's new Pod: 403 Forbidden: "
+	// The URL may come from a Secret, so it loses its path and its query.
+	quotedBackend := strings.Replace(refusedBackend, "/?timeout=30s", "", 1)
 	for _, tt := range []struct {
 		name string
 		// faults starts with the new control plane, which the current one follows.
@@ -48,11 +50,11 @@ func TestRehearser_ComparesAdmission(t *testing.T) {
 		},
 		{
 			name: "the new backend refuses the connection", faults: []string{refusedBackend},
-			verdict: temppod.Inconclusive, message: onlyNew + refusedBackend, wantAnswer: true, wantRefusal: true,
+			verdict: temppod.Inconclusive, message: onlyNew + quotedBackend, wantAnswer: true, wantRefusal: true,
 		},
 		{
 			name: "it replaces a backend that answers", faults: []string{refusedBackend, deniedImage},
-			verdict: temppod.Inconclusive, message: onlyNew + refusedBackend, wantAnswer: true, wantRefusal: true,
+			verdict: temppod.Inconclusive, message: onlyNew + quotedBackend, wantAnswer: true, wantRefusal: true,
 		},
 		{
 			name: "the backend is down for the current server too", faults: []string{refusedBackend, refusedBackend},
@@ -60,7 +62,7 @@ func TestRehearser_ComparesAdmission(t *testing.T) {
 		},
 		{
 			name: "another Pod of the commit may be the backend", faults: []string{refusedBackend}, addsPod: true,
-			verdict: temppod.Inconclusive, message: onlyNew + refusedBackend, wantAnswer: true,
+			verdict: temppod.Inconclusive, message: onlyNew + quotedBackend, wantAnswer: true,
 		},
 		{
 			name: "the current server gives no verdict", faults: []string{refusedBackend, slowAdmission},

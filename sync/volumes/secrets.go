@@ -52,7 +52,7 @@ func (d *Dir) decrypt(files []configmap.File) ([]configmap.File, error) {
 	identities, identityErr := sops.ReadIdentities(d.identityFiles)
 	files, err := decryptWith(identities, files)
 	if err != nil && identityErr != nil {
-		return nil, fmt.Errorf("%w; %w", err, identityErr)
+		return nil, fmt.Errorf("%w; secrets.identities: %w", err, identityErr)
 	}
 	return files, err
 }

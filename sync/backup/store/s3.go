@@ -117,7 +117,8 @@ func (s S3) connect() (*bucket, error) {
 	id, idErr := secretfile.ReadToken(s.AccessKeyIDFile)
 	secret, secretErr := secretfile.ReadToken(s.SecretAccessKeyFile)
 	roots, rootsErr := s.readRoots()
-	if err := errors.Join(idErr, secretErr, rootsErr); err != nil {
+	err = errors.Join(nameField("accessKeyIDFile", idErr), nameField("secretAccessKeyFile", secretErr), nameField("caFile", rootsErr))
+	if err != nil {
 		return nil, err
 	}
 	b.transport = newTransport(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots})
@@ -139,6 +140,14 @@ func (s S3) connect() (*bucket, error) {
 	// minio-go would switch any endpoint of AWS to dual-stack, which a firewall or a proxy may not admit.
 	b.client.SetS3EnableDualstack(strings.Contains(b.endpoint.Host, ".dualstack."))
 	return b, nil
+}
+
+// nameField adds the field of the configuration to an error, which may omit the name of the file.
+func nameField(field string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", field, err)
 }
 
 // readRoots returns nil if the system's certificates suffice.

@@ -154,7 +154,8 @@ func (e *endpoint) send(ctx context.Context, r Request, out any) (serverTime tim
 	var status metav1.Status
 	if decodeResponse(body, &status) == nil && status.Message != "" {
 		failure.reason = status.Message
-		failure.message += ": " + sanitize.Message(status.Message, 500)
+		// An API server quotes the URL of a webhook that fails, which it may have read from a Secret.
+		failure.message += ": " + sanitize.Message(sanitize.ReduceURLs(status.Message), 500)
 	}
 	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil {
 		failure.retryAfter = min(max(0, time.Duration(min(seconds, 3600))*time.Second), MaxRetryAfter)

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // runGRPC calls the standard gRPC health service as the kubelet does (pkg/probe/grpc): in plaintext, or over TLS
@@ -32,7 +34,8 @@ func runGRPC(ctx context.Context, spec *corev1.GRPCAction, address string, timeo
 	request := &grpc_health_v1.HealthCheckRequest{Service: ptr.Deref(spec.Service, "")}
 	response, err := grpc_health_v1.NewHealthClient(connection).Check(ctx, request)
 	if err != nil {
-		return fmt.Errorf("health service %q at %s: %s", request.Service, address, status.Convert(err).Message())
+		// The server writes this message, and may quote a URL from one of its Secrets.
+		return fmt.Errorf("health service %q at %s: %s", request.Service, address, sanitize.ReduceURLs(status.Convert(err).Message()))
 	}
 	if response.GetStatus() != grpc_health_v1.HealthCheckResponse_SERVING {
 		return fmt.Errorf("health service %q at %s returned %s", request.Service, address, response.GetStatus())

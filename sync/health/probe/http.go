@@ -13,6 +13,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // userAgent has the same prefix as the kubelet's, because some servers exempt kube-probe/ from authentication or
@@ -50,6 +52,10 @@ func runHTTP(ctx context.Context, spec *corev1.HTTPGetAction, address string, ti
 	}
 	client := &http.Client{Timeout: timeout, Transport: newTransport(spec.Protocol), CheckRedirect: checkRedirect}
 	response, err := client.Do(request)
+	// The target of a redirect comes from the server, which may have read it from a Secret.
+	if failure, ok := errors.AsType[*url.Error](err); ok && failure.URL != request.URL.String() {
+		failure.URL = sanitize.ReduceURLs(failure.URL)
+	}
 	if err != nil {
 		return err
 	}

@@ -61,24 +61,31 @@ func (c AgentConfiguration) validate() strictyaml.Problems {
 		}
 	}
 	paths := map[string]string{
-		"etcd.etcdutl":                     c.Etcd.Etcdutl,
-		"etcd.snapshots":                   c.Etcd.Snapshots,
-		"etcd.certificateAuthority":        c.Etcd.CertificateAuthority,
-		"etcd.clientCertificate":           c.Etcd.ClientCertificate,
-		"etcd.clientKey":                   c.Etcd.ClientKey,
-		"state.dir":                        c.State.Dir,
-		"state.volumes":                    c.State.Volumes,
-		"socket":                           c.Socket,
-		"kubelet.staticPodPath":            c.Kubelet.StaticPodPath,
-		"kubelet.kubeconfig":               c.Kubelet.KubeconfigPath,
-		"kubelet.rootDir":                  c.Kubelet.RootDir,
-		"kubelet.api.clientCertificate":    c.Kubelet.API.ClientCertificate,
-		"kubelet.api.clientKey":            c.Kubelet.API.ClientKey,
-		"kubelet.api.certificateAuthority": c.Kubelet.API.CertificateAuthority,
+		"etcd.etcdutl":          c.Etcd.Etcdutl,
+		"etcd.snapshots":        c.Etcd.Snapshots,
+		"state.dir":             c.State.Dir,
+		"state.volumes":         c.State.Volumes,
+		"socket":                c.Socket,
+		"kubelet.staticPodPath": c.Kubelet.StaticPodPath,
+		"kubelet.rootDir":       c.Kubelet.RootDir,
 	}
 	for field, path := range paths {
 		if path != "" && !filepath.IsAbs(path) {
 			report(field, "must be an absolute path, got %q", path)
+		}
+	}
+	credentials := map[string]string{
+		"etcd.certificateAuthority":        c.Etcd.CertificateAuthority,
+		"etcd.clientCertificate":           c.Etcd.ClientCertificate,
+		"etcd.clientKey":                   c.Etcd.ClientKey,
+		"kubelet.kubeconfig":               c.Kubelet.KubeconfigPath,
+		"kubelet.api.clientCertificate":    c.Kubelet.API.ClientCertificate,
+		"kubelet.api.clientKey":            c.Kubelet.API.ClientKey,
+		"kubelet.api.certificateAuthority": c.Kubelet.API.CertificateAuthority,
+	}
+	for field, path := range credentials {
+		if path != "" && !filepath.IsAbs(path) {
+			report(field, "must be an absolute path") // The value may be the credential itself.
 		}
 	}
 	if dir := c.State.StatusDir; dir != StatusDirNone && !filepath.IsAbs(dir) {

@@ -24,7 +24,10 @@ func listCertificates(c config.AgentConfiguration, pods render.Manifests) []cert
 
 // listOtherCertificates returns the files with the certificates of the kubelet and of perch.
 func listOtherCertificates(c config.AgentConfiguration) []certificates.ExtraFile {
-	kubeconfig, _ := secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // An error means that there is no kubeconfig.
+	var kubeconfig string
+	if secretfile.IsKnownName(c.Kubernetes.Kubeconfig) { // The path of an unreadable file is published.
+		kubeconfig, _ = secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // A known name has a path.
+	}
 	// Without rotation, the agent depends on the certificate in the kubelet's kubeconfig.
 	var kubeletKubeconfig string
 	if c.Kubernetes.Identity == config.IdentityKubelet && !c.Kubelet.RotatesCertificates {

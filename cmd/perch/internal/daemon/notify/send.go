@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
 )
 
@@ -160,6 +161,10 @@ func RedactURL(err error) error {
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("request timed out")
+	}
+	// An error about a malformed response or redirect quotes it, and the receiver may have repeated the URL there.
+	if reduced := sanitize.ReduceURLs(err.Error()); reduced != err.Error() {
+		return errors.New(reduced)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -70,7 +71,7 @@ func ReadCertificate(path string) ([]byte, error) {
 	// O_NONBLOCK prevents a FIFO at this path from blocking the handshake.
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("open %s: %w", secretfile.Quote(path), errors.Unwrap(err))
 	}
 	defer file.Close() //nolint:errcheck // The file is only read.
 	info, err := file.Stat()

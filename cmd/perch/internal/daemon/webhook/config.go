@@ -54,7 +54,7 @@ func (c Config) Validate() (problems strictyaml.Problems) {
 		}
 	}
 	if file := c.CertificateFile; file != "" && !filepath.IsAbs(file) {
-		addProblem("certificateFile", "is %q, must be an absolute path", file)
+		addProblem("certificateFile", "must be an absolute path") // The value may be the content, with its key.
 	}
 	for field, file := range map[string]string{"certificateFile": c.CertificateFile, "keyFile": c.KeyFile} {
 		switch {

@@ -127,7 +127,7 @@ func (h *handler) authenticate(r *http.Request) *rejection {
 func readSecret(o Options) ([]byte, error) {
 	key, err := o.ReadSecret()
 	if err != nil {
-		return nil, fmt.Errorf("read secret: %w", err)
+		return nil, fmt.Errorf("read secretFile: %w", err)
 	}
 	if len(key) == 0 {
 		return nil, errors.New("read secret: secretFile must not be empty")
