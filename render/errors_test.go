@@ -172,7 +172,8 @@ func TestOverlaysThatClash(t *testing.T) {
 		"-- d/kustomization.yaml --\nresources: [d.yaml]\n-- d/d.yaml --\n" + pod("d", "    ports: [{containerPort: 80}]\n  hostNetwork: true\n"))
 	_, err := overlays(t, tree, "d", "c", "b", "a")
 	for _, want := range []string{
-		`Pod kube-system/p is defined twice: overlay "a" (base/p.yaml) and overlay "b" (base/p.yaml)`,
+		`Pod kube-system/p is defined twice: overlay "a" (base/p.yaml) and overlay "b" (base/p.yaml); ` +
+			"edit nodeNames or nodeSelector in the fleet file so that no node matches both overlays\n",
 		`Pods kube-system/c and kube-system/d both use host port 80/TCP: the kubelet would permanently reject one of them: overlay "c" (c/c.yaml) and overlay "d" (d/d.yaml)`,
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -174,7 +174,14 @@ func findConflicts(ms Manifests, parts []builtOverlay) (problems Problems) {
 			at = locatePodName(b, parts)
 			last = c.Second
 		}
-		problems = append(problems, Problem{File: at.file, Line: at.line, Message: fmt.Sprintf("%s: overlay %q (%s) and overlay %q (%s)", c.Message, a.Overlay, a.origin, b.Overlay, b.origin)})
+		message := fmt.Sprintf("%s: overlay %q (%s) and overlay %q (%s)", c.Message, a.Overlay, a.origin, b.Overlay, b.origin)
+		if a.Overlay != b.Overlay && a.String() == b.String() {
+			message += "; edit nodeNames or nodeSelector in the fleet file so that no node matches both overlays"
+			if a.origin != b.origin { // Overlays that share the file would both lose the Pod.
+				message += ", or remove the Pod from one of them"
+			}
+		}
+		problems = append(problems, Problem{File: at.file, Line: at.line, Message: message})
 	}
 	return problems
 }

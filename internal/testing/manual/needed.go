@@ -23,7 +23,11 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Add your own check":                         {"diff": 1},
 		"Change a flag":                              {"sh": 0, "diff": 1},
 		"Change the token issuer":                    {"sh": 1, "diff": 2},
-		"Log in with OIDC":                           {"sh": 0, "diff": 1},
+		"Log in with OIDC":                           {"sh": 0, "diff": 2},
+		"Change a flag of etcd":                      {"sh": 0, "diff": 1},
+		"Give one node other resources":              {"diff": 1},
+		"Let Prometheus reach etcd's metrics":        {"sh": 0, "diff": 1},
+		"Remove a Pod":                               {"diff": 1},
 		"Push a change":                              {"sh": 1},
 		"Rotate the service account key":             {"sh": 2, "diff": 2},
 		"Try a change on one node first":             {"yaml": 1},
@@ -92,7 +96,8 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Upgrade one cluster":     {"sh": 1},
 	},
 	"docs/workers.md": {
-		"Sample values": {"sh": 1},
+		"Run a Pod on workers": {"sh": 1, "diff": 1},
+		"Sample values":        {"sh": 1},
 	},
 	"docs/upgrade.md": {
 		"Upgrade by hand": {"sh": 7},

@@ -5,6 +5,7 @@ package singlenode
 import (
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,21 +20,28 @@ import (
 const everydayPage = "docs/everyday-changes.md"
 
 // TestEverydayChanges_AreConfirmed commits each change in the manual to a repository from perch init. Only the addresses of
-// other services, and the image and the kubeconfig of kube-vip, are replaced.
+// other services, etcd's port, and the image and the kubeconfig of kube-vip, are replaced.
 func TestEverydayChanges_AreConfirmed(t *testing.T) {
 	sops, err := built.Sops()
 	if err != nil {
 		t.Fatal(err)
 	}
 	r, clone := startEverydayNode(t)
+	metricsPort := strconv.Itoa(r.n.Ports.EtcdMetrics)
 	local := strings.NewReplacer("login.example.com", "127.0.0.1:1", "audit.example.com", "127.0.0.1:1",
-		"ghcr.io/kube-vip/kube-vip:v1.2.1", node.App1, "{path: /etc/kubernetes/admin.conf}", "{path: "+r.n.Kubeconfig+"}")
+		"ghcr.io/kube-vip/kube-vip:v1.2.1", node.App1, "{path: /etc/kubernetes/admin.conf}", "{path: "+r.n.Kubeconfig+"}",
+		":2381", ":"+metricsPort,
+		// The audit policy has started this list.
+		"+configMapGenerator:\n+- {name: authentication", "+- {name: authentication")
 	environment := "export KUBECONFIG=" + r.n.Kubeconfig + " PATH=$PATH:" + filepath.Dir(sops) + "\n"
 	for _, change := range []struct{ name, heading, pod, argument string }{
 		{"Flag", "Add a flag", "kube-apiserver", "--event-ttl=2h"},
 		{"ExistingFlag", "Change a flag", "kube-controller-manager", "--bind-address=0.0.0.0"},
+		{"EtcdFlag", "Change a flag of etcd", "etcd", "--quota-backend-bytes=4294967296"},
+		{"EtcdMetrics", "Let Prometheus reach etcd's metrics", "etcd",
+			"--listen-metrics-urls=http://127.0.0.1:" + metricsPort + ",http://" + r.n.IP + ":" + metricsPort},
 		{"Audit", "Add an audit policy", "kube-apiserver", "--audit-log-path=-"},
-		{"OIDC", "Log in with OIDC", "kube-apiserver", "--oidc-client-id=kubernetes"},
+		{"OIDC", "Log in with OIDC", "kube-apiserver", "--authentication-config=/etc/kubernetes/authentication/config.yaml"},
 		{"Secret", "Add a Secret", "kube-apiserver", "--audit-webhook-config-file=/etc/kubernetes/webhook/kubeconfig"},
 		{"Pod", "Add another Pod", "kube-vip", "manager"},
 	} {
@@ -49,6 +57,10 @@ func TestEverydayChanges_AreConfirmed(t *testing.T) {
 				r.Errorf("the node does not run %s with %s: %+v", change.pod, change.argument, r.status())
 			}
 		})
+	}
+	metrics := r.runTool("", "curl", "-fsS", "--noproxy", "*", "http://"+r.n.IP+":"+metricsPort+"/metrics")
+	if !strings.Contains(metrics, "etcd_server_has_leader 1") {
+		t.Errorf("the node's address serves no metrics of etcd:\n%s", metrics)
 	}
 }
 

@@ -31,10 +31,11 @@ func TestEverydayChanges_LoginCheckFailsAWrongClientID(t *testing.T) {
 	issuer := startIssuer(t)
 	authority := filepath.Join(r.n.PKI, "issuer.crt")
 	request := filepath.Join(t.TempDir(), "login-request")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})
 	config, err := os.ReadFile(r.config)
 	if err := errors.Join(err,
 		os.WriteFile(r.config, []byte(strings.Replace(string(config), "deadline: 3m", "deadline: 90s", 1)), 0o600),
-		os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}), 0o600),
+		os.WriteFile(authority, certificate, 0o600),
 		os.WriteFile(request, []byte("grant_type=password&password=correct"), 0o600),
 	); err != nil {
 		t.Fatal(err)
@@ -50,6 +51,7 @@ func TestEverydayChanges_LoginCheckFailsAWrongClientID(t *testing.T) {
 		"https://login.example.com", issuer.URL,
 		"https://127.0.0.1:6443", r.n.APIServerURL,
 		"+    - --oidc-groups-claim", "+    - --oidc-ca-file="+authority+"\n+    - --oidc-groups-claim",
+		"+    audiences:", fmt.Sprintf("+    certificateAuthority: %q\n+    audiences:", certificate),
 		"image: curlimages/curl:8.11.1", "image: "+node.App1+"\n+    env: [{name: PATH, value: /usr/bin}, {name: CURL_CA_BUNDLE, value: "+authority+"}]",
 		"volumeMounts: [", "volumeMounts: ["+mounts,
 		"volumes: [", "volumes: ["+volumes,
@@ -57,15 +59,28 @@ func TestEverydayChanges_LoginCheckFailsAWrongClientID(t *testing.T) {
 	)
 	push := "export KUBECONFIG=" + r.n.Kubeconfig + "\n" + strings.Join(manual.Blocks(t, everydayPage, "Push a change", "sh"), "")
 	r.start()
-	for _, heading := range []string{"Log in with OIDC", "Add your own check"} {
-		clone.ApplyDiff(local.Replace(manual.Blocks(t, everydayPage, heading, "diff")[0]))
-	}
+	recipes := manual.Blocks(t, everydayPage, "Log in with OIDC", "diff")
+	withFile := local.Replace(recipes[0])
+	withFlags := local.Replace(recipes[1])
+	clone.ApplyDiff(withFlags)
+	clone.ApplyDiff(local.Replace(manual.Blocks(t, everydayPage, "Add your own check", "diff")[0]))
+	r.runInClone(clone, push)
+
+	clone.ApplyDiff(strings.ReplaceAll(withFlags, "\n+", "\n-"))
+	clone.ApplyDiff(withFile)
 	r.runInClone(clone, push)
 	good := clone.Head()
 
-	clone.Edit("base/kube-apiserver.yaml", "--oidc-client-id=kubernetes", "--oidc-client-id=kubernets")
+	clone.Edit("base/authentication.yaml", "audiences: [kubernetes]", "audiences: [kubernets]")
 	r.runInClone(clone, strings.Replace(push, "perch fleet wait", "perch fleet wait --timeout 10m > result || test $? = 3; grep login-check result", 1))
 	r.until(3*time.Minute, "the rollback to the last good commit", func() bool { return r.confirmed(good) })
+
+	r.runInClone(clone, "git revert --no-commit HEAD")
+	clone.ApplyDiff(manual.Blocks(t, everydayPage, "Remove a Pod", "diff")[0])
+	r.runInClone(clone, push)
+	if _, isRunning := r.pods()["login-check"]; isRunning || !r.confirmed(clone.Head()) {
+		t.Errorf("the node has not removed the check: %+v", r.status())
+	}
 }
 
 // startIssuer runs an OIDC issuer that grants a token for the client "kubernetes" to whoever knows its password.

@@ -36,7 +36,10 @@ var toured = map[string]map[string]string{
 		"Add a cluster":       "TestMonorepo_AdoptsAndUpgradesOneCluster",
 		"Upgrade one cluster": "TestMonorepo_AdoptsAndUpgradesOneCluster",
 	},
-	"docs/workers.md": {"Nodes with generated names": "TestCheckingARepositoryAsItIsWritten"},
+	"docs/workers.md": {
+		"Nodes with generated names": "TestCheckingARepositoryAsItIsWritten",
+		"Run a Pod on workers":       "TestWorkers_RunAPodAsDocumented",
+	},
 	"docs/special-cases.md": {
 		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver",
 	},

@@ -234,7 +234,8 @@ func (e *nodeEditor) renderAdded(ctx context.Context) (render.Manifests, error) 
 		return nil, err
 	}
 	if !e.hasRole(set) {
-		return nil, fmt.Errorf("node %s would not get the Pods of the %s, because it inherits no overlay with them; edit %s by hand", e.Added.Name, e.describeRole(), nodeselect.File)
+		return nil, fmt.Errorf("node %s would not get the Pods of the %s, because it inherits no overlay with them; "+
+			"in %s, let the overlay that it should run select it, for example in nodeNames, and repeat this command", e.Added.Name, e.describeRole(), nodeselect.File)
 	}
 	if address := newNodeIdentity(e.Added.Name, set).address; address != "" && address != e.Address {
 		return nil, fmt.Errorf("node %s would get the address %s; the manifests must take it from ${node.%s}", e.Added.Name, address, addressKey)
