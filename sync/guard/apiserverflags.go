@@ -63,8 +63,13 @@ func (f flagChange) checkIssuers() []Objection {
 	if f.isRepair && !isRotating {
 		return nil
 	}
-	return f.newObjections(TokenIssuer, dropped, "the API server would reject all service account tokens from this issuer, including those of running Pods; "+
-		"repeat the flag with the new issuer first, and drop the old one after its tokens have been replaced")
+	advice := "drop it only after its tokens have been replaced"
+	if isInUse {
+		// The other API servers reject the tokens of a new issuer until they list it too.
+		advice = "add the new issuer last, move it to the top in a second commit that is a barrier, " +
+			"and drop the old one after its tokens have been replaced"
+	}
+	return f.newObjections(TokenIssuer, dropped, "the API server would reject all service account tokens from this issuer, including those of running Pods; "+advice)
 }
 
 // checkAudiences checks --api-audiences, which defaults to the issuers. An audience that is dropped together with its
@@ -95,7 +100,8 @@ func (f flagChange) checkKeyFiles() []Objection {
 		return nil
 	}
 	return f.newObjections(TokenKey, droppedKeyFiles(f.old, f.next), "the API server would reject all service account tokens that were signed with a key "+
-		"from this file, including those of running Pods; repeat the flag for the new key, and drop the old one after its tokens have been replaced")
+		"from this file, including those of running Pods; repeat the flag for the new key, "+
+		"sign with it in a second commit that is a barrier, and drop the old one after its tokens have been replaced")
 }
 
 // droppedKeyFiles returns the verification key files that are no longer listed. A host file that is merely mounted at
@@ -116,7 +122,8 @@ func (f flagChange) checkEncryption() []Objection {
 	if f.old.settings.Get(encryptionFlag) == "" || f.next.settings.Get(encryptionFlag) != "" {
 		return nil
 	}
-	advice := "first put the identity provider at the top of the configuration and rewrite all encrypted resources " +
+	advice := "append the identity provider if the configuration lacks it, move it to the top in a commit that is a barrier, " +
+		"and once all nodes run that commit, rewrite all encrypted resources before you remove the flag " +
 		"(https://kubernetes.io/docs/tasks/administer-cluster/decrypt-data/)"
 	return []Objection{f.newObjection(EncryptionConfig, "the API server could no longer read the Secrets and other resources that are encrypted in etcd; "+advice)}
 }

@@ -111,3 +111,20 @@ func TestCheck_RefusesToMoveAResourceToAnotherEtcd(t *testing.T) {
 		}
 	}
 }
+
+func TestCheck_AdvisesStepsThatOtherAPIServersAccept(t *testing.T) {
+	const issuerA, issuerB = "--service-account-issuer=a ", "--service-account-issuer=b "
+	for name, c := range map[string]struct{ before, after, want string }{
+		"an issuer is replaced":      {issuerA, issuerB, "; add the new issuer last, move it to the top in a second commit that is a barrier"},
+		"a former issuer is dropped": {issuerB + issuerA, issuerB, "; drop it only after its tokens have been replaced"},
+		"a key is replaced":          {"--service-account-key-file=/pki/a", "--service-account-key-file=/pki/b", "sign with it in a second commit that is a barrier"},
+		"encryption is turned off":   {"--encryption-provider-config=/pki/a", "", "append the identity provider if the configuration lacks it"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := Check(Change{Before: apiServerWithFlags(t, c.before), After: apiServerWithFlags(t, c.after)})
+			if len(got) != 1 || !strings.Contains(got[0].Reason, c.want) {
+				t.Errorf("got %v, want one objection with %q", got, c.want)
+			}
+		})
+	}
+}

@@ -27,10 +27,13 @@ func checkEtcdVersion(m versionChange) []Objection {
 		reason = "etcd data is not compatible across major versions; set up a new etcd cluster and restore a snapshot into it"
 	case delta < -1:
 		reason = fmt.Sprintf("etcd cannot start on data written by a newer version; "+
-			"downgrade one minor version at a time, and enable each downgrade on the cluster first (etcdctl downgrade enable %s)", formatMinor(from, -1))
+			"downgrade one minor version at a time, starting with %s", formatMinor(from, -1))
 	case delta == -1:
+		// The cluster keeps its version until the last member is upgraded, and until then it rejects that version as the
+		// target of a downgrade (DowngradeValidate in server/etcdserver/version). The manifests do not show the other members.
 		reason = fmt.Sprintf("etcd cannot start on data written by a newer version; "+
-			"enable the downgrade on the cluster (etcdctl downgrade enable %s), then override this guard", formatMinor(to, 0))
+			"if a member still runs %[1]s (see `perch etcd status`), the data has not been converted, so only override this guard; "+
+			"if none does, first enable the downgrade on the cluster (etcdctl downgrade enable %[1]s)", formatMinor(to, 0))
 	case delta > 1:
 		reason = "etcd must be upgraded one minor version at a time; " + describeUpgradePath(from, to)
 	default:

@@ -52,8 +52,9 @@ func TestEtcdStartsOnlyOnDataThatItReads(t *testing.T) {
 
 func TestARefusedEtcdIsToldItsWay(t *testing.T) {
 	for name, tt := range map[string]struct{ before, after, want string }{
-		"a minor down": {"3.7.3", "3.6.16", "enable the downgrade on the cluster (etcdctl downgrade enable 3.6)"},
-		"two down":     {"3.7.3", "3.5.21", "downgrade one minor version at a time, and enable each downgrade on the cluster first (etcdctl downgrade enable 3.6)"},
+		"a minor down": {"3.7.3", "3.6.16", "if none does, first enable the downgrade on the cluster (etcdctl downgrade enable 3.6)"},
+		"two down":     {"3.7.3", "3.5.21", "downgrade one minor version at a time, starting with 3.6"},
+		"half done":    {"3.7.3", "3.6.16", "if a member still runs 3.6 (see `perch etcd status`), the data has not been converted, so only override"},
 		"a major":      {"3.7.3", "4.0.0", "restore a snapshot"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -66,6 +66,8 @@ func TestEngine_ChecksEncryptionKeys(t *testing.T) {
 		"stalled encryption is reverted":          {several, []string{"", "a identity"}, []string{""}, "", revert},
 		"a stalled rotation is reverted":          {several, []string{"a", "b a"}, []string{"a"}, "", revert},
 		"encryption that is in use is removed":    {several, []string{"", "identity a", "a identity"}, []string{""}, "could no longer read", ""},
+		"identity is added and used at once":      {several, []string{"a"}, []string{"identity a"}, stall, ""},
+		"identity is appended before its use":     {several, []string{"a"}, []string{"a identity", "identity a"}, "", ""},
 		"a single API server has not stalled":     {"nodes: [{name: cp-1}]\n", []string{"", "a identity"}, []string{""}, "could no longer read", ""},
 		"the missing step is added after a stall": {several, []string{"", "a identity"}, []string{"identity a"}, "", ""},
 	} {
