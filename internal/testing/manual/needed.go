@@ -39,6 +39,8 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"etcd is a service":       {"sh": 1},
 	},
 	"docs/install.md": {
+		"apt":                       {"sh": 1},
+		"dnf":                       {"sh": 1},
 		"Archive":                   {"sh": 1},
 		"Check a node":              {"sh": 1},
 		"Downgrade perch":           {"sh": 2},
@@ -47,10 +49,6 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Make the repository":       {"sh": 1},
 		"System extension":          {"sh": 1},
 		"Try it without any change": {"sh": 4},
-	},
-	"docs/development/releasing.md": {
-		"apt": {"sh": 1},
-		"dnf": {"sh": 1},
 	},
 	"examples/cluster/README.md": {
 		"Enroll with Flux": {"sh": 1},
@@ -65,7 +63,6 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Remove a node":                   {"sh": 2},
 	},
 	"docs/operations.md": {
-		"Change a node's name or address":  {"sh": 3},
 		"Change the agent's configuration": {"sh": 1},
 		"Rotate a CA":                      {"sh": 3},
 		"Hold a node":                      {"sh": 1},
@@ -94,6 +91,9 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Add a cluster":           {"sh": 2},
 		"Change several clusters": {"diff": 1, "sh": 1},
 		"Upgrade one cluster":     {"sh": 1},
+	},
+	"docs/special-cases.md": {
+		"Move the only control-plane node": {"sh": 3},
 	},
 	"docs/workers.md": {
 		"Run a Pod on workers": {"sh": 1, "diff": 1},

@@ -48,7 +48,7 @@ func TestSingleNode_ChangesItsAddress(t *testing.T) {
 	c, m := newSingleNode(ctx, t)
 	oldAddress, newAddress := m.IP, c.Switch.Address(21)
 	addresses := strings.NewReplacer("192.0.2.11", oldAddress, `192\.0\.2\.11`, regexp.QuoteMeta(oldAddress), "192.0.2.21", newAddress)
-	steps := manual.Blocks(t, "docs/operations.md", "Change a node's name or address", "sh")
+	steps := manual.Blocks(t, "docs/special-cases.md", "Move the only control-plane node", "sh")
 	if len(steps) != 3 {
 		t.Fatalf("the manual has %d blocks of commands, want 3", len(steps))
 	}

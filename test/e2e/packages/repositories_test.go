@@ -17,7 +17,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
-// packageManager holds the commands and messages in which apt and dnf differ. Its name is a heading of docs/development/releasing.md.
+// packageManager holds the commands and messages in which apt and dnf differ. Its name is a heading of docs/install.md.
 type packageManager struct {
 	name, format           string
 	upgrade, hold, release string
@@ -243,7 +243,7 @@ func (p *publisher) generateKey(t *testing.T, flags string) string {
 
 // readInstallCommands returns the documented commands that add the repository and install perch.
 func (p *publisher) readInstallCommands(t *testing.T, manager packageManager) string {
-	return strings.ReplaceAll(manual.Blocks(t, "docs/development/releasing.md", manager.name, "sh")[0], "https://packages.example.com/perch", p.url)
+	return strings.ReplaceAll(manual.Blocks(t, "docs/install.md", manager.name, "sh")[0], "https://packages.example.com/perch", p.url)
 }
 
 func (p *publisher) run(t *testing.T, script string) string {

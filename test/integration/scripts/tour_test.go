@@ -41,7 +41,8 @@ var toured = map[string]map[string]string{
 		"Run a Pod on workers":       "TestWorkers_RunAPodAsDocumented",
 	},
 	"docs/special-cases.md": {
-		"Pods from a `staticPodURL`": "TestPodsOfAStaticPodURLAreTakenOver",
+		"Move the only control-plane node": "TestSingleNode_ChangesItsAddress",
+		"Pods from a `staticPodURL`":       "TestPodsOfAStaticPodURLAreTakenOver",
 	},
 	"docs/operations.md": {
 		"See where a node stands":          "TestOperationsAsTheyAreWritten",
@@ -51,10 +52,9 @@ var toured = map[string]map[string]string{
 		"Restart a Pod":                    "TestOperationsAsTheyAreWritten",
 		"Change the agent's configuration": "TestOperationsAsTheyAreWritten",
 
-		"Change a node's name or address": "TestSingleNode_ChangesItsAddress",
-		"Reboot a node":                   "TestMaintenance_OnThreeNodes",
-		"Plain kubeadm":                   "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
-		"Rotate a CA":                     "TestCARotation_OnThreeNodes",
+		"Reboot a node": "TestMaintenance_OnThreeNodes",
+		"Plain kubeadm": "TestPlainKubeadmUpgrade_KeepsSettingsFromGit",
+		"Rotate a CA":   "TestCARotation_OnThreeNodes",
 	},
 	"docs/nodes.md": {
 		"A node is dead":    "TestNodes_ReplacesTheFirstNode",
@@ -185,11 +185,12 @@ func TestOperationsAsTheyAreWritten(t *testing.T) {
 	agent := s.run("perch.yaml")
 	agent.says("confirmed: the node runs", 1)
 	s.write("agent.pid", strconv.Itoa(agent.Pid))
+	goodCommit := strings.TrimSpace(s.sh("git -C fleet rev-parse --short HEAD"))
 	s.sh("cd fleet; sed -i 's/- kube-scheduler$/&\\n    - --v=3/' base/kube-scheduler.yaml; git commit -q -a -m 'scheduler: say more'; git push -q origin HEAD:main")
 	s.sh("perch sync --wait --config perch.yaml")
 	s.answers("state.sock")
 	says(t, s.tour(block("See where a node stands")), "the node is up to date with Git", "scheduler: say more", "Confirmed")
-	says(t, s.tour(block("Roll back")), "and be held there until", "released: the node will follow Git again", "Confirmed: this node runs")
+	says(t, s.tour(strings.ReplaceAll(block("Roll back"), "GOOD_COMMIT", goodCommit)), "and be held there until", "released: the node will follow Git again", "Confirmed: this node runs")
 	says(t, s.tour(block("Hold a node")), "held: no new changes will start", "released: ", "held: changes that affect Pod kube-system/etcd", "released Pod kube-system/etcd")
 	says(t, s.tour(block("Retry a revision")), "nothing was rolled back on this node", "Unchanged: this node runs")
 	says(t, s.tour(block("Restart a Pod")), "restarted: the node is healthy")
