@@ -101,9 +101,11 @@ func TestEtcdIsAskedBeforeAndAfterTheSlotIsAcquiredAndThenKept(t *testing.T) {
 
 func TestWhileEtcdCannotSpareItsMemberNothingIsChanged(t *testing.T) {
 	for name, spoil := range map[string]func(*member){
-		"another member is down": func(e *member) { e.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 is not healthy"} },
-		"nobody can tell":        func(e *member) { e.mute = errors.New("no certificate") },
-		"there is no snapshot":   func(e *member) { e.noRoom = errors.New("no room") },
+		"another member is down": func(e *member) {
+			e.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 is not healthy"}
+		},
+		"nobody can tell":      func(e *member) { e.mute = errors.New("no certificate") },
+		"there is no snapshot": func(e *member) { e.noRoom = errors.New("no room") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, etcd := withEtcd(t)
@@ -338,7 +340,7 @@ func TestAnEtcdDoesNotFoundAClusterOfItsOwnOnANodeOfAnotherOne(t *testing.T) {
 	m.useEtcd((&member{}).hooks())
 	m.Etcd.WouldBootstrapCluster = func(_ context.Context, next render.Manifest) bool { return belongs && next.Name == "etcd" }
 	next := revision("c1", "etcd=etcd:3.6.1", "kube-scheduler=s:1")
-	has(t, m.apply(next, lifecycle.Refused), "would bootstrap a new cluster", "--initial-cluster-state=existing", "EtcdQuorum", "a new cluster of kube-system/etcd")
+	has(t, m.apply(next, lifecycle.Refused), "would bootstrap a new cluster", "--initial-cluster-state=existing", "NewEtcdCluster", "a new cluster of kube-system/etcd")
 	if m.files() != "" {
 		t.Error(m.files())
 	}

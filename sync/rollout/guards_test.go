@@ -97,7 +97,7 @@ func TestAKubeletThatDoesNotAnswerCanBeOverridden(t *testing.T) {
 	next := revision("c1", "etcd=etcd:1")
 	next.ContentID = "3f2a9c1d0b7e"
 	err := m.apply(next, lifecycle.Refused)
-	has(t, err, "KubeletNotReady", "retried on every sync")
+	has(t, err, "KubeletUnreachable", "retried on every sync")
 	if strings.Contains(err.Error(), "override") || strings.Contains(err.Error(), "revert") {
 		t.Errorf("a refusal that clears by itself advises more than waiting: %v", err)
 	}

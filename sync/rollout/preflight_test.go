@@ -129,7 +129,9 @@ func (n *stackedNode) wantWait(err error, check string) {
 
 // obstacles holds events that must delay the next revision of a stackedNode, by the name of the check.
 var obstacles = map[string]func(*stackedNode){
-	lifecycle.CheckEtcd:       func(n *stackedNode) { n.member.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 is not healthy"} },
+	lifecycle.CheckEtcd: func(n *stackedNode) {
+		n.member.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member cp-2 is not healthy"}
+	},
 	lifecycle.CheckPeers:      func(n *stackedNode) { n.isPeerDown = true },
 	lifecycle.CheckSkew:       func(n *stackedNode) { n.peerVersion = "1.35" },
 	lifecycle.CheckRegression: func(n *stackedNode) { n.regression = "a Pod is failing on cp-2" },

@@ -37,7 +37,7 @@ func TestRollout_AsksPinnedComponentsForTheirVersions(t *testing.T) {
 		m.Node = versionedNode{m.Node, "v1.36.5"}
 		m.rebuild()
 		m.apply(revision("c1", "kube-apiserver=api@sha256:01"), lifecycle.Confirmed)
-		has(t, m.apply(revision("c2", "kube-apiserver="+api38), lifecycle.Refused), "VersionSkew: kube-system/kube-apiserver 1.36.5 -> 1.38.0")
+		has(t, m.apply(revision("c2", "kube-apiserver="+api38), lifecycle.Refused), "APIServerVersion: kube-system/kube-apiserver 1.36.5 -> 1.38.0")
 		m.apply(revision("c3", "kube-apiserver=api@sha256:02"), lifecycle.Confirmed)
 	})
 }
