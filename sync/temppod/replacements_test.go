@@ -107,7 +107,7 @@ func TestRunner_AccountsForEveryReplacement(t *testing.T) {
 		f.compareMounts(program)
 	}
 	unexplained := maps.Clone(f.found)
-	gaps := manual.Section(t, "docs/rollouts.md", "What a rehearsal cannot test")
+	gaps := manual.Section(t, "docs/special-cases.md", "What a rehearsal cannot test")
 	tests := readSources(t, true, "../guard", "../rehearsal")
 	for pattern, a := range accounts {
 		isUsed := false
