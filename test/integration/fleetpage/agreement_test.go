@@ -26,8 +26,9 @@ type shownNode struct {
 
 const readNode = `(() => {
   const cell = %s, text = (element) => element.innerText.trim();
+  const quoted = (message) => [...message.childNodes].map((n) => (n.nodeName === 'CODE' ? '\x60' + n.textContent + '\x60' : n.textContent)).join('');
   cell.click();
-  return { Kind: cell.dataset.kind, Title: text(document.querySelector('#node h2')), Said: [...document.querySelectorAll('#node > .message')].map(text),
+  return { Kind: cell.dataset.kind, Title: text(document.querySelector('#node h2')), Said: [...document.querySelectorAll('#node > .message')].map(quoted),
     Facts: Object.fromEntries([...document.querySelectorAll('#node dt')].map((name) => [text(name), text(name.nextElementSibling)])) };
 })()`
 

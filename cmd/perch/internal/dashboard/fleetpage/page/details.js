@@ -1,6 +1,6 @@
 // This module renders the side panel with the state, wait reason and history of one node.
 
-import { el, renderIfChanged, renderCommit, renderTime, formatAgeSuffix, formatDuration, isTime } from './dom.js';
+import { el, renderIfChanged, renderCommit, renderMessage, renderTime, formatAgeSuffix, formatDuration, isTime } from './dom.js';
 import { classifyNode, describeIdleness, describeKubernetes, describeWait, getDisplayName, getKind } from './model.js';
 import { renderControlPlane } from './controlplane.js';
 
@@ -24,9 +24,9 @@ function renderDetails(group, node, onClose) {
   const kind = getKind(classifyNode(node));
   const swatch = el('span', { class: 'swatch', 'data-kind': kind.kind, 'aria-hidden': 'true' }, kind.mark);
   const parts = [renderHeading(node.name, onClose), el('p', { class: 'node-state' }, swatch, `${kind.label} `, el('span', { class: 'faint' }, kind.hint))];
-  if (node.why) parts.push(el('p', { class: 'message' }, node.why));
-  if (node.message && !(node.why || '').includes(node.message)) parts.push(el('p', { class: 'message' }, node.message));
-  for (const pod of node.failing || []) parts.push(el('p', { class: 'message' }, `Pod ${pod.pod} is failing: ${pod.reason}`));
+  if (node.why) parts.push(el('p', { class: 'message' }, renderMessage(node.why)));
+  if (node.message && !(node.why || '').includes(node.message)) parts.push(el('p', { class: 'message' }, renderMessage(node.message)));
+  for (const pod of node.failing || []) parts.push(el('p', { class: 'message' }, renderMessage(`Pod ${pod.pod} is failing: ${pod.reason}`)));
   parts.push(renderFields(group, node));
   if (node.controlPlane) parts.push(el('h3', {}, 'Control plane'), ...renderControlPlane(node));
   parts.push(el('h3', {}, 'History'), renderHistory(node.history));
@@ -62,7 +62,7 @@ function renderBlock(node) {
   const block = node.condemned;
   const parts = [renderCommit(block.commit), ' at ', renderTime(block.time)];
   const visibleMessages = `${node.why || ''} ${node.message || ''}`;
-  if (block.reason && !visibleMessages.includes(block.reason)) parts.push(`: ${block.reason}`);
+  if (block.reason && !visibleMessages.includes(block.reason)) parts.push(renderMessage(`: ${block.reason}`));
   return parts;
 }
 
@@ -75,6 +75,6 @@ function renderHistory(changes) {
     return el('li', { 'data-outcome': change.outcome },
       el('p', {}, el('b', {}, getDisplayName(change.outcome) || 'unknown'), ' ', renderCommit(change.commit)),
       el('p', { class: 'faint' }, renderTime(change.started), ' – ', renderTime(change.ended), timings.map((timing) => [' · ', ...timing])),
-      change.reason ? el('p', { class: 'message' }, change.reason) : '');
+      change.reason ? el('p', { class: 'message' }, renderMessage(change.reason)) : '');
   }));
 }

@@ -33,6 +33,9 @@ export function renderIfChanged(element, key, render) {
   element.replaceChildren(...[render()].flat());
 }
 
+// renderMessage renders a message of perch, in which backticks enclose commands. A backtick without a partner stays text.
+export const renderMessage = (text) => text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 ? el('code', {}, part) : part));
+
 export const abbreviateCommit = (hash) => (hash ? hash.slice(0, 12) : '');
 
 // subjects holds the subjects of the commits in the last report, by abbreviated hash.

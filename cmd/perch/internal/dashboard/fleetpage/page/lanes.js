@@ -1,7 +1,7 @@
 // This module renders each rollout group as a lane with one cell per node. Cells are reused across updates and modified
 // only when their node changes, so an idle fleet of a thousand nodes is cheap to display.
 
-import { el, renderIfChanged, formatAge, formatAgeSuffix, formatDuration, parseDuration, now } from './dom.js';
+import { el, renderIfChanged, renderMessage, formatAge, formatAgeSuffix, formatDuration, parseDuration, now } from './dom.js';
 import { classifyNode, countNodesByKind, describeKubernetes, describeNode, describePause, getKind, getStage, kinds } from './model.js';
 
 // Groups with more than maxNamedNodes nodes show marks without names.
@@ -169,7 +169,7 @@ const progressOrder = ['done', 'turn', 'waits', 'behind', 'idle', 'gone', 'refus
 export function showSummary(elements, report) {
   const counts = countNodesByKind(report.groups);
   const kubernetes = describeKubernetes(report.kubernetes);
-  renderIfChanged(elements.headline, `${report.summary} ${kubernetes}`, () => [el('p', { class: 'headline' }, report.summary),
+  renderIfChanged(elements.headline, `${report.summary} ${kubernetes}`, () => [el('p', { class: 'headline' }, renderMessage(report.summary)),
     ...(kubernetes ? [el('p', { class: 'faint' }, `Kubernetes ${kubernetes}`)] : [])]);
   const key = JSON.stringify([...counts]);
   renderIfChanged(elements.progress, key, () => progressOrder.filter((name) => counts.get(name) > 0).map((name) => {

@@ -1,6 +1,6 @@
 // This module charts API server outages, both as observed by the page's server and as reported by agents during changes.
 
-import { el, svg, renderIfChanged, abbreviateCommit, formatTime, formatDuration, now } from './dom.js';
+import { el, svg, renderIfChanged, renderMessage, abbreviateCommit, formatTime, formatDuration, now } from './dom.js';
 import { getDisplayName } from './model.js';
 
 const hourMs = 3600 * 1000;
@@ -50,7 +50,7 @@ function renderObservedOutages(availability, axis) {
     ...gaps.map((g) => renderBand(g.start, g.stop, axis, g.unseen ? 'unobserved' : 'outage', `${formatTime(g.start)} – ${g.to ? formatTime(g.stop) : 'now'} (${formatLength(g)}): ${g.reason}`)),
   ];
   const items = outages.slice(-maxListedOutages).toReversed().map((g) => el('li', {},
-    el('b', {}, formatLength(g)), ` from ${formatTime(g.start)} ${g.to ? `to ${formatTime(g.stop)}` : 'until now'}`, el('span', { class: 'faint' }, ` ${g.reason}`)));
+    el('b', {}, formatLength(g)), ` from ${formatTime(g.start)} ${g.to ? `to ${formatTime(g.stop)}` : 'until now'}`, el('span', { class: 'faint' }, renderMessage(` ${g.reason}`))));
   return el('figure', {},
     el('figcaption', {}, el('b', {}, 'Observed from this machine. '), text + coverage),
     gaps.length > 0 && renderChart(`Observed from this machine: ${text}`, shapes, axis),

@@ -1,10 +1,10 @@
 // This module polls the page's server and renders the result. If a poll fails, the last known state stays visible.
 
-import { el, renderIfChanged, setServerTime, setSubjects, getSubject, formatTime, abbreviateCommit, isTime } from './dom.js';
+import { el, renderIfChanged, renderMessage, setServerTime, setSubjects, getSubject, formatTime, abbreviateCommit, isTime } from './dom.js';
 import { describePause, findNode } from './model.js';
 import { showLanes, showSummary } from './lanes.js';
 import { showControlPlane } from './controlplane.js';
-import { getVerdictTitle, showCluster, showVerdict, staleVerdict } from './verdict.js';
+import { getVerdictTitle, nameCluster, showCluster, showVerdict, staleVerdict } from './verdict.js';
 import { showNode } from './details.js';
 import { showOutages } from './outages.js';
 
@@ -68,7 +68,7 @@ function render() {
   showLanes($('lanes'), report, selectedName, selectNode);
   showOutages($('charts'), availability, report);
   if (selectedName) showNode($('node'), findNode(report, selectedName), selectedName, closeNodePanel);
-  document.title = `${getVerdictTitle(verdict)} · ${report.running}/${report.nodes} · perch fleet`;
+  document.title = [getVerdictTitle(verdict), nameCluster(report.cluster), `${report.running}/${report.nodes}`, 'perch fleet'].filter(Boolean).join(' · ');
 }
 
 const getOutageStart = () => availability?.gaps.findLast((g) => !g.to)?.from;
@@ -88,7 +88,7 @@ function showFreshness() {
 }
 
 function renderNotice([className, title, ...text]) {
-  return el('p', { class: `notice ${className}` }, el('b', {}, title), ' ', text);
+  return el('p', { class: `notice ${className}` }, el('b', {}, title), ' ', text.map(renderMessage));
 }
 
 function showNotices() {
@@ -116,7 +116,7 @@ function renderCollapsedList(noun, entries) {
   const remember = () => (list.open ? expandedLists.add(noun) : expandedLists.delete(noun));
   const list = el('details', { class: 'notice problem', 'data-list': noun, open: expandedLists.has(noun), ontoggle: remember },
     el('summary', {}, el('b', {}, `${entries.length} ${noun}${entries.length === 1 ? '' : 's'}`)),
-    el('ul', {}, entries.map((entry) => el('li', {}, entry))));
+    el('ul', {}, entries.map((entry) => el('li', {}, renderMessage(entry)))));
   return list;
 }
 

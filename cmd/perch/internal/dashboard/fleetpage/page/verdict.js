@@ -1,6 +1,6 @@
 // This module renders the verdict with which the page starts, and the name of the cluster.
 
-import { el, renderIfChanged } from './dom.js';
+import { el, renderIfChanged, renderMessage } from './dom.js';
 
 const titles = new Map([['Well', 'Well'], ['Changing', 'Changing'], ['NeedsAttention', 'Needs attention']]);
 const marks = new Map([['Well', '✓'], ['Changing', '▸'], ['NeedsAttention', '!']]);
@@ -15,9 +15,15 @@ export function showVerdict(section, verdict) {
   section.dataset.state = verdict.state;
   renderIfChanged(section, JSON.stringify(verdict), () => [
     el('span', { class: 'verdict-mark', 'aria-hidden': 'true' }, marks.get(verdict.state) ?? '?'),
-    el('div', {}, el('h2', {}, getVerdictTitle(verdict)), el('p', { class: 'reason' }, verdict.reason),
+    el('div', {}, el('h2', {}, getVerdictTitle(verdict)), el('p', { class: 'reason' }, renderMessage(verdict.reason)),
       verdict.command && el('p', { class: 'next' }, 'Next, run ', el('code', {}, verdict.remoteCommand ?? verdict.command), place)),
   ]);
+}
+
+// nameCluster returns a short name for the title of the tab, or '' if none is known.
+export function nameCluster(cluster = {}) {
+  const paths = (cluster.paths ?? []).filter((dir) => dir !== '.');
+  return [...paths, cluster.context || cluster.server].filter(Boolean).join(' · ');
 }
 
 export function showCluster(element, cluster = {}) {
