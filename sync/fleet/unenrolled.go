@@ -7,10 +7,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/status"
@@ -39,6 +41,17 @@ type UnenrolledNode struct {
 	Missed string `json:"missed,omitempty"`
 	// Command enrolls the node.
 	Command string `json:"command"`
+	// Namespace is that of the fleet's rollout slots.
+	Namespace string `json:"-"`
+}
+
+// EnrollCommand returns one command that enrolls all the given nodes of a fleet, or "" if there are none.
+func EnrollCommand(nodes []UnenrolledNode) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	names := lists.Map(nodes, func(n UnenrolledNode) string { return n.Name })
+	return apiclient.EnrollCommand(strings.Join(names, " "), nodes[0].Namespace)
 }
 
 // unenrolledMark is the status that an agent has last published in this way.
@@ -83,7 +96,8 @@ func (c *apiClient) listUnenrolledNodes(ctx context.Context) (nodes []Unenrolled
 		_ = json.Unmarshal([]byte(item.Annotations[AnnotationUnenrolled]), &mark)
 		// After a downgrade, an older agent that is enrolled leaves the mark in place.
 		if item.Labels[LabelGroup] == "" || item.Annotations[AnnotationAgentVersion] == mark.Agent {
-			nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: apiclient.EnrollCommand(item.Name, c.Namespace)})
+			command := apiclient.EnrollCommand(item.Name, c.Namespace)
+			nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: command, Namespace: c.Namespace})
 		}
 	}
 	slices.SortFunc(nodes, func(a, b UnenrolledNode) int { return rule.CompareNames(a.Name, b.Name) })

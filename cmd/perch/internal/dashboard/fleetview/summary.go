@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -113,7 +114,7 @@ func (v *view) listProblems(r Report) []string {
 		}
 	}
 	if names := r.listUnenrolledNames(); len(names) > 0 {
-		problems = append(problems, "no new commit reaches "+formatNodes(names)+" without an enrollment; run `"+r.Unenrolled[0].Command+"`")
+		problems = append(problems, "no new commit reaches "+formatNodes(names)+" without an enrollment; run `"+fleet.EnrollCommand(r.Unenrolled)+"`")
 	}
 	for _, name := range v.Uncoordinated {
 		problems = append(problems, "node "+name+" is a control plane node, but no agent on it has registered for rollout slots")

@@ -1,7 +1,6 @@
 package fleetview
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -38,15 +37,9 @@ func (j judge) findStuckWorker() Verdict {
 
 // findUnenrolledNodes reports the nodes that miss a commit for lack of a grant. Every new node lacks one for a moment.
 func (j judge) findUnenrolledNodes() Verdict {
-	var names []string
-	var command string
-	for _, n := range j.Unenrolled {
-		if n.Missed != "" {
-			names = append(names, n.Name)
-			command = cmp.Or(command, n.Command)
-		}
-	}
-	finding := newNodeFinding(names, "is not enrolled, and misses a commit", "are not enrolled, and miss a commit", command)
+	nodes := filter(j.Unenrolled, func(n fleet.UnenrolledNode) bool { return n.Missed != "" })
+	names := lists.Map(nodes, func(n fleet.UnenrolledNode) string { return n.Name })
+	finding := newNodeFinding(names, "is not enrolled, and misses a commit", "are not enrolled, and miss a commit", fleet.EnrollCommand(nodes))
 	finding.Node = ""
 	return finding
 }

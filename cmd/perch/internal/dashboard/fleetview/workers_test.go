@@ -3,6 +3,7 @@ package fleetview
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,4 +76,14 @@ func TestVerdict_PutsTheControlPlaneFirst(t *testing.T) {
 		}, "^Well.*failed on node w-1"},
 		"both have trouble": {func(f *fleet.Fleet) { f.Members[0].IsAgentStopped, f.Members[1].Outcome = true, lifecycle.Degraded }, "cp-1 has a stopped agent"},
 	})
+}
+
+func TestReport_EnrollsAllNodesWithOneCommand(t *testing.T) {
+	f := newMixedFleet()
+	f.Unenrolled = []fleet.UnenrolledNode{{Name: "w-4", Missed: "c1", Namespace: "ops"}, {Name: "w-5", Missed: "c1", Namespace: "ops"}}
+	const want = "perch fleet enroll w-4 w-5 --namespace ops"
+	r := NewReport(f)
+	if r.Verdict.Command != want || !strings.Contains(fmt.Sprint(r.Problems), "`"+want+"`") {
+		t.Errorf("the command is %q, and the problems are %q", r.Verdict.Command, r.Problems)
+	}
 }
