@@ -94,6 +94,20 @@ func (f *fleetLink) report(ctx context.Context) {
 	}
 }
 
+// reportRetry publishes that a revision is no longer blocked. Otherwise, `perch fleet wait` would report the old failure until
+// the node requests a slot, which follows the poll, the image pulls and the rehearsal. The end of the sync makes up for a failure.
+func (f *fleetLink) reportRetry(ctx context.Context) {
+	if !f.isEnabled() || ctx.Err() != nil {
+		return
+	}
+	current := f.statusWithVersions()
+	if current.LastSync != nil {
+		current.LastSync = new(*current.LastSync)
+		current.LastSync.Refusal = nil // Without its block, it would be published as a new refusal.
+	}
+	f.SyncStatus(ctx, current)
+}
+
 // reportShutdown tells the fleet that the Pods are no longer watched, so that the agent's silence is not taken for health.
 func (f *fleetLink) reportShutdown(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownReportTimeout)

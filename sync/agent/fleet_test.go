@@ -359,3 +359,29 @@ func TestWhatOthersCouldNotBeToldIsToldBeforeARepair(t *testing.T) {
 	}
 	s.sync(lifecycle.Confirmed)
 }
+
+func TestAgent_PublishesARetryBeforeItsChange(t *testing.T) {
+	s := newSite(t)
+	s.push("etcd:1")
+	s.sync(lifecycle.Confirmed)
+	s.judge = func(want health.DesiredState) error {
+		if image(want) == "etcd:2" {
+			return &health.UnhealthyError{Reason: "it crashes"}
+		}
+		return nil
+	}
+	s.push("etcd:2")
+	s.sync(lifecycle.RolledBack)
+	s.sync(lifecycle.Refused)
+	s.judge = func(health.DesiredState) error { return nil }
+	o := s.others()
+	if err := state.RequestRetry(s.state(), []string{s.Store.State().Rejected[0].Digest}); err != nil {
+		t.Fatal(err)
+	}
+	s.sync(lifecycle.Confirmed)
+
+	first := o.told[0]
+	if first.IsDesiredConfirmed() || len(first.Rejected) > 0 || first.LastSync.Refusal != nil {
+		t.Errorf("the first report has the confirmed revision %+v, the blocks %+v and the refusal %+v", first.Confirmed, first.Rejected, first.LastSync.Refusal)
+	}
+}

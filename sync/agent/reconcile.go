@@ -72,7 +72,7 @@ func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result)
 	defer func() { result = a.finishAttempt(ctx, req, result) }()
 
 	// A change in progress is finished even if the disk is full, since the change may have filled it.
-	if err := a.handleRetries(req.retryImages); err != nil && a.Store.State().InProgress == nil {
+	if err := a.handleRetries(ctx, req.retryImages); err != nil && a.Store.State().InProgress == nil {
 		return Result{Outcome: lifecycle.Failed, Err: err}
 	}
 	if result, replaced := a.replaceChange(ctx, req); replaced {

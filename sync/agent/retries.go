@@ -1,13 +1,16 @@
 package agent
 
-import "slices"
+import (
+	"context"
+	"slices"
+)
 
 // handleRetries unblocks the revisions that an operator wants to retry. If retryImages is true, it also ends the
 // backoff of failed image pulls.
 //
 // The request is removed last, so that a crash does not lose it. A request that cannot be removed is still handled
 // only once, since a bad revision would otherwise be retried forever.
-func (a *Agent) handleRetries(retryImages bool) error {
+func (a *Agent) handleRetries(ctx context.Context, retryImages bool) error {
 	digests := a.pendingRetries()
 	if !retryImages && len(digests) == 0 {
 		return nil
@@ -22,6 +25,9 @@ func (a *Agent) handleRetries(retryImages bool) error {
 	if err := a.Store.RemoveRetries(digests); err != nil {
 		a.handledRetries = append(a.handledRetries, digests...)
 		a.Log.WithError(err).Error("failed to remove the retry request; until it is removed, retrying the same revision has no effect")
+	}
+	if len(unblocked) > 0 && a.Store.State().InProgress == nil { // A change in progress must not wait for the cluster.
+		a.fleet.reportRetry(ctx)
 	}
 	return nil
 }

@@ -166,7 +166,7 @@ func listFailures(f Fleet, commit string) []Failure {
 	for _, m := range f.Members {
 		// To a released agent, a regression is a block.
 		isBlockKnown = isBlockKnown || m.hasEverBlocked(commit) || (m.Regression != nil && m.Regression.Commit == commit)
-		if block := m.findBlock(commit); block != nil && !m.isRetrying(*block, f.Control) {
+		if block := m.findBlock(commit); block != nil && !m.isRetrying(*block, f.Control) && !m.isRetryingAfterBackoff(*block, f) {
 			failures = append(failures, m.newBlockFailure(*block))
 		} else if refusal := m.findRefusal(commit); refusal != nil {
 			failures = append(failures, Failure{Node: m.Name, Reason: refusal.Reason, Details: refusal.Details, Time: refusal.Time, outcome: lifecycle.Refused})
@@ -221,6 +221,14 @@ func (m Member) hasEverBlocked(commit string) bool {
 func (m Member) isRetrying(block rule.Block, control rule.Control) bool {
 	isCurrentBlock := m.Blocked != nil && m.Blocked.Commit == block.Commit
 	return m.DesiredCommit == block.Commit && (!isCurrentBlock || control.IsLifted(m.Name, block))
+}
+
+// isRetryingAfterBackoff reports whether a node holds a slot to try a commit again. A backoff stays published after it has
+// expired, or after `perch retry` has ended it.
+func (m Member) isRetryingAfterBackoff(block rule.Block, f Fleet) bool {
+	hasExpired := !block.Until.IsZero() && !block.Until.After(f.Time)
+	isRetrySlot := func(s rule.Slot) bool { return s.Holder == m.Name && s.Commit == block.Commit && s.IsRetry }
+	return hasExpired && m.Outcome != lifecycle.Degraded && slices.ContainsFunc(f.Slots, isRetrySlot)
 }
 
 func (m Member) newBlockFailure(block rule.Block) Failure {

@@ -86,3 +86,28 @@ func TestJudgeCommit_Outcome(t *testing.T) {
 		})
 	}
 }
+
+func TestJudgeCommit_WaitsForARetryAfterABackoff(t *testing.T) {
+	now := time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
+	slots := []rule.Slot{{Holder: "a", Commit: "bad", IsRetry: true}}
+	for name, test := range map[string]struct {
+		until         time.Time
+		slots         []rule.Slot
+		outcome, want lifecycle.Outcome
+	}{
+		"the retry is running":           {until: now, slots: slots, want: lifecycle.Held},
+		"the retry has not started":      {until: now, want: lifecycle.RolledBack},
+		"the retry is being rolled back": {slots: slots, want: lifecycle.RolledBack},
+		"the node backs off again":       {until: now.Add(time.Hour), slots: slots, want: lifecycle.RolledBack},
+		"the node is degraded":           {until: now, slots: slots, outcome: lifecycle.Degraded, want: lifecycle.Degraded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := Member{Node: rule.Node{Name: "a", Commit: "good", DesiredCommit: "bad", Blocked: &rule.Block{Commit: "bad", Until: test.until}}}
+			m.Outcome = test.outcome
+			f := Fleet{Time: now, Members: []Member{m}, Slots: test.slots}
+			if got := JudgeCommit(f, "bad", func(string) bool { return false }).Outcome; got != test.want {
+				t.Errorf("outcome = %s, want %s", got, test.want)
+			}
+		})
+	}
+}
