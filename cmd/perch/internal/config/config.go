@@ -254,7 +254,8 @@ func Check(path string, checkService func(AgentConfiguration) strictyaml.Problem
 
 // complete fills in the kubelet's settings and returns any problems with them.
 func (c *AgentConfiguration) complete() strictyaml.Problems {
-	return append(c.completeFromKubelet(), c.validateResolved()...)
+	problems := c.completeFromKubelet()
+	return append(problems, c.validateResolved(!problems.HasProblemAt("kubelet.config"))...)
 }
 
 func load(path string, checkHost func(*AgentConfiguration) strictyaml.Problems) (AgentConfiguration, error) {

@@ -115,7 +115,7 @@ func TestEveryMistakeIsNamedAtOnceWithItsLine(t *testing.T) {
 		name, config string
 		want         []string
 	}{
-		{"no source", "node: {name: a}\n", []string{"source.url: is required", "kubelet.config: read kubelet configuration", "kubelet.staticPodPath: is not set in the agent configuration"}},
+		{"no source", "node: {name: a}\n", []string{"source.url: is required", "kubelet.config: read kubelet configuration"}},
 		{"unknown and mis-cased fields", "source: {url: /x, urll: /y}\nHealth: {}\n", []string{"line 3: source.urll: unknown field", "line 4: Health"}},
 		{"what other tools call otherwise", "source: {repo: /x, branch: main, auth: {token: x}}\nhealth: none\n",
 			[]string{"line 3: source.repo: unknown field; use url to specify the repository", "line 3: source.branch: unknown field; use ref to select a branch", "line 3: source.auth.token: unknown field", "tokenFile",

@@ -131,9 +131,10 @@ func isHTTPURL(address string) bool {
 }
 
 // validateResolved checks the settings that may come from either the agent configuration or the kubelet.
-func (c AgentConfiguration) validateResolved() strictyaml.Problems {
+func (c AgentConfiguration) validateResolved(hasReadKubeletConfig bool) strictyaml.Problems {
 	var problems strictyaml.Problems
-	if c.Kubelet.StaticPodPath == "" {
+	// A file that could not be read may well set the path.
+	if c.Kubelet.StaticPodPath == "" && hasReadKubeletConfig {
 		problems.Add("kubelet.staticPodPath", "is not set in the agent configuration or in %s, so the kubelet runs no static Pods",
 			cmp.Or(c.Kubelet.Config, "the kubelet's flags"))
 	}

@@ -74,7 +74,7 @@ is skipped on a node that is not set up but fails on a node with a broken config
 			}
 			loaded, err := config.Check(o.ConfigPath, checkService)
 			if err != nil && o.Output == "text" {
-				return cli.WithExitCode(cli.ExitUsage, err)
+				return cli.WithExitCode(cli.ExitUsage, suggestOffline(o.ConfigPath, err))
 			}
 			check := newCheckResult(o.ConfigPath, loaded, err)
 			if check.Valid && !offline {
@@ -90,6 +90,14 @@ is skipped on a node that is not set up but fails on a node with a broken config
 	cmd.Flags().BoolVar(&offline, "offline", false, "skip the checks of this machine's kubelet, files and systemd unit")
 	cmd.Flags().BoolVar(&ifSet, "if-set", false, "only check whether source.url is set, and exit with code 0 if it is or 1 if not")
 	return cmd
+}
+
+// suggestOffline adds a hint to the error of a check if all of its problems concern this machine.
+func suggestOffline(path string, err error) error {
+	if _, offlineErr := config.Check(path, nil); offlineErr != nil {
+		return err
+	}
+	return fmt.Errorf("%w\nif this machine is not the node, pass --offline to check only the file", err)
 }
 
 // collectPeerWarnings returns the warnings about this node's coordination with other control-plane nodes.
