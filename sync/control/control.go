@@ -168,7 +168,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 	if err != nil {
 		return CommandResult{}, err
 	}
-	message := fmt.Sprintf("the node will roll back to revision %s of commit %s and be held there until you run `perch release`", target.Short(), target.ShortCommit())
+	message := fmt.Sprintf(pendingRollbackFormat, target.Short(), target.ShortCommit())
 	if isRunning(stored, target) {
 		message = fmt.Sprintf("nothing was undone: the node already runs revision %s of commit %s; it will stay and be held there until you run `perch release`", target.Short(), target.ShortCommit())
 	}

@@ -85,7 +85,11 @@ func runOperation(cmd *cobra.Command, c config.AgentConfiguration, op operation)
 func (r OperationResult) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	w.Printf("%s\n", r.Message)
-	if !r.Agent {
+	switch {
+	case r.Agent:
+	case r.Result != nil: // The command has done the rollback itself.
+		w.Printf("No agent is running on this node; the agent will honor the hold when it starts.\n")
+	default:
 		w.Printf("No agent is running on this node; the agent will honor this when it starts.\n")
 	}
 	if w.Err != nil || r.Result == nil {

@@ -104,7 +104,11 @@ Exit codes:
 					return cli.WrapFailure(fmt.Errorf("%w; the request was saved (%s) and the agent will apply it on its next sync; to cancel it, run `perch release`", err, result.Message))
 				}
 			}
+			requested := result.Target
 			followKeptKeys(c.State.Dir, &result)
+			if result.Result != nil && requested != nil {
+				result.Message = control.DescribeAttemptedRollback(result.Message, *requested, hasReachedTarget(result))
+			}
 			return printRollback(o, cmd, result)
 		},
 	})
@@ -177,6 +181,16 @@ func followKeptKeys(stateDir string, result *OperationResult) {
 	}
 }
 
+// hasReachedTarget reports whether the node is running the revision of a rollback.
+func hasReachedTarget(result OperationResult) bool {
+	if result.Result == nil || result.Target == nil {
+		return false
+	}
+	// During an unfinished change, the confirmed revision may be one that the node has not returned to yet.
+	isUnfinished := result.Result.Outcome == lifecycle.Degraded || result.Result.Outcome == lifecycle.Interrupted
+	return result.Result.Digest == result.Target.Digest && !isUnfinished
+}
+
 // printRollback prints the result of a rollback. It returns nil if the node is running the requested revision,
 // regardless of any other problem that the sync reported.
 func printRollback(o *cli.Options, cmd *cobra.Command, result OperationResult) error {
@@ -191,9 +205,7 @@ func printRollback(o *cli.Options, cmd *cobra.Command, result OperationResult) e
 	if err != nil || syncResult == nil {
 		return cli.WrapFailure(err)
 	}
-	// During an unfinished change, the confirmed revision may be one that the node has not returned to yet.
-	isUnfinished := syncResult.Outcome == lifecycle.Degraded || syncResult.Outcome == lifecycle.Interrupted
-	if isTargetConfirmed && !isUnfinished {
+	if hasReachedTarget(result) {
 		return nil
 	}
 	return cmp.Or(
