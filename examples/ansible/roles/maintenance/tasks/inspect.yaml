@@ -37,6 +37,10 @@
 - name: Read the Node
   ansible.builtin.import_tasks: read_node.yaml
 
+- name: Check that the Node is this host
+  ansible.builtin.import_tasks: check_identity.yaml
+  when: maintenance_check_identity | bool
+
 - name: Require perch on a node whose agent has labeled it
   ansible.builtin.assert:
     that: maintenance_has_perch or 'perch/group' not in maintenance_node.metadata.labels | default({})
