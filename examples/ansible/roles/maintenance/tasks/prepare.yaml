@@ -14,6 +14,10 @@
   changed_when: false
   when: inventory_hostname == maintenance_control_plane_hosts[0]
 
+- name: Check the settings of the new kubelet
+  ansible.builtin.import_tasks: check_kubelet.yaml
+  when: maintenance_check_kubelet | bool and 'maintenance_done' not in group_names and not ansible_check_mode
+
 - name: Try the drain
   ansible.builtin.import_tasks: check_drain.yaml
   vars: {maintenance_drain_timeout_flag: --timeout=1m}

@@ -1,0 +1,224 @@
+"""Has a new kubelet validate the settings with which it would start after `kubeadm upgrade node`.
+
+The module returns the kubelet's message in `rejection`, which is empty if the kubelet accepts the settings. It fails
+if it gets no clear verdict. `directory` must contain the new kubelet, and also takes the module's temporary files.
+"""
+
+import glob
+import json
+import os
+import re
+import shutil
+import subprocess
+
+from ansible.module_utils.basic import AnsibleModule
+
+KUBELET_DIR = "/var/lib/kubelet"
+KUBEADM_CONFIG = KUBELET_DIR + "/config.yaml"
+TIMEOUT_SECONDS = 120
+
+# The kubelet has no dry run. It refuses the last two flags together, after it has validated its settings and before
+# it starts anything (run in cmd/kubelet/app/server.go). The first two keep it from needing the node's certificates.
+CHECK_FLAGS = ["--cert-dir=/tmp", "--client-ca-file=", "--lock-file=", "--exit-on-lock-contention"]
+ACCEPTANCE = "cannot exit on lock file contention"
+
+# These errors are from the same file, except for the panic over a feature gate (SetDefaults_KubeletConfiguration).
+REJECTION = re.compile(
+    r"failed to (parse kubelet flag|set feature gates|validate kubelet|load kubelet config|merge kubelet configs"
+    r"|merge global and in-flight KubeletConfiguration|construct kubelet dependencies)"
+    r"|unknown command|initialize logging"
+)
+SANDBOX_ERROR = re.compile(r"no such file|permission denied|not permitted|read-only file system|no space left")
+
+# The kubelet runs as nobody, without a network, and sees no process, socket or writable file of the node. It needs
+# the node's libraries, and the type of its cgroups. The shell remains process 1, so its death ends the kubelet.
+UNSHARE = ["unshare", "--mount", "--propagation=private", "--net", "--ipc", "--pid", "--fork", "--kill-child"]
+SANDBOX_SCRIPT = """
+root=$1
+shift
+mount -n --bind "$root" "$root"
+for dir in /usr /lib /lib64 /sys/fs/cgroup; do
+  [ -d $dir ] || continue
+  mkdir -p "$root$dir"
+  mount -n --bind $dir "$root$dir"
+  mount -n -o remount,bind,ro,nosuid,nodev "$root$dir"
+done
+mkdir -p "$root/proc" "$root/tmp"
+mount -n -t proc -o ro proc "$root/proc"
+mount -n -t tmpfs -o size=1m tmpfs "$root/tmp"
+mount -n -o remount,bind,ro,exec,nosuid,nodev "$root"
+chroot --userspec=65534:65534 --groups=65534 "$root" /kubelet "$@" || exit
+"""
+
+
+class InconclusiveError(Exception):
+    """The check has shown neither that the settings are valid nor that they are invalid."""
+
+
+def check_kubelet(directory, version, patches):
+    """Returns the message with which the kubelet rejects the settings, or an empty string."""
+    root = os.path.join(directory, "sandbox")
+    os.mkdir(root)
+    shutil.copyfile(os.path.join(directory, "kubelet"), os.path.join(root, "kubelet"))
+    os.chmod(os.path.join(root, "kubelet"), 0o755)
+    output = run_kubelet(root, ["--version"])
+    if version not in output.split():
+        raise InconclusiveError("the unpacked kubelet does not report %s: %s" % (version, find_error(output)))
+
+    flags, working_dir = read_running_kubelet()
+    for flag in list_removed_flags(directory):
+        if flag in flags:
+            flags.remove(flag)
+
+    config = find_flag(flags, "--config")
+    if config:
+        config = os.path.join(working_dir, config)
+        # kubeadm does not change a configuration that is anywhere else.
+        if os.path.realpath(config) == os.path.realpath(KUBEADM_CONFIG):
+            config = render_config(directory, patches)
+        shutil.copyfile(config, os.path.join(root, "config.yaml"))
+        flags.append("--config=/config.yaml")
+    drop_ins = find_flag(flags, "--config-dir")
+    if drop_ins:
+        copy_drop_ins(os.path.join(working_dir, drop_ins), os.path.join(root, "config-dir"))
+        flags.append("--config-dir=/config-dir")
+
+    return judge(find_error(run_kubelet(root, flags + CHECK_FLAGS)))
+
+
+def judge(error):
+    if ACCEPTANCE in error:
+        return ""
+    is_about_check_flag = any(error.endswith("unknown flag: " + flag.split("=")[0]) for flag in CHECK_FLAGS)
+    if REJECTION.match(error) and not SANDBOX_ERROR.search(error) and not is_about_check_flag:
+        return error
+    raise InconclusiveError("the kubelet has ended for another reason: " + error)
+
+
+def read_running_kubelet():
+    """Returns the flags and the working directory of the node's kubelet. Kubelets in containers do not count."""
+    network = os.readlink("/proc/self/ns/net")
+    found = set()
+    for process in glob.glob("/proc/[0-9]*"):
+        try:
+            if read_file(process + "/comm") == "kubelet\n" and os.readlink(process + "/ns/net") == network:
+                flags = read_file(process + "/cmdline").split("\0")[1:-1]
+                found.add((tuple(flags), os.readlink(process + "/cwd")))
+        except OSError:
+            continue  # The process has ended.
+    if len(found) != 1:
+        raise InconclusiveError("found %d running kubelets to read the flags from, instead of one" % len(found))
+    flags, working_dir = found.pop()
+    return list(flags), working_dir
+
+
+def find_flag(flags, name):
+    """Returns the last value of a flag, or an empty string."""
+    value = ""
+    for flag, following in zip(flags, flags[1:] + [""]):
+        if flag == name:
+            value = following
+        elif flag.startswith(name + "="):
+            value = flag[len(name) + 1:]
+    return value
+
+
+def list_removed_flags(directory):
+    """Returns the flags that kubeadm will remove from its own file (RemoveKubeletArgsFromFile in kubeadm)."""
+    output = dry_run_kubeadm(directory, "post-upgrade", [])
+    match = re.search(r"Would remove unwanted kubelet flags \[(.*?)\]", output)
+    if not match:
+        return []
+    flags = re.findall(r'--[^\s"]+', read_file(os.path.join(KUBELET_DIR, "kubeadm-flags.env")))
+    return [flag for flag in flags if flag[2:].split("=")[0] in match.group(1).split()]
+
+
+def render_config(directory, patches):
+    """Returns the path of the configuration that kubeadm makes from its ConfigMap and the patches."""
+    output = dry_run_kubeadm(directory, "kubelet-config", ["--patches", patches] if patches else [])
+    # Up to 1.34, kubeadm chooses the directory of this file itself, but every version prints the content.
+    match = re.search(r'Would write file "%s" with content:\n(.*?)^\[' % KUBEADM_CONFIG, output, re.DOTALL | re.MULTILINE)
+    if not match:
+        raise InconclusiveError("kubeadm has not printed the kubelet's configuration")
+    path = os.path.join(directory, "rendered.yaml")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(match.group(1))
+    return path
+
+
+def dry_run_kubeadm(directory, phase, flags):
+    """Returns the output of a phase of `kubeadm upgrade node`."""
+    output_dir = os.path.join(directory, phase)
+    os.mkdir(output_dir)
+    # kubeadm applies this file as the last patch, and a dry run looks for it in its own directory.
+    instance_config = os.path.join(KUBELET_DIR, "instance-config.yaml")
+    if os.path.exists(instance_config):
+        shutil.copy(instance_config, output_dir)
+    command = ["kubeadm", "upgrade", "node", "phase", phase, "--dry-run"] + flags
+    result = run(command, dict(os.environ, KUBEADM_UPGRADE_DRYRUN_DIR=output_dir))
+    if result.returncode != 0:
+        raise InconclusiveError("%s: %s" % (" ".join(command), " ".join(result.stderr.splitlines()[-3:])))
+    if "without a real client" in result.stdout:
+        raise InconclusiveError("kubeadm has found no kubeconfig, so it cannot read its ConfigMap")
+    return result.stdout
+
+
+def copy_drop_ins(source, target):
+    def list_other_files(parent, names):
+        return [name for name in names if not name.endswith(".conf") and not os.path.isdir(os.path.join(parent, name))]
+
+    shutil.copytree(source, target, ignore=list_other_files)
+
+
+def run_kubelet(root, flags):
+    # The directory above the root keeps the node's other users from reading these files.
+    subprocess.check_call(["chmod", "-R", "a+rX", root])
+    command = UNSHARE + ["sh", "-ec", SANDBOX_SCRIPT, "sandbox", root] + flags
+    result = run(command, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"})
+    return result.stdout + result.stderr
+
+
+def find_error(output):
+    """Returns the error with which a kubelet has ended, without its log. The log can be text or JSON."""
+    match = re.search(r'"command failed"(?: err=|,"err":)(".*)', output)
+    if match:
+        try:
+            error = json.JSONDecoder().raw_decode(match.group(1))[0]
+        except ValueError:
+            error = match.group(1).strip('"')  # Go has more escape sequences than JSON.
+        return error.split(", path: &")[0]
+    match = re.search(r'"command failed" err=<\n(.*?)\n >', output, re.DOTALL)
+    match = match or re.search(r"^(?:panic|Error): (.*)", output, re.MULTILINE)
+    if match:
+        return " ".join(match.group(1).split()).split(", path: &")[0]
+    return output.strip().split("\n")[-1][:500]
+
+
+def run(command, environment):
+    return subprocess.run(
+        command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+        encoding="utf-8", errors="replace", timeout=TIMEOUT_SECONDS, check=False,
+    )
+
+
+def read_file(path):
+    with open(path, encoding="utf-8", errors="surrogateescape") as file:
+        return file.read()
+
+
+def main():
+    module = AnsibleModule(argument_spec={
+        "directory": {"type": "path", "required": True},
+        "version": {"type": "str", "required": True},
+        "patches": {"type": "str", "default": ""},
+    })
+    try:
+        module.exit_json(changed=False, rejection=check_kubelet(**module.params))
+    except subprocess.TimeoutExpired:
+        module.fail_json(msg="kubeadm or the kubelet has not ended within %d seconds" % TIMEOUT_SECONDS)
+    except (InconclusiveError, OSError, subprocess.CalledProcessError) as error:
+        module.fail_json(msg=str(error))
+
+
+if __name__ == "__main__":
+    main()
