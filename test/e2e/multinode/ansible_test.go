@@ -23,6 +23,10 @@ import (
 const restartTasks = `- ansible.builtin.shell: touch {{ request }}; while [ -e {{ request }} ]; do sleep 0.2; done
 `
 
+// unpackTasks replaces the download of the kubelet's package.
+const unpackTasks = `- ansible.builtin.command: cp {{ new_kubelet }} {{ maintenance_unpack_dir }}/kubelet
+`
+
 // ansibleConfig keeps Ansible from taking CPU time from the nodes while it waits.
 const ansibleConfig = `[defaults]
 display_skipped_hosts = false
@@ -46,6 +50,7 @@ func (w *world) newAnsible(ctx context.Context) *ansible {
 	kubectl, err := built.Kubectl()
 	err = errors.Join(err, a.write("ansible.cfg", ansibleConfig), a.write("restart.yaml", restartTasks))
 	err = errors.Join(err, a.write("install.yaml", "- ansible.builtin.command: kubeadm version\n"))
+	err = errors.Join(err, a.write("unpack.yaml", unpackTasks))
 	hosts := map[string]any{}
 	for _, m := range w.Nodes {
 		bin := filepath.Join(a.dir, m.Name)
@@ -65,6 +70,8 @@ func (w *world) newAnsible(ctx context.Context) *ansible {
 		"maintenance_timeout_seconds":          600,
 		"maintenance_ignored_preflight_errors": []string{"SystemVerification", "ImagePull", "CoreDNSUnsupportedPlugins", "CoreDNSMigration"},
 		"maintenance_install_tasks":            filepath.Join(a.dir, "install.yaml"),
+		"maintenance_unpack_kubelet_tasks":     filepath.Join(a.dir, "unpack.yaml"),
+		"new_kubelet":                          filepath.Join(filepath.Dir(w.Nodes[0].Kubeadm()), "kubelet"),
 		"maintenance_reboot_tasks":             filepath.Join(a.dir, "restart.yaml"),
 		"maintenance_restart_kubelet_tasks":    filepath.Join(a.dir, "restart.yaml"),
 	}}})
@@ -148,6 +155,17 @@ func (a *ansible) wantOnlyCordoned(ctx context.Context, name string) {
 		}
 		if status, err := m.Do(ctx, m.Agent().Command("status")...); strings.Contains(status, "Maintenance:") || err != nil {
 			a.t.Errorf("%s: %v\n%s", m.Name, err, status)
+		}
+	}
+}
+
+// wantFailure checks that a playbook has failed, and has printed all texts.
+func (a *ansible) wantFailure(output string, err error, texts ...string) {
+	a.t.Helper()
+	for _, text := range texts {
+		if err == nil || !strings.Contains(output, text) {
+			a.t.Errorf("got %v, want a failure with %q:\n%s", err, text, output)
+			return
 		}
 	}
 }

@@ -31,6 +31,7 @@ func (n *Node) StartKubelet(ctx context.Context) (err error) {
 		argv = append(argv, "--kubeconfig="+filepath.Join(n.KubeconfigDir, "kubelet.conf"))
 		argv = append(argv, n.bootstrapFlags()...)
 	}
+	argv = append(argv, n.extraKubeletFlags...)
 	if n.kubelet, err = n.run(n.KubeletLog, nil, argv...); err != nil {
 		return err
 	}
@@ -59,6 +60,12 @@ func (n *Node) StopKubelet() { n.kubelet.stop() }
 func (n *Node) RestartKubelet(ctx context.Context) error {
 	n.StopKubelet()
 	return n.StartKubelet(ctx)
+}
+
+// RestartKubeletWith restarts the kubelet with flags that follow its usual ones, and replace those of an earlier call.
+func (n *Node) RestartKubeletWith(ctx context.Context, flags ...string) error {
+	n.extraKubeletFlags = flags
+	return n.RestartKubelet(ctx)
 }
 
 // UpgradeKubelet stops the kubelet, and starts the newest one.

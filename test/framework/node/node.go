@@ -87,6 +87,8 @@ type Node struct {
 	options    Options
 	network    *network // a member's
 
+	extraKubeletFlags []string
+
 	inGuest bool
 	root    string // of the guest, as this process sees it
 }

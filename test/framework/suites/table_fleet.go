@@ -73,6 +73,16 @@ func fleetShards() []Shard {
 			tests: []string{"TestPlaybook_UpgradesAClusterInUse", "TestRole_DecryptsVaultValuesInTheConfiguration"},
 			full:  variant{nodes: maxNodes},
 		},
+		Shard{
+			Name: "fleet-playbook-checks",
+			setup: []string{
+				buildComponents + " kubelet-1.32", buildComponents + " kubelet-1.33", buildComponents + " kubelet-1.35",
+				buildComponents + " kubelet-1.36", buildComponents + " kubernetes-next", buildComponents + " stack-1.31",
+				buildComponents + " addons",
+			},
+			tests: []string{"TestPlaybook_ActsOnlyOnItsOwnNodes", "TestPlaybook_ChecksTheNewKubelet"},
+			full:  variant{nodes: maxNodes},
+		},
 		shard("fleet-maintenance", "TestMaintenance_OnThreeNodes"),
 		shard("fleet-clients-failure", "TestClients_DuringNodeFailure"),
 		shard("fleet-restart", "TestRestart_OnThreeNodes"),
