@@ -59,7 +59,9 @@ func (c *Cluster) trackRefusals(node status.Node, block *rule.Block) string {
 func updateRefusals(previous []Refusal, node status.Node, block *rule.Block, now time.Time) []Refusal {
 	current := currentRefusal(node, block, now)
 	next := slices.Clone(previous)
-	isCurrent := func(r Refusal) bool { return current != nil && r.Commit == current.Commit && r.Code == current.Code }
+	isCurrent := func(r Refusal) bool {
+		return current != nil && r.Commit == current.Commit && r.Code == current.Code && r.Rule == current.Rule
+	}
 	// A recorded refusal keeps its text, because an error that varies between polls must not cause a write each time.
 	if current != nil && !slices.ContainsFunc(next, isCurrent) {
 		next = slices.DeleteFunc(next, func(r Refusal) bool { return r.Commit == current.Commit })

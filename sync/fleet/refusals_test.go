@@ -77,3 +77,16 @@ func TestRefusals_HaveDetailsOnlyWhileTheyLast(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusals_NameTheCurrentRule(t *testing.T) {
+	var refusals []Refusal
+	// These rules share a guard name, and therefore a code. The first record is from a release without rules.
+	for _, name := range []string{"", "KubeletUnreachable", "HostPathType"} {
+		node := newRefusingNode("bad", state.ReasonGuard+"KubeletNotReady", "cause "+name)
+		node.LastSync.Refusal.Rule = name
+		refusals = updateRefusals(refusals, node, nil, time.Now())
+		if len(refusals) != 1 || refusals[0].Rule != name || refusals[0].Reason != "cause "+name {
+			t.Errorf("after a refusal by the rule %q, refusals = %+v", name, refusals)
+		}
+	}
+}
