@@ -61,7 +61,7 @@ func Compare(before, after *Fleet) (Report, error) {
 	var knownAdvice []Finding
 	for _, check := range checks {
 		if check.isAdvice && before != nil && (after.options.OnlyNewAdvice || after.options.MarkKnownAdvice) {
-			earlier := newComparison(nil, before)
+			earlier := newComparison(nil, before.withOwnNodes())
 			check.run(earlier)
 			if after.options.OnlyNewAdvice {
 				c.warnings.ignore(earlier.warnings.list())

@@ -128,6 +128,20 @@ func (f *Fleet) knowsNode(name string) bool {
 	return f.listsNode(name) || slices.ContainsFunc(f.selection.nodes, func(n nodeselect.Node) bool { return n.Name == name })
 }
 
+// withOwnNodes returns a copy of an earlier revision whose inventory is its own list of nodes, instead of that of the later
+// revision. Otherwise the effects of a changed list would appear to be old. The results stay as they are.
+func (f *Fleet) withOwnNodes() *Fleet {
+	if f.options.OverlaysOnly || f.options.InventoryFile != "" {
+		return f
+	}
+	own := *f
+	own.selection.nodes = nil
+	for _, entry := range f.File.Nodes {
+		own.selection.nodes = append(own.selection.nodes, nodeselect.Node{Name: entry.Name, Labels: entry.Labels})
+	}
+	return &own
+}
+
 // isComparable reports whether a change can start from a result. A node that no overlay selects runs no Pods, whereas any
 // other error leaves a node on an earlier revision, which is unknown.
 func (f *Fleet) isComparable(r Result) bool {
