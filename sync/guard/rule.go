@@ -117,7 +117,11 @@ func FindRules(override nodeselect.Override) (found []*Rule) {
 		if r.Guard != override.Guard || !hasScope || !r.pattern.MatchString(subject) {
 			continue
 		}
-		switch fixedBytes := len(placeholderPattern.ReplaceAllString(r.Subject, "")); {
+		fixedBytes := len(placeholderPattern.ReplaceAllString(r.Subject, ""))
+		if r.Scope == ScopeCommit { // These forms overlap only if one override lifts both rules.
+			fixedBytes = len(subject)
+		}
+		switch {
 		case fixedBytes > mostFixedBytes:
 			found = []*Rule{r}
 			mostFixedBytes = fixedBytes

@@ -147,3 +147,17 @@ func TestError_PromisesAStartOnlyIfEveryRuleClears(t *testing.T) {
 		}
 	}
 }
+
+func TestNameRules_NamesWhatAnOverrideLifts(t *testing.T) {
+	for want, override := range map[string]nodeselect.Override{
+		"KMSPluginSettings":                    KMSPluginSettings.OverrideFor(contentID, "kube-system/kms"),
+		"RehearsalCheck":                       RehearsalCheck.OverrideFor(contentID, "new-pods"),
+		"EncryptionKeyOfFix or RehearsalCheck": RehearsalCheck.OverrideFor(contentID, "stored-objects"),
+		"DuplicatePod or HostPortConflict":     DuplicatePod.Override("etcd.yaml.bak"),
+		"":                                     Rehearsal.Override(), // Without a content ID, it lifts nothing.
+	} {
+		if got := NameRules(override); got != want {
+			t.Errorf("%v: got %q, want %q", override, got, want)
+		}
+	}
+}
