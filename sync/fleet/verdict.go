@@ -224,11 +224,12 @@ func (m Member) isRetrying(block rule.Block, control rule.Control) bool {
 }
 
 // isRetryingAfterBackoff reports whether a node holds a slot to try a commit again. A backoff stays published after it has
-// expired, or after `perch retry` has ended it.
+// expired, or after `perch retry` has ended it. The slot can outlast a revert, which must not make the commit look successful.
 func (m Member) isRetryingAfterBackoff(block rule.Block, f Fleet) bool {
 	hasExpired := !block.Until.IsZero() && !block.Until.After(f.Time)
 	isRetrySlot := func(s rule.Slot) bool { return s.Holder == m.Name && s.Commit == block.Commit && s.IsRetry }
-	return hasExpired && m.Outcome != lifecycle.Degraded && slices.ContainsFunc(f.Slots, isRetrySlot)
+	isDue := hasExpired && m.DesiredCommit == block.Commit
+	return isDue && m.Outcome != lifecycle.Degraded && slices.ContainsFunc(f.Slots, isRetrySlot)
 }
 
 func (m Member) newBlockFailure(block rule.Block) Failure {

@@ -111,3 +111,14 @@ func TestJudgeCommit_WaitsForARetryAfterABackoff(t *testing.T) {
 		})
 	}
 }
+
+// A node publishes a revert before it releases the slot of the retry that the revert has ended, and that release may fail.
+func TestJudgeCommit_ReportsARevertedRetryWhoseSlotIsStillHeld(t *testing.T) {
+	now := time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
+	rollback := rule.Rollback{Block: rule.Block{Commit: "bad", Until: now}}
+	m := Member{Node: rule.Node{Name: "a", Commit: "revert", DesiredCommit: "revert", RolledBack: []rule.Rollback{rollback}}}
+	f := Fleet{Time: now, Members: []Member{m}, Slots: []rule.Slot{{Holder: "a", Commit: "bad", IsRetry: true}}}
+	if got := JudgeCommit(f, "bad", func(other string) bool { return other == "revert" }).Outcome; got != lifecycle.RolledBack {
+		t.Errorf("outcome = %s, want %s", got, lifecycle.RolledBack)
+	}
+}
