@@ -11,16 +11,16 @@ import (
 const (
 	// maxBusyRetries limits how often a request is repeated after a 429 response.
 	maxBusyRetries = 4
-	// maxBusyDelay limits the sum of the delays of one request. An API server asks for at most 32 seconds at a time
+	// defaultMaxBusyDelay limits the sum of the delays of one request. An API server asks for at most 32 seconds at a time
 	// (k8s.io/apiserver/pkg/util/flowcontrol, maxRetryAfter).
-	maxBusyDelay = 40 * time.Second
+	defaultMaxBusyDelay = 40 * time.Second
 	// minBusyDelay applies to a response without Retry-After, which may come from a proxy.
 	minBusyDelay = time.Second
 )
 
 // retryWhileBusy calls send again after the delay that a 429 response requests. This is also safe for a write, because a server
 // that responds with 429 has not applied it. If the server requests too long a delay, its response is returned at once.
-func retryWhileBusy(ctx context.Context, send func() error) error {
+func retryWhileBusy(ctx context.Context, maxDelay time.Duration, send func() error) error {
 	var total time.Duration
 	for retries := 0; ; retries++ {
 		err := send()
@@ -29,7 +29,7 @@ func retryWhileBusy(ctx context.Context, send func() error) error {
 		}
 		delay := max(RetryAfter(err), minBusyDelay)
 		total += delay
-		if total > maxBusyDelay || !wait.Sleep(ctx, delay) {
+		if total > maxDelay || !wait.Sleep(ctx, delay) {
 			return err
 		}
 	}

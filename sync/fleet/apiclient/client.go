@@ -41,6 +41,8 @@ type Access struct {
 	// WaitsWhenBusy is true if a request is repeated a few times after a 429 response. It is for commands; an agent must not block,
 	// and has a backoff of its own.
 	WaitsWhenBusy bool
+	// MaxBusyDelay replaces the default limit on the sum of those delays for one request, if it is not zero.
+	MaxBusyDelay time.Duration
 
 	actsAsKubelet bool
 }

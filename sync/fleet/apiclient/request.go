@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -72,7 +73,8 @@ func (r Request) target() string {
 // Do sends a request, and decodes the response into out, unless out is nil.
 func (c *Client) Do(ctx context.Context, r Request, out any) error {
 	if c.WaitsWhenBusy {
-		return retryWhileBusy(ctx, func() error { return c.sendToSelectedServer(ctx, r, out) })
+		maxDelay := cmp.Or(c.MaxBusyDelay, defaultMaxBusyDelay)
+		return retryWhileBusy(ctx, maxDelay, func() error { return c.sendToSelectedServer(ctx, r, out) })
 	}
 	return c.sendToSelectedServer(ctx, r, out)
 }
@@ -154,13 +156,23 @@ func (e *endpoint) send(ctx context.Context, r Request, out any) (serverTime tim
 	var status metav1.Status
 	if decodeResponse(body, &status) == nil && status.Message != "" {
 		failure.reason = status.Message
-		// An API server quotes the URL of a webhook that fails, which it may have read from a Secret.
-		failure.message += ": " + sanitize.Message(sanitize.ReduceURLs(status.Message), 500)
+		failure.message += ": " + sanitize.Message(reduceWebhookURLs(status.Message), 500)
 	}
 	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil {
 		failure.retryAfter = min(max(0, time.Duration(min(seconds, 3600))*time.Second), MaxRetryAfter)
 	}
 	return serverTime, failure
+}
+
+// deniedUserPattern matches the start of a denial, up to the end of the user's name
+// (k8s.io/apiserver/pkg/endpoints/handlers/responsewriters, forbiddenMessage).
+var deniedUserPattern = regexp.MustCompile(`^[^:]*forbidden: User "[^"]*" cannot `)
+
+// reduceWebhookURLs shortens the URLs in an API server's message, which quotes that of a failing webhook, and may have read it from
+// a Secret. The name of a denied user stays whole, because that of an OIDC user is ISSUER#SUBJECT by default.
+func reduceWebhookURLs(message string) string {
+	denial := deniedUserPattern.FindString(message)
+	return denial + sanitize.ReduceURLs(message[len(denial):])
 }
 
 func (r Request) build(ctx context.Context, baseURL string, out any) (*http.Request, error) {

@@ -20,3 +20,17 @@ func TestClient_OmitsThePathOfAURLInAnError(t *testing.T) {
 		t.Errorf("got %v, want only the scheme and the host", err)
 	}
 }
+
+func TestClient_KeepsTheNameOfADeniedOIDCUser(t *testing.T) {
+	const denial = `nodes "cp-1" is forbidden: User "https://login.test/realm#alice" cannot get resource "nodes": `
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = fmt.Fprintf(w, `{"message": %q}`, denial+"denied by https://authz.test/hunter2")
+	}))
+	t.Cleanup(server.Close)
+	client := Client{endpoints: []*endpoint{{url: server.URL, http: server.Client()}}}
+	err := client.Get(t.Context(), NodePath("cp-1"), nil)
+	if err == nil || !strings.Contains(err.Error(), denial+"denied by https://authz.test;") {
+		t.Errorf("got %v, want the whole name of the user, and only the host of the webhook", err)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -34,6 +35,10 @@ import (
 
 // maxMessageBytes limits the length of text that is read from the cluster and shown to the user.
 const maxMessageBytes = 4 << 10
+
+// maxOptionalReadDelay limits the wait for a busy server if a command can do without the response. A rollout continues until its
+// pause is written, and a server that rejects lists of Nodes may still accept that write.
+const maxOptionalReadDelay = 3 * time.Second
 
 // ClusterFlags holds the flags that select the cluster and namespace of a fleet.
 type ClusterFlags struct {
@@ -168,6 +173,7 @@ func identifyCluster(ctx context.Context, c fleet.Config) (fleet.Identity, error
 // identifyClusterForPause returns an error only if a cluster is known to be the wrong one. An operator must be able to pause a
 // rollout even if the Nodes cannot be listed, and a pause of the wrong cluster restarts nothing.
 func identifyClusterForPause(ctx context.Context, c fleet.Config) (fleet.Identity, error) {
+	c.MaxBusyDelay = maxOptionalReadDelay
 	identity, err := fleet.Identify(ctx, c)
 	if errors.As(err, new(*fleet.WrongClusterError)) {
 		return identity, wrapClusterError(c, err)
@@ -266,6 +272,7 @@ func wrapClusterError(c fleet.Config, err error) error {
 // identifyOperator returns the user and host to record for a modification. It prefers the Kubernetes user name to the
 // local one.
 func identifyOperator(ctx context.Context, c fleet.Config) string {
+	c.MaxBusyDelay = maxOptionalReadDelay
 	name := cmp.Or(fleet.LookupUser(ctx, c), control.CurrentUser(), "unknown user")
 	if host, err := os.Hostname(); err == nil && host != "" {
 		name += " on " + host

@@ -20,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet"
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -120,7 +121,7 @@ func watchFleet(o *cli.Options, cmd *cobra.Command, c fleet.Config) error {
 				return err
 			}
 		}
-		wait.Sleep(ctx, refreshInterval)
+		wait.Sleep(ctx, max(refreshInterval, apiclient.RetryAfter(err)))
 	}
 }
 

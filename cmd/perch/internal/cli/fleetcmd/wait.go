@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -164,9 +165,10 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 	var readErr error
 	for interval := time.Duration(0); wait.Sleep(ctx, interval); {
 		f, err := fleet.Inspect(ctx, w.config)
-		interval = f.PollInterval()
+		interval = max(f.PollInterval(), apiclient.RetryAfter(err))
 		switch {
-		case err != nil && ctx.Err() != nil:
+		// The client returns a 429 response if the timeout ends its wait for a busy server. Any other error may only reflect the timeout.
+		case err != nil && ctx.Err() != nil && !apiclient.HasStatusCode(err, http.StatusTooManyRequests):
 			continue
 		case errors.As(err, new(*fleet.WrongClusterError)):
 			return nil, wrapClusterError(w.config, err)
