@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs actionlint, ansible-lint, golangci-lint and shellcheck. The last two report only findings in lines that were
-# written after the baseline commit.
+# Runs actionlint, ansible-lint, pyflakes, mypy, golangci-lint and shellcheck. The last two report only findings in lines
+# that were written after the baseline commit.
 # Usage: test/lint.sh BUILD-TAGS
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -43,6 +43,11 @@ actionlint=$(install_linter actionlint 1.7.12 github.com/rhysd/actionlint/cmd/ac
 # ansible-lint refuses to run unless the first Ansible on the PATH is the one that it imports.
 ansible_dir=$(dirname "$(command -v ansible-lint)")
 (cd examples/ansible && PATH=$ansible_dir:$PATH LC_ALL=C.UTF-8 ansible-lint -q --offline ./*.yaml </dev/null 2>&1 | cat) || status=1
+
+mapfile -t python_files < <(git ls-files --cached --others --exclude-standard '*.py')
+pyflakes3 "${python_files[@]}" || status=1
+# Ansible has no type stubs.
+mypy --strict --ignore-missing-imports --no-error-summary --cache-dir=/dev/null "${python_files[@]}" || status=1
 
 golangci_lint=$(install_linter golangci-lint 2.12.2 github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
 config=$PWD/.golangci.yaml

@@ -11,11 +11,11 @@ declare -A needs=(
   [servers]='sshd=openssh-server gh prometheus promtool=prometheus prometheus-node-exporter'
   [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age zstd strace mkfs.ext4=e2fsprogs'
   [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools apt-ftparchive=apt-utils createrepo_c=createrepo-c dnf ansible-playbook=ansible-core /usr/lib/python3/dist-packages/apt=python3-apt'
-  [ci]='man=man-db gcc lintian rpmlint cpio shellcheck ansible-lint'
+  [ci]='man=man-db gcc lintian rpmlint cpio shellcheck ansible-lint mypy pyflakes3'
   [robustness]='nft=nftables age-keygen=age etcdctl=etcd-client zstd openssl'
   [podman]='podman runc'
   [vm]='debootstrap qemu-system-x86_64=qemu-system-x86 qemu-img=qemu-utils mke2fs=e2fsprogs ssh-keygen=openssh-client dpkg apt-ftparchive=apt-utils'
-  [lint]='git shellcheck ansible-lint'
+  [lint]='git shellcheck ansible-lint mypy pyflakes3'
   [release]='git dpkg-deb=dpkg mksquashfs=squashfs-tools'
   [repositories]='gpg=gnupg dpkg-deb=dpkg apt-ftparchive=apt-utils rpmsign=rpm createrepo_c=createrepo-c'
 )

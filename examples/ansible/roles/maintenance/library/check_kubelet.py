@@ -10,6 +10,7 @@ import os
 import re
 import shutil
 import subprocess
+from typing import Dict, List, Tuple
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -55,7 +56,7 @@ class InconclusiveError(Exception):
     """The check has shown neither that the settings are valid nor that they are invalid."""
 
 
-def check_kubelet(directory, version, patches):
+def check_kubelet(directory: str, version: str, patches: str) -> str:
     """Returns the message with which the kubelet rejects the settings, or an empty string."""
     root = os.path.join(directory, "sandbox")
     os.mkdir(root)
@@ -86,7 +87,7 @@ def check_kubelet(directory, version, patches):
     return judge(find_error(run_kubelet(root, flags + CHECK_FLAGS)))
 
 
-def judge(error):
+def judge(error: str) -> str:
     if ACCEPTANCE in error:
         return ""
     is_about_check_flag = any(error.endswith("unknown flag: " + flag.split("=")[0]) for flag in CHECK_FLAGS)
@@ -95,7 +96,7 @@ def judge(error):
     raise InconclusiveError("the kubelet has ended for another reason: " + error)
 
 
-def read_running_kubelet():
+def read_running_kubelet() -> Tuple[List[str], str]:
     """Returns the flags and the working directory of the node's kubelet. Kubelets in containers do not count."""
     network = os.readlink("/proc/self/ns/net")
     found = set()
@@ -108,11 +109,11 @@ def read_running_kubelet():
             continue  # The process has ended.
     if len(found) != 1:
         raise InconclusiveError("found %d running kubelets to read the flags from, instead of one" % len(found))
-    flags, working_dir = found.pop()
-    return list(flags), working_dir
+    unique_flags, working_dir = found.pop()
+    return list(unique_flags), working_dir
 
 
-def find_flag(flags, name):
+def find_flag(flags: List[str], name: str) -> str:
     """Returns the last value of a flag, or an empty string."""
     value = ""
     for flag, following in zip(flags, flags[1:] + [""]):
@@ -123,7 +124,7 @@ def find_flag(flags, name):
     return value
 
 
-def list_removed_flags(directory):
+def list_removed_flags(directory: str) -> List[str]:
     """Returns the flags that kubeadm will remove from its own file (RemoveKubeletArgsFromFile in kubeadm)."""
     output = dry_run_kubeadm(directory, "post-upgrade", [])
     match = re.search(r"Would remove unwanted kubelet flags \[(.*?)\]", output)
@@ -133,7 +134,7 @@ def list_removed_flags(directory):
     return [flag for flag in flags if flag[2:].split("=")[0] in match.group(1).split()]
 
 
-def render_config(directory, patches):
+def render_config(directory: str, patches: str) -> str:
     """Returns the path of the configuration that kubeadm makes from its ConfigMap and the patches."""
     output = dry_run_kubeadm(directory, "kubelet-config", ["--patches", patches] if patches else [])
     # Up to 1.34, kubeadm chooses the directory of this file itself, but every version prints the content.
@@ -146,7 +147,7 @@ def render_config(directory, patches):
     return path
 
 
-def dry_run_kubeadm(directory, phase, flags):
+def dry_run_kubeadm(directory: str, phase: str, flags: List[str]) -> str:
     """Returns the output of a phase of `kubeadm upgrade node`."""
     output_dir = os.path.join(directory, phase)
     os.mkdir(output_dir)
@@ -163,14 +164,14 @@ def dry_run_kubeadm(directory, phase, flags):
     return result.stdout
 
 
-def copy_drop_ins(source, target):
-    def list_other_files(parent, names):
+def copy_drop_ins(source: str, target: str) -> None:
+    def list_other_files(parent: str, names: List[str]) -> List[str]:
         return [name for name in names if not name.endswith(".conf") and not os.path.isdir(os.path.join(parent, name))]
 
     shutil.copytree(source, target, ignore=list_other_files)
 
 
-def run_kubelet(root, flags):
+def run_kubelet(root: str, flags: List[str]) -> str:
     # The directory above the root keeps the node's other users from reading these files.
     subprocess.check_call(["chmod", "-R", "a+rX", root])
     command = UNSHARE + ["sh", "-ec", SANDBOX_SCRIPT, "sandbox", root] + flags
@@ -178,12 +179,12 @@ def run_kubelet(root, flags):
     return result.stdout + result.stderr
 
 
-def find_error(output):
+def find_error(output: str) -> str:
     """Returns the error with which a kubelet has ended, without its log. The log can be text or JSON."""
     match = re.search(r'"command failed"(?: err=|,"err":)(".*)', output)
     if match:
         try:
-            error = json.JSONDecoder().raw_decode(match.group(1))[0]
+            error: str = json.JSONDecoder().raw_decode(match.group(1))[0]
         except ValueError:
             error = match.group(1).strip('"')  # Go has more escape sequences than JSON.
         return error.split(", path: &")[0]
@@ -194,19 +195,19 @@ def find_error(output):
     return output.strip().split("\n")[-1][:500]
 
 
-def run(command, environment):
+def run(command: List[str], environment: Dict[str, str]) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(
         command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
         encoding="utf-8", errors="replace", timeout=TIMEOUT_SECONDS, check=False,
     )
 
 
-def read_file(path):
+def read_file(path: str) -> str:
     with open(path, encoding="utf-8", errors="surrogateescape") as file:
         return file.read()
 
 
-def main():
+def main() -> None:
     module = AnsibleModule(argument_spec={
         "directory": {"type": "path", "required": True},
         "version": {"type": "str", "required": True},
