@@ -3,7 +3,8 @@
     argv: "{{ maintenance_kubectl + ['get', 'node', maintenance_name, '--output=json', '--ignore-not-found'] }}"
   delegate_to: "{{ maintenance_kubectl_host }}"
   register: maintenance_node_json
-  until: maintenance_node_json.rc == 0
+  # A cloud controller may delete the Node of a machine that restarts. Only a Node that is missing at the start is not awaited.
+  until: maintenance_node_json.rc == 0 and (maintenance_node_json.stdout != '' or maintenance_node is not defined)
   retries: 6
   changed_when: false
   check_mode: false
