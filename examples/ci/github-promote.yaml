@@ -39,6 +39,7 @@ jobs:
       run: |
         pending=$CLUSTERS
         if [ "$GITHUB_EVENT_NAME" = push ]; then
+          # shellcheck disable=SC2086 # Each cluster is an argument of its own.
           pending=$(./promote.sh --pending "$GITHUB_SHA" $CLUSTERS)
         fi
         list=
