@@ -33,7 +33,8 @@ func checkGuards(c *comparison) {
 		}
 		for _, cutoff := range peerCutoffs[key] {
 			if !c.suppress(t.Target, cutoff.Objection) {
-				c.warnings.addFor(t.Target, Finding{Message: "a node with other etcd members would refuse this change while the member list has the old URL: " + cutoff.String(), Rule: cutoff.Rule.Name})
+				message := "a node with other etcd members would refuse this change while the member list has the old URL: " + cutoff.String()
+				c.warnings.addFor(t.Target, Finding{Message: message, Rule: cutoff.Rule.Name})
 			}
 		}
 		for _, o := range slices.Concat(byChange[key], c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
@@ -44,12 +45,14 @@ func checkGuards(c *comparison) {
 			case c.before.hasStalledKeys && o.Rule == guard.EncryptionConfig:
 				c.warnAboutStalledKeys(t.Target, o.String())
 			case dependsOnKubeletLabels(o, t.after):
-				c.warnings.addFor(t.Target, Finding{Message: "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String(), Rule: o.Rule.Name})
+				message := "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String()
+				c.warnings.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name})
 			case c.hop != nil:
 				message := fmt.Sprintf("nodes would refuse the change from %s to %s, which barriers require: %s; %s", c.hop.from, c.hop.to, o, route.AdviseCancellation(c.hop.barriers...))
 				c.refusals.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name, Objection: &o})
 			default:
-				c.refusals.addFor(t.Target, Finding{Message: "nodes would refuse this change: " + describeWithOverride(o), Rule: o.Rule.Name, Objection: &o})
+				message := "nodes would refuse this change: " + describeWithOverride(o)
+				c.refusals.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name, Objection: &o})
 			}
 		}
 	}
@@ -61,7 +64,8 @@ func (c *comparison) checkEtcdCutoffs(target Target, cutoffs []guard.EtcdCutoff)
 	for _, cutoff := range cutoffs {
 		switch {
 		case cutoff.IsAddressChange() || !target.IsNode():
-			c.warnings.addFor(target, Finding{Message: "a host without an API server would refuse this change while the old URL answers: " + cutoff.String(), Rule: cutoff.Rule.Name})
+			message := "a host without an API server would refuse this change while the old URL answers: " + cutoff.String()
+			c.warnings.addFor(target, Finding{Message: message, Rule: cutoff.Rule.Name})
 		case !slices.Contains(objections, cutoff.Objection):
 			objections = append(objections, cutoff.Objection)
 		}
@@ -89,7 +93,8 @@ func checkClusterSkew(c *comparison) {
 		change.Others = slices.DeleteFunc(slices.Clone(cluster), func(node guard.ClusterNode) bool { return node.Name == t.Node.Name })
 		for _, o := range guard.CheckCluster(change).Delays {
 			if !c.suppress(t.Target, o) {
-				c.warnings.addFor(t.Target, Finding{Message: "nodes with rollout slots would wait until the kubelets are updated: " + describeWithOverride(o), Rule: o.Rule.Name})
+				message := "nodes with rollout slots would wait until the kubelets are updated: " + describeWithOverride(o)
+				c.warnings.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name})
 			}
 		}
 	}
