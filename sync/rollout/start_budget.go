@@ -81,7 +81,9 @@ func writesOnlyWithOnePlugin(server render.Manifest, component controlplane.Comp
 // or loads its objects, because that takes longer the larger the cluster is.
 func (b *startBudget) isSpentBy(r health.Readiness) bool {
 	failsKMS := r.Fails("kms-provider")
-	isLoading := r.Fails("informer-sync") || r.Fails("poststarthook/crd-informer-synced")
+	// The last check waits for the watch caches, for up to a minute (k8s.io/apiserver/pkg/server, StorageReadinessHook).
+	isLoading := r.Fails("informer-sync") || r.Fails("poststarthook/crd-informer-synced") ||
+		r.Fails("poststarthook/storage-readiness")
 	isWaitingForData := r.Fails("etcd") || (isLoading && !failsKMS)
 	return r.IsUnready() && !isWaitingForData && (failsKMS || !b.needsFailingKMS)
 }

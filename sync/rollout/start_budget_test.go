@@ -312,6 +312,7 @@ func TestStartBudget_LeavesTheWholeDeadline(t *testing.T) {
 		"its container does not run": withReadiness(func(time.Duration) health.Readiness { return health.Readiness{} }),
 		"it waits for etcd":          withReadiness(failing("etcd-readiness", stuckHook)),
 		"it loads its CRDs":          withReadiness(failing("poststarthook/crd-informer-synced")),
+		"it fills its watch caches":  withReadiness(failing("poststarthook/storage-readiness")),
 		"it loads its objects":       withReadiness(failing("informer-sync", stuckHook)),
 
 		"etcd is unhealthy":                      withUnhealthy("etcd.yaml"),
