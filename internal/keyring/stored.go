@@ -68,6 +68,16 @@ func (k Keyring) LosesKeyTo(next Keyring) bool {
 	})
 }
 
+// LosesWriteKeyTo reports whether next is known to lack a key with which k writes. That is the first key of a resource.
+func (k Keyring) LosesWriteKeyTo(next Keyring) bool {
+	if !k.HasEncryptionKeys() || !next.HasEncryptionKeys() {
+		return false
+	}
+	return slices.ContainsFunc(listResources(k.encryption, next.encryption), func(resource string) bool {
+		return !slices.Contains(selectKeys(next.encryption, resource), selectKeys(k.encryption, resource)[0])
+	})
+}
+
 // HasEncryptionKeys reports whether the encryption configuration, or its absence, is known.
 func (k Keyring) HasEncryptionKeys() bool { return k.encryption != nil }
 

@@ -635,6 +635,13 @@ func TestFix_KeepsAKeyThatStoredObjectsNeed(t *testing.T) {
 		n.isEtcdFrozen = true
 		n.mustApply(n.first, lifecycle.Refused, "has been ready")
 	})
+	for _, keys := range []string{"old-new", "old-identity"} {
+		runUnreadyWriter(t, "a revert drops a key that only reads: "+keys, func(_ *testing.T, n *unreadyWriterNode) {
+			n.interruptAt(n.newRevision(keys, "--v=2"), "kube-apiserver")
+			n.mustApply(n.first, lifecycle.Confirmed)
+			n.wantServer("old")
+		})
+	}
 }
 
 func TestRollout_KeepsANeededKeyInAnOperatorsRollback(t *testing.T) {

@@ -89,10 +89,11 @@ func (pf *preflight) checkKeysOfReplacedChange(ctx context.Context, p *plan, nex
 	return newRefusalError(lifecycle.CheckGuard, p.newGuardError([]guard.Objection{rule.Object(reason)}))
 }
 
-// dropsServedKey reports whether an API server lacks a key with which that of the replaced change has been ready.
+// dropsServedKey reports whether an API server lacks a key with which that of the replaced change has been ready
+// to write.
 func (pf *preflight) dropsServedKey(p *plan, next render.Manifest) bool {
 	served := manifestset.FindAPIServer(pf.ledger.FindServedAPIServer(*p.replaces))
-	return served != nil && pf.volumeDir.ReadKeyring(*served).LosesKeyTo(pf.volumeDir.ReadKeyring(next))
+	return served != nil && pf.volumeDir.ReadKeyring(*served).LosesWriteKeyTo(pf.volumeDir.ReadKeyring(next))
 }
 
 // mayDropKeys reports whether an override lets a revision lack keys that stored objects need.
