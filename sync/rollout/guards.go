@@ -27,7 +27,7 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 	isInitializing := errors.Is(err, health.ErrKubeletInitializing)
 	switch {
 	case err == nil:
-		pf.kubeletWait = kubeletWait{}
+		pf.kubeletWaits = nil
 		return nil
 	case errors.Is(err, health.ErrNodeNameMismatch):
 		return err // No override allows a node to run the manifests of another node.
@@ -63,11 +63,9 @@ func (pf *preflight) checkKubelet(ctx context.Context, p *plan) error {
 	}
 }
 
-// kubeletWait records since when a revision has been waiting for a kubelet that is starting.
-type kubeletWait struct {
-	digest string
-	since  time.Time
-}
+// kubeletWaits records, by digest, since when each revision has been waiting for a kubelet that is starting. A commit
+// takes turns with a restart or a drift repair, which have the digest of the confirmed revision.
+type kubeletWaits map[string]time.Time
 
 // canAwaitKubelet reports whether a plan waits for a kubelet that is starting, rather than being refused. That wait has a
 // limit of its own, because a kubelet that keeps crashing has always just started. `perch rollback` does not wait,
@@ -76,10 +74,13 @@ func (pf *preflight) canAwaitKubelet(p *plan, kubeletErr error) bool {
 	if !errors.As(kubeletErr, new(*health.StartingError)) || p.next.Source == state.SourceOperator {
 		return false
 	}
-	if pf.kubeletWait.digest != p.next.Digest {
-		pf.kubeletWait = kubeletWait{digest: p.next.Digest, since: time.Now()}
+	if pf.kubeletWaits == nil {
+		pf.kubeletWaits = kubeletWaits{}
 	}
-	return time.Since(pf.kubeletWait.since) < health.KubeletStartTimeout
+	if pf.kubeletWaits[p.next.Digest].IsZero() {
+		pf.kubeletWaits[p.next.Digest] = time.Now()
+	}
+	return time.Since(pf.kubeletWaits[p.next.Digest]) < health.KubeletStartTimeout
 }
 
 func (p *plan) hasOnlyAdditions() bool {

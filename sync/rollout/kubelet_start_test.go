@@ -46,6 +46,14 @@ func TestRollout_WaitsForAKubeletThatIsStarting(t *testing.T) {
 			m.mustApply(next, lifecycle.Refused)
 			m.mustApply(revision("c3", "etcd=etcd:3"), lifecycle.Held)
 		},
+		"for five minutes, even if a restart waits too": func(m *machine, next state.Revision) {
+			m.mustApply(next, lifecycle.Held)
+			time.Sleep(5 * time.Minute)
+			if outcome, err := m.Rollout.Restart(m.t.Context(), rollout.Restart{}, rollout.Standalone()); outcome != lifecycle.Held {
+				m.t.Errorf("Restart() = %s, %v; want a wait", outcome, err)
+			}
+			m.mustApply(next, lifecycle.Refused)
+		},
 		"again after it was ready": func(m *machine, next state.Revision) {
 			m.mustApply(next, lifecycle.Held)
 			setKubelet(m, nil)

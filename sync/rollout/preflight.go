@@ -87,7 +87,7 @@ type preflight struct {
 
 	fleetRefusal fleetRefusal
 	survey       keySurvey
-	kubeletWait  kubeletWait
+	kubeletWaits kubeletWaits
 }
 
 // preflightCheck can prevent a change from starting.
