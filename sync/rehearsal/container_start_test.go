@@ -103,3 +103,15 @@ func TestRehearser_IsInconclusiveForAWritableMountWithoutAVolume(t *testing.T) {
 		t.Errorf("result = %+v, want an inconclusive one that names the volume", result)
 	}
 }
+
+func TestRehearser_DoesNotCopyAVolumeThatNamesAContainer(t *testing.T) {
+	const limits = "downwardAPI: {items: [{path: cpu, resourceFieldRef: {containerName: main, resource: limits.cpu}}]}"
+	r, _ := newRehearser(t)
+	m := parse(t, unstartedYAML, "hostPath: {path: /srv/inner}", limits)
+	if result := run(t, r, m)[0]; result.Verdict != temppod.Inconclusive || !strings.Contains(result.Message, `"inner"`) {
+		t.Errorf("result = %+v, want an inconclusive one that names the volume", result)
+	}
+	if _, err := r.NewControl(m, true); err == nil {
+		t.Error("the Pod has a faithful control, which the kubelet could not start")
+	}
+}

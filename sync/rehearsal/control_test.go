@@ -105,6 +105,12 @@ func TestRehearser_ExplainsAContainerThatNeverRan(t *testing.T) {
 		},
 		"a check command with a mount error":  {progress: mountError, edits: checked, want: temppod.ManifestError},
 		"a check command without its program": {exit: missingProgram, edits: checked, want: temppod.OtherError},
+		"a program that only the entrypoint finds": {
+			exit: missingProgram, edits: []string{"command:", "args:"}, want: temppod.OtherError,
+		},
+		"an entrypoint with a mount error": {
+			progress: mountError, edits: []string{"command:", "args:"}, want: temppod.ManifestError,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

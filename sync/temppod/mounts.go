@@ -91,6 +91,10 @@ func checkVolumeType(volume corev1.Volume) error {
 	if slices.ContainsFunc(files, func(file corev1.DownwardAPIVolumeFile) bool { return isLabelReference(file.FieldRef) }) {
 		return errReadsLabels
 	}
+	// Such a file names a container, and the kubelet mounts no volume with an unknown name (pkg/volume/downwardapi, CollectData).
+	if slices.ContainsFunc(files, func(file corev1.DownwardAPIVolumeFile) bool { return file.ResourceFieldRef != nil }) {
+		return fmt.Errorf("volume %q has the resources of a container, which a temporary Pod renames", volume.Name)
+	}
 	return nil
 }
 

@@ -301,6 +301,7 @@ func (r *Runner) copyContainer(pod *Pod, env Environment, source corev1.Containe
 	}
 	pod.copyMemoryLimit(env, source, &container)
 	pod.start.mayDiffer = pod.start.mayDiffer || r.mayDifferInStart(env, pod.Source, source)
+	pod.start.skipsEntrypoint = pod.start.skipsEntrypoint || len(source.Command) == 0
 	var err error
 	container.VolumeMounts, err = r.copyMounts(pod, env, source)
 	return container, err

@@ -60,6 +60,8 @@ type startWatch struct {
 	leavesHostNetwork bool
 	// mayDiffer is true if the runtime may fail for something that only the temporary Pod has or lacks.
 	mayDiffer bool
+	// skipsEntrypoint is true if the real container has no command, so that only its image's entrypoint may find the program.
+	skipsEntrypoint bool
 	// patience, if not zero, is how long the sandbox and then the container may take, regardless of other timeouts.
 	patience time.Duration
 
@@ -169,8 +171,9 @@ func (pod *Pod) classifyError() Obstacle {
 	reason, message := w.progress.Reason, w.progress.Message
 	isFailure := slices.Contains(failureReasons, reason) || slices.Contains(unstartedExitReasons, reason)
 	isRejection := w.progress.IsRejected && !nodeRejectionPattern.MatchString(reason)
-	lacksCheckProgram := pod.Steps[0].Kind == StepCommand && kubelet.IsMissingProgram(message)
-	mayBeSpecific := w.mayDiffer || len(pod.uncertainPaths) > 0 || lacksCheckProgram
+	hasOtherProgram := pod.Steps[0].Kind == StepCommand || w.skipsEntrypoint
+	lacksOtherProgram := hasOtherProgram && kubelet.IsMissingProgram(message)
+	mayBeSpecific := w.mayDiffer || len(pod.uncertainPaths) > 0 || lacksOtherProgram
 	switch {
 	case fullDiskPattern.MatchString(message):
 		return FullDisk
