@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -104,14 +106,28 @@ func TestRehearser_IsInconclusiveForAWritableMountWithoutAVolume(t *testing.T) {
 	}
 }
 
-func TestRehearser_DoesNotCopyAVolumeThatNamesAContainer(t *testing.T) {
-	const limits = "downwardAPI: {items: [{path: cpu, resourceFieldRef: {containerName: main, resource: limits.cpu}}]}"
-	r, _ := newRehearser(t)
-	m := parse(t, unstartedYAML, "hostPath: {path: /srv/inner}", limits)
-	if result := run(t, r, m)[0]; result.Verdict != temppod.Inconclusive || !strings.Contains(result.Message, `"inner"`) {
-		t.Errorf("result = %+v, want an inconclusive one that names the volume", result)
+func TestRehearser_ReadsResourcesFromAContainerThatExists(t *testing.T) {
+	const files = "downwardAPI: {items: [{path: name, fieldRef: {fieldPath: metadata.name}}, " +
+		"{path: cpu, resourceFieldRef: {containerName: main, resource: limits.cpu}}]}"
+	readSource := func(pod *corev1.Pod) string {
+		return pod.Spec.Volumes[1].DownwardAPI.Items[1].ResourceFieldRef.ContainerName
 	}
-	if _, err := r.NewControl(m, true); err == nil {
-		t.Error("the Pod has a faithful control, which the kubelet could not start")
+	r, m := newRehearser(t)
+	scheduler := parse(t, unstartedYAML, "hostPath: {path: /srv/inner}", files)
+	if result := run(t, r, scheduler)[0]; result.Verdict != temppod.Passed {
+		t.Fatalf("result = %+v, want a pass", result)
+	}
+	control, err := r.NewControl(scheduler, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.started["control"] = control.Manifest.Pod
+	for name, pod := range m.started {
+		if got := readSource(pod); got != versionContainer {
+			t.Errorf("Pod %s reads from %q, want %q", name, got, versionContainer)
+		}
+	}
+	if got := readSource(scheduler.Pod); got != "main" {
+		t.Errorf("the real Pod now reads from %q", got)
 	}
 }

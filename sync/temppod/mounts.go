@@ -91,11 +91,25 @@ func checkVolumeType(volume corev1.Volume) error {
 	if slices.ContainsFunc(files, func(file corev1.DownwardAPIVolumeFile) bool { return isLabelReference(file.FieldRef) }) {
 		return errReadsLabels
 	}
-	// Such a file names a container, and the kubelet mounts no volume with an unknown name (pkg/volume/downwardapi, CollectData).
-	if slices.ContainsFunc(files, func(file corev1.DownwardAPIVolumeFile) bool { return file.ResourceFieldRef != nil }) {
-		return fmt.Errorf("volume %q has the resources of a container, which a temporary Pod renames", volume.Name)
-	}
 	return nil
+}
+
+// redirectResourceFiles makes the first container the source of each downward API file whose container has been renamed or
+// left out. The kubelet would not mount that volume (pkg/volume/downwardapi, CollectData).
+func (pod *Pod) redirectResourceFiles() {
+	spec := pod.Object.Spec
+	for _, volume := range spec.Volumes {
+		if volume.DownwardAPI == nil {
+			continue
+		}
+		for _, file := range volume.DownwardAPI.Items {
+			source := file.ResourceFieldRef
+			isSource := func(c corev1.Container) bool { return c.Name == source.ContainerName }
+			if source != nil && !slices.ContainsFunc(spec.Containers, isSource) {
+				source.ContainerName = spec.Containers[0].Name
+			}
+		}
+	}
 }
 
 func findVolume(pod *corev1.Pod, name string) *corev1.Volume {

@@ -156,6 +156,7 @@ func (pod *Pod) build(addContainers func() error) error {
 	if err := addContainers(); err != nil {
 		return err
 	}
+	pod.redirectResourceFiles()
 	return pod.Encode()
 }
 
