@@ -635,6 +635,12 @@ func TestFix_KeepsAKeyThatStoredObjectsNeed(t *testing.T) {
 		n.isEtcdFrozen = true
 		n.mustApply(n.first, lifecycle.Refused, "has been ready")
 	})
+	runUnreadyWriter(t, "a revert does not drop a key that only reads since a fix", func(_ *testing.T, n *unreadyWriterNode) {
+		n.interruptAt(n.newRevision("new-old", "--v=2"), "kube-apiserver")
+		n.interruptAt(n.newRevision("old-new", "--v=3"), "kube-apiserver")
+		n.isEtcdFrozen = true
+		n.mustApply(n.first, lifecycle.Refused, "has been ready")
+	})
 	for _, keys := range []string{"old-new", "old-identity"} {
 		runUnreadyWriter(t, "a revert drops a key that only reads: "+keys, func(_ *testing.T, n *unreadyWriterNode) {
 			n.interruptAt(n.newRevision(keys, "--v=2"), "kube-apiserver")

@@ -93,7 +93,14 @@ func (pf *preflight) checkKeysOfReplacedChange(ctx context.Context, p *plan, nex
 // to write.
 func (pf *preflight) dropsServedKey(p *plan, next render.Manifest) bool {
 	served := manifestset.FindAPIServer(pf.ledger.FindServedAPIServer(*p.replaces))
-	return served != nil && pf.volumeDir.ReadKeyring(*served).LosesWriteKeyTo(pf.volumeDir.ReadKeyring(next))
+	if served == nil {
+		return false
+	}
+	servedKeys, nextKeys := pf.volumeDir.ReadKeyring(*served), pf.volumeDir.ReadKeyring(next)
+	if len(p.replaces.ReplacedDigests) > 0 { // An earlier API server of this change may have written with any of these keys.
+		return servedKeys.LosesKeyTo(nextKeys)
+	}
+	return servedKeys.LosesWriteKeyTo(nextKeys)
 }
 
 // mayDropKeys reports whether an override lets a revision lack keys that stored objects need.

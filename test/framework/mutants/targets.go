@@ -42,6 +42,7 @@ var targets = []target{
 		// Encryption keys
 		"recordEncryptionChange", "pinEncryption", "pinNeededKey", "loadInquiry", "listDroppedServers", "checkDroppedKeys", "finishInquiry",
 		"recoverNeededKey", "findKeyToKeep", "checkCanKeep", "isCleared", "reportInquiry", "checkKeysOfReplacedChange", "mayDropKeys",
+		"dropsServedKey",
 		// Full disks
 		"checkSpaceToStart", "explainFailedWrites",
 		// Checks that ask the node
