@@ -1,12 +1,16 @@
 package rollout_test
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/nodeselect"
@@ -83,6 +87,22 @@ func TestRollout_RunsNoNeedlessControl(t *testing.T) {
 		defer n.rehearser.Release(lock)
 		n.mustApply(n.commit("c3", podEdit{name: balancerName}), lifecycle.Confirmed)
 	})
+}
+
+func TestRollout_WarnsIfItProceedsWithoutEvidence(t *testing.T) {
+	for name, isFull := range map[string]bool{"no control has room": true, "a control runs": false} {
+		runOnControlNode(t, name, func(n *controlNode) {
+			var log bytes.Buffer
+			n.Log.(*logrus.Logger).SetOutput(&log)
+			if isFull {
+				n.runtime.Impair(fakes.Full, time.Hour)
+			}
+			n.mustApply(n.commit("c2", podEdit{name: balancerName}), lifecycle.Confirmed)
+			if hasWarned := strings.Contains(log.String(), "no control could show"); hasWarned != isFull {
+				n.t.Errorf("the log has the warning = %t, want %t:\n%s", hasWarned, isFull, &log)
+			}
+		})
+	}
 }
 
 func TestRollout_RunsTheControlLastIfTheRehearsalHadNoPod(t *testing.T) {

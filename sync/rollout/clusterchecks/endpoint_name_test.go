@@ -104,6 +104,16 @@ func TestWatch_FollowsTheNameOfTheEndpoint(t *testing.T) {
 	}
 }
 
+func TestWatch_DoesNotLookUpAnEndpointThatAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		endpoint := &namedEndpoint{resolved: newEndpointAt(endpointURL, newAddress), listensAt: oldAddress}
+		watch := newChecker(t, endpoint).NewWatch(state.Transaction{Endpoint: newEndpointAt(endpointURL, oldAddress)})
+		if err := runHealthCheck(t.Context(), watch); err != nil || endpoint.lookups != 0 {
+			t.Errorf("got %v after %d lookups, want neither an error nor a lookup", err, endpoint.lookups)
+		}
+	})
+}
+
 func TestWatch_KeepsTheNewAddressIfLookupsFailLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		endpoint := &namedEndpoint{resolved: newEndpointAt(endpointURL, newAddress), listensAt: newAddress}

@@ -37,6 +37,8 @@ var equivalents = map[string]string{
 		"so the condition only saves requests.",
 	"sync/rollout beginCheck: !w.isLimited is false": "A server that a check includes without a budget gets none later " +
 		"in that change, so the condition only saves requests.",
+	"sync/rollout/clusterchecks resolveAfterFailure: err == nil is true": "A failed lookup returns no addresses, " +
+		"so it would add none.",
 	"sync/temppod needsMoreTime: w.patience > 0 is true": "Without patience, the time ends no later than Timeout " +
 		"after the start, and no caller of Await waits for less.",
 
