@@ -92,10 +92,7 @@ func (a *adoption) reduceMemberLists(ctx context.Context) {
 // deleteEtcdData takes the directory of a running member away, and lets the kubelet start it again.
 func (c *keyCluster) deleteEtcdData(ctx context.Context, m *cluster.Member) {
 	c.t.Helper()
-	pods, err := m.ControlPlane(ctx)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	pods := c.awaitContainerStatuses(ctx, m, "etcd")
 	c.runOnNode(ctx, m, "rm -r /var/lib/etcd/member")
 	_, id, _ := strings.Cut(pods["etcd"].Status.ContainerStatuses[0].ContainerID, "://")
 	if err := m.KillContainer(ctx, id); err != nil {

@@ -162,7 +162,9 @@ func TestInUse_TakesCommitsWithoutItsWebhook(t *testing.T) {
 
 func (c clusterInUse) checkHolderHasRestarted(ctx context.Context, t *testing.T, m *cluster.Member) {
 	t.Helper()
-	pod, err := m.WaitForPod(ctx, func(pod *corev1.Pod) bool { return pod.Name == "address-holder-"+m.Name })
+	pod, err := m.WaitForPod(ctx, func(pod *corev1.Pod) bool {
+		return pod.Name == "address-holder-"+m.Name && len(pod.Status.ContainerStatuses) > 0
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -250,10 +250,7 @@ func (w *world) describeContainersOf(ctx context.Context, members ...*cluster.Me
 	w.t.Helper()
 	var description strings.Builder
 	for _, m := range members {
-		pods, err := m.ControlPlane(ctx)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		pods := w.awaitContainerStatuses(ctx, m, cluster.Components...)
 		for _, component := range cluster.Components {
 			pod := pods[component]
 			fmt.Fprintf(&description, "%s %s %s\n", pod.Name, pod.UID, pod.Status.ContainerStatuses[0].ContainerID)

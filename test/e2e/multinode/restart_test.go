@@ -98,10 +98,7 @@ func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
 	checkOnlyDroppedProposals(t, result)
 
 	for _, m := range w.Nodes {
-		pods, err := m.ControlPlane(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		pods := w.awaitContainerStatuses(ctx, m, cluster.Components...)
 		for _, component := range cluster.Components {
 			if running := pods[component].Status.ContainerStatuses[0].State.Running; running == nil || running.StartedAt.Time.Before(renewedAt) {
 				t.Errorf("%s on %s has not started since the renewal", component, m.Name)
@@ -190,10 +187,7 @@ func (w *world) renewWithBrokenFile(ctx context.Context, t *testing.T) {
 
 func (w *world) listAPIServerContainers(ctx context.Context) (ids []string) {
 	for _, m := range w.Nodes {
-		pods, err := m.ControlPlane(ctx)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		pods := w.awaitContainerStatuses(ctx, m, "kube-apiserver")
 		ids = append(ids, pods["kube-apiserver"].Status.ContainerStatuses[0].ContainerID)
 	}
 	return ids

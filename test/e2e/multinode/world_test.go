@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/test/framework/cluster"
@@ -83,6 +85,24 @@ func (w *world) uids(ctx context.Context) string {
 		}
 	}
 	return all.String()
+}
+
+// awaitContainerStatuses returns the control plane Pods of a node once its kubelet reports the containers of the given
+// components. The kubelet can lose the status of a running Pod for 90 seconds (see kubelet.IsStatusMissing).
+func (w *world) awaitContainerStatuses(ctx context.Context, m *cluster.Member, names ...string) map[string]corev1.Pod {
+	w.t.Helper()
+	var pods map[string]corev1.Pod
+	hasStatuses := func() bool {
+		var err error
+		if pods, err = m.ControlPlane(ctx); err != nil {
+			w.t.Fatal(err)
+		}
+		return !slices.ContainsFunc(names, func(name string) bool { return len(pods[name].Status.ContainerStatuses) == 0 })
+	}
+	if !hasStatuses() {
+		w.await(2*time.Minute, "the kubelet of "+m.Name+" reports its containers again", hasStatuses)
+	}
+	return pods
 }
 
 // awaitAll returns when all nodes have confirmed a commit.

@@ -93,10 +93,10 @@ func (r *rig) result(what string, inPlace, plain time.Duration) {
 func (r *rig) goesInPlace(pod, image string, server *node.Absence, edit func()) time.Duration {
 	r.Helper()
 	r.rests(server)
-	before := r.pods()
+	before := r.podsWithContainers([]string{pod})
 	r.start()
 	away := r.changes(server, "another image of "+pod, edit)
-	after := r.pods()
+	after := r.podsWithContainers([]string{pod})
 	for name := range before {
 		if before[name].UID != after[name].UID {
 			r.Errorf("Pod %s was replaced", name)

@@ -19,7 +19,8 @@ func TestInterruption_Downtime(t *testing.T) {
 			r.configure("")
 			r.start()
 			r.changes(s.apiServer, "Tune etcd", func() { r.edit(etcdFile, oldFlag, newFlag) })
-			if status := r.pods()["kube-apiserver"].Status.ContainerStatuses[0]; status.RestartCount == 0 {
+			pods := r.podsWithContainers([]string{"kube-apiserver"})
+			if status := pods["kube-apiserver"].Status.ContainerStatuses[0]; status.RestartCount == 0 {
 				r.Error("perch did not interrupt the API server")
 			}
 		},

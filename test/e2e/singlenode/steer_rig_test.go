@@ -122,13 +122,13 @@ func (s *steered) same(names ...string) func() {
 
 // podsWithContainers waits until the kubelet says which containers these Pods have. It forgets that for up to a minute and a half when a mirror Pod was made
 // anew while it told the API server of the one before (pkg/kubelet/status/status_manager.go, syncPod).
-func (s *steered) podsWithContainers(names []string) map[string]corev1.Pod {
-	s.Helper()
-	pods := s.pods()
+func (r *rig) podsWithContainers(names []string) map[string]corev1.Pod {
+	r.Helper()
+	pods := r.pods()
 	forgotten := func(name string) bool { return pods[name].UID != "" && len(containersOf(pods[name])) == 0 }
 	if slices.ContainsFunc(names, forgotten) {
-		s.until(2*time.Minute, "the kubelet knows again which containers run", func() bool {
-			pods = s.pods()
+		r.until(2*time.Minute, "the kubelet knows again which containers run", func() bool {
+			pods = r.pods()
 			return !slices.ContainsFunc(names, forgotten)
 		})
 	}

@@ -121,7 +121,7 @@ func (r *rig) shows(limit time.Duration, image string) {
 // showsEachUpdate updates the Pod again and again. The kubelet itself would let the API server show the image before for more than a minute.
 func (r *rig) showsEachUpdate() {
 	r.allReady()
-	before, slowest := r.pods()["app"], time.Duration(0)
+	before, slowest := r.podsWithContainers([]string{"app"})["app"], time.Duration(0)
 	r.start()
 	for range *updates {
 		_, image := r.anotherImage("app")
@@ -131,7 +131,7 @@ func (r *rig) showsEachUpdate() {
 		r.shows(30*time.Second, image)
 		slowest = max(slowest, time.Since(began))
 	}
-	after := r.pods()["app"]
+	after := r.podsWithContainers([]string{"app"})["app"]
 	if restarts := after.Status.ContainerStatuses[0].RestartCount - before.Status.ContainerStatuses[0].RestartCount; after.UID != before.UID || int(restarts) != *updates {
 		r.Errorf("%d updates: Pod %s, then %s, whose container has restarted %d times", *updates, before.UID, after.UID, restarts)
 	}
