@@ -75,12 +75,17 @@ func (c clusterInUse) forceCommit(ctx context.Context, refusal string) string {
 	return commit
 }
 
-// revertAfterKubeletRestarts returns a revert of the given commits once a node has refused it, and has pointed to the runbook.
+// revertAfterKubeletRestarts returns a revert of the given commits once a node delays it, and points to the runbook.
 func (c clusterInUse) revertAfterKubeletRestarts(ctx context.Context, commits ...string) string {
 	c.t.Helper()
 	c.restartKubelets(ctx)
 	revert := c.push(ctx, "Revert", "git revert -n "+strings.Join(commits, " "))
-	c.awaitRefusal(ctx, c.Nodes[0], endpointRunbookEntry)
+	c.await(3*time.Minute, c.Nodes[0].Name+" waits for its kubelet", func() bool {
+		time.Sleep(time.Second)
+		last := c.readStatus(ctx, c.Nodes[0]).LastSync
+		return last.Outcome == "Held" && strings.Contains(last.Error, "KubeletNotReady") &&
+			strings.Contains(last.Error, endpointRunbookEntry)
+	})
 	return revert
 }
 
