@@ -151,7 +151,8 @@ func TestInUse_TakesCommitsWithoutItsWebhook(t *testing.T) {
 	c.run("the probes for kube-vip have blamed no commit", func(t *testing.T) {
 		for _, m := range c.Nodes {
 			c.checkHolderHasRestarted(ctx, t, m)
-			if status := c.readStatus(ctx, m); len(status.Rejected)+len(status.Deferred) > 0 || strings.Contains(c.readAgentLog(m), "kind=pod") {
+			hasWarned := strings.Contains(c.readAgentLog(m), `"kind":"pod"`)
+			if status := c.readStatus(ctx, m); len(status.Rejected)+len(status.Deferred) > 0 || hasWarned {
 				t.Errorf("%s has rolled back a commit, or has reported a failing Pod: %+v", m.Name, status)
 			}
 		}
