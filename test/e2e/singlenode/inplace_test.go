@@ -181,15 +181,15 @@ func (r *rig) allReady() {
 	})
 }
 
-// takesABadImageBackInPlace pushes an image that has no such program. A container that cannot start makes the rehearsal
-// inconclusive, so the change proceeds.
+// takesABadImageBackInPlace pushes an image that has no such program, and overrides the rehearsal that refuses it.
 func (r *rig) takesABadImageBackInPlace() {
 	r.allReady()
 	before := r.pods()
 	r.start()
 	r.edit(overlayFile, "- name: registry.k8s.io/kube-scheduler\n", "- name: registry.k8s.io/kube-scheduler\n  newName: registry.k8s.io/kube-controller-manager\n")
-	commit := r.pushed("an image without the program")
-	r.awaitRollback(5*time.Minute, commit)
+	r.awaitFailedRehearsal(r.pushed("an image without the program"))
+	r.addPrintedOverride()
+	r.awaitRollback(5*time.Minute, r.pushed("Skip the rehearsal"))
 	after := r.pods()
 	for name := range before {
 		if before[name].UID != after[name].UID {
@@ -199,7 +199,7 @@ func (r *rig) takesABadImageBackInPlace() {
 	if image := after["kube-scheduler"].Spec.Containers[0].Image; !strings.Contains(image, "scheduler") || !node.Ready(new(after["kube-scheduler"])) {
 		r.Errorf("the scheduler has image %s", image)
 	}
-	r.git.Revert()
+	r.git.Git("revert", "--no-edit", "HEAD", "HEAD~")
 	r.until(time.Minute, "the revert is noted", func() bool { return r.status().LastSync.Outcome == "Unchanged" })
 }
 
