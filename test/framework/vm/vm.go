@@ -36,6 +36,10 @@ const (
 const speedFlags = "norandmaps mitigations=off cryptomgr.notests audit=0 fsck.mode=skip systemd.mask=modprobe@.service " +
 	"systemd.mask=systemd-udev-load-credentials.service systemd.mask=systemd-network-generator.service systemd.mask=e2scrub_reap.service"
 
+// rebootAfterPanic lets a boot start over. The kernel patches its own code while it boots, and with one thread for each processor,
+// QEMU 7.2 can run a stale translation of that code. The kernel then panics with "Oops: int3", at an address that has a no-op.
+const rebootAfterPanic = "panic=1"
+
 // Options selects the features of a machine.
 type Options struct {
 	// HasSELinux loads Debian's policy in permissive mode.
@@ -96,7 +100,7 @@ func (m *Machine) Boot() {
 	check(m.T, err)
 	m.address = listener.Addr().String()
 	check(m.T, listener.Close())
-	kernelFlags := "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 " + speedFlags
+	kernelFlags := "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 " + rebootAfterPanic + " " + speedFlags
 	if m.options.HasSELinux {
 		kernelFlags += " security=selinux enforcing=0"
 	}
@@ -237,6 +241,9 @@ func (m *Machine) WriteFile(path string, data []byte) {
 }
 
 func (m *Machine) execute(script string, input []byte) (string, error) {
+	if m.client == nil {
+		return "", errors.New("the machine is not connected")
+	}
 	session, err := m.client.NewSession()
 	if err != nil {
 		return "", err
