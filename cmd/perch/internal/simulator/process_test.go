@@ -149,6 +149,13 @@ func (n *simNode) die() {
 	p.cancel()
 }
 
+// crashAgent is like die, for a caller that does not hold the mutex.
+func (n *simNode) crashAgent() {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	n.die()
+}
+
 // restarts is after what time systemd starts an agent again.
 const restarts = 10 * time.Second
 

@@ -92,7 +92,7 @@ func TestAgent_LimitsTheStartOfTheOnlyAPIServer(t *testing.T) {
 	l := newLab(t)
 	for name, disturb := range map[string]func(*simNode){
 		"nothing":                nil,
-		"a crash of the agent":   (*simNode).die,
+		"a crash of the agent":   (*simNode).crashAgent,
 		"a restart of the agent": (*simNode).restartAgent,
 		"a hold":                 func(n *simNode) { n.holdByFile(true) },
 	} {
@@ -108,7 +108,7 @@ func TestAgent_LimitsTheStartOfTheOnlyAPIServer(t *testing.T) {
 		s.wantBlockedByBudget(t)
 		s.nodes[0].retry(event{})
 		time.Sleep(40 * time.Second)
-		s.nodes[0].die()
+		s.nodes[0].crashAgent()
 		time.Sleep(10 * time.Minute)
 		wantArrived(t, s.world, s.nodes)
 	})
@@ -120,7 +120,7 @@ func TestAgent_LimitsTheStartOfTheOnlyAPIServer(t *testing.T) {
 		wantArrived(t, s.world, s.nodes)
 	})
 	runSlowStart(t, l, "a slow one is confirmed beside other servers", 3, func(t *testing.T, s slowStart) {
-		s.pushAndMeasure("4:slow", (*simNode).die)
+		s.pushAndMeasure("4:slow", (*simNode).crashAgent)
 		time.Sleep(20 * time.Minute)
 		wantArrived(t, s.world, s.nodes)
 	})
