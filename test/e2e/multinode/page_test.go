@@ -23,7 +23,7 @@ var screenshotDir = flag.String("screenshots", "", "directory for pictures of th
 // openFleetPage returns the context of a browser tab that shows the fleet page until the test ends.
 func (w *world) openFleetPage(ctx context.Context) context.Context {
 	w.t.Helper()
-	url := page.Serve(w.t, perch, w.Kubeconfig)
+	url := page.ServeFromEnvironment(w.t, perch, w.Kubeconfig)
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.UserDataDir(w.t.TempDir()))
 	allocator, stopBrowser := chromedp.NewExecAllocator(ctx, options...)
 	w.t.Cleanup(stopBrowser)

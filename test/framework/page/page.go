@@ -13,7 +13,24 @@ import (
 // Serve runs `perch fleet serve` until the test ends, and returns its URL. The test fails unless the process exits cleanly.
 func Serve(t *testing.T, perch, kubeconfig string) string {
 	t.Helper()
-	command := exec.Command(perch, "fleet", "serve", "--listen", "127.0.0.1:0", "--kubeconfig", kubeconfig) //nolint:gosec,noctx // The test names the program, and the cleanup stops it.
+	return serve(t, newCommand(perch, "--kubeconfig", kubeconfig))
+}
+
+// ServeFromEnvironment is like Serve, but sets KUBECONFIG, so that the commands on the page do not repeat the path.
+func ServeFromEnvironment(t *testing.T, perch, kubeconfig string) string {
+	t.Helper()
+	command := newCommand(perch)
+	command.Env = append(command.Environ(), "KUBECONFIG="+kubeconfig)
+	return serve(t, command)
+}
+
+func newCommand(perch string, flags ...string) *exec.Cmd {
+	args := append([]string{"fleet", "serve", "--listen", "127.0.0.1:0"}, flags...)
+	return exec.Command(perch, args...) //nolint:gosec,noctx // The test names the program, and the cleanup stops it.
+}
+
+func serve(t *testing.T, command *exec.Cmd) string {
+	t.Helper()
 	server := agenttest.Start(t, command)
 	t.Cleanup(func() {
 		if code := server.Stop(syscall.SIGTERM); code != 0 {
