@@ -36,8 +36,9 @@ const (
 const speedFlags = "norandmaps mitigations=off cryptomgr.notests audit=0 fsck.mode=skip systemd.mask=modprobe@.service " +
 	"systemd.mask=systemd-udev-load-credentials.service systemd.mask=systemd-network-generator.service systemd.mask=e2scrub_reap.service"
 
-// rebootAfterPanic lets a boot start over. The kernel patches its own code while it boots, and with one thread for each processor,
-// QEMU 7.2 can run a stale translation of that code. The kernel then panics with "Oops: int3", at an address that has a no-op.
+// rebootAfterPanic lets a boot start over after any panic. Under QEMU 7.2, a boot can end in "Oops: int3" at an address
+// that holds a no-op. The likely cause is that one processor's thread runs a stale translation of code that the kernel
+// has just patched.
 const rebootAfterPanic = "panic=1"
 
 // Options selects the features of a machine.
