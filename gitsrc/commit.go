@@ -70,7 +70,7 @@ func parseSubject(message string) string {
 }
 
 // String returns the commit in the format used in logs, for example "main@sha1:0123456789ab".
-func (c *Commit) String() string { return c.targetName + "@sha1:" + c.Hash[:12] }
+func (c *Commit) String() string { return c.targetName + "@sha1:" + sanitize.ShortHash(c.Hash) }
 
 // FS returns the files of the commit. The result implements fs.ReadFileFS, fs.ReadDirFS and fs.StatFS. It reads from
 // the object store lazily: opening a file reads only that file and its parent directories, and listing a directory

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-git/go-git/v5/plumbing"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // History is the policy for commits that do not descend from the last accepted commit.
@@ -52,7 +54,7 @@ type Refusal struct {
 }
 
 func (r *Refusal) Error() string {
-	return fmt.Sprintf("commit %s was rejected: %s; nothing was changed on this node", r.Commit[:min(12, len(r.Commit))], r.Text)
+	return fmt.Sprintf("commit %s was rejected: %s; nothing was changed on this node", sanitize.ShortHash(r.Commit), r.Text)
 }
 
 // These are the values of Refusal.Reason. Package signature defines additional reasons for signature failures.

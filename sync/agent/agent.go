@@ -153,11 +153,6 @@ type Settings struct {
 	Faults *faults.Set
 }
 
-// now returns the current time with the precision of stored timestamps.
-func now() time.Time { return toStoredTime(time.Now()) }
-
-func toStoredTime(t time.Time) time.Time { return t.UTC().Truncate(time.Second) }
-
 // errorText returns the message of err, or an empty string if err is nil.
 func errorText(err error) string {
 	if err == nil {

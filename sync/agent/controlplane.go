@@ -8,6 +8,7 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -65,6 +66,6 @@ func (f *fleetLink) checkControlPlane(context.Context) {
 		return
 	}
 	if scan, err := f.dir.Scan(); err == nil && !reflect.DeepEqual(f.describeControlPlane(scan.Pods()), f.reportedControlPlane) {
-		f.nextReport = now()
+		f.nextReport = state.Now()
 	}
 }

@@ -23,8 +23,8 @@ func trackFetchFailure(previous *state.FetchFailure, fetch fetchResult) *state.F
 	if err == nil || isRefusedBySource(err) {
 		return nil
 	}
-	failure := state.FetchFailure{Since: now()}
-	if previous != nil && !previous.Since.After(now()) { // The clock may have been set back.
+	failure := state.FetchFailure{Since: state.Now()}
+	if previous != nil && !previous.Since.After(state.Now()) { // The clock may have been set back.
 		failure = *previous
 	}
 	failure.IsCredentialRejected = failure.IsCredentialRejected || gitsrc.IsCredentialRejected(primaryError(err))

@@ -42,7 +42,7 @@ func (f *freshness) update(record *syncRecord) {
 		f.logFallback(fallback, fetch.commit.fallback)
 		fallback = fetch.commit.fallback
 		if fallback == nil {
-			last.VerifiedAt = now()
+			last.VerifiedAt = state.Now()
 		}
 		f.newest = fetch.commit
 	}
@@ -124,9 +124,9 @@ func (f *freshness) alarmMessage(last state.LastSync) string {
 // the alarm. A time in the future is ignored, because it would silence the alarm until then.
 func lastVerifiedAt(own, stored state.LastSync) time.Time {
 	for _, verified := range []time.Time{own.VerifiedAt, stored.VerifiedAt} {
-		if !verified.IsZero() && !verified.After(now()) {
+		if !verified.IsZero() && !verified.After(state.Now()) {
 			return verified
 		}
 	}
-	return now()
+	return state.Now()
 }

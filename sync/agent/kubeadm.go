@@ -81,7 +81,7 @@ func (k *kubeadmWatch) updateLag(ctx context.Context, installed render.Manifests
 	}
 	var lag state.KubeadmLag
 	if parsed, err := version.ParseSemantic(recorded); err == nil && parsed.Major() == effective.Major() && parsed.Minor() < effective.Minor() {
-		lag = state.KubeadmLag{Recorded: "v" + parsed.String(), Since: now()}
+		lag = state.KubeadmLag{Recorded: "v" + parsed.String(), Since: state.Now()}
 	}
 	if lag.Recorded == stored.Recorded && !stored.Since.After(time.Now()) { // The clock may have been set back.
 		return stored

@@ -84,7 +84,7 @@ func (k *maintenanceKeeper) advance(ctx context.Context) {
 
 // prepare returns the maintenance to record, once the node may stop.
 func (k *maintenanceKeeper) prepare(ctx context.Context, pending *maintenanceRequest) (state.Maintenance, error) {
-	maintenance := state.Maintenance{Reason: pending.Reason, Operator: pending.Operator, Since: now(), KeepsPods: pending.KeepsPods}
+	maintenance := state.Maintenance{Reason: pending.Reason, Operator: pending.Operator, Since: state.Now(), KeepsPods: pending.KeepsPods}
 	holds := k.store.Holds()
 	if err := pending.CheckHolds(holds); err != nil {
 		return maintenance, err

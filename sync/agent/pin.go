@@ -87,7 +87,7 @@ func (a *Agent) clearFailureBeforePin(holds state.Holds) error {
 	// This process knows which failures it has seen since the pin, even if the clock has changed. Otherwise the
 	// timestamps decide, and one in the future comes from a clock that was ahead.
 	isSeenSincePin := a.ignoredFailure.pinnedAt.Equal(pin.Since) && !a.ignoredFailure.failedAt.Equal(failure.RejectedAt)
-	isDatedSincePin := !failure.RejectedAt.Before(pin.Since) && !failure.RejectedAt.After(now())
+	isDatedSincePin := !failure.RejectedAt.Before(pin.Since) && !failure.RejectedAt.After(state.Now())
 	if isSeenSincePin || isDatedSincePin {
 		return nil
 	}

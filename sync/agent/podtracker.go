@@ -195,14 +195,14 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 		case history.isDisturbed:
 			pod.ReadySince = time.Time{}
 			if history.last.WasOOMKilled {
-				pod.OOMKilledAt = toStoredTime(now)
+				pod.OOMKilledAt = state.Timestamp(now)
 				pod.Digest = history.last.Manifest.Digest
 			}
 		case history.last.IsProbePending:
 		case history.last.Manifest.Digest != pod.Digest:
 			continue
 		case pod.ReadySince.IsZero(), pod.ReadySince.After(now): // The clock may have been set back.
-			pod.ReadySince = toStoredTime(now)
+			pod.ReadySince = state.Timestamp(now)
 		case now.Sub(pod.ReadySince) >= recoveryTime && !history.keepsCrashing() && now.Sub(pod.OOMKilledAt).Abs() > crashWindow:
 			continue
 		}
@@ -218,19 +218,19 @@ func (t *podTracker) findNewFailures(known []state.FailingPod, installed render.
 		if history == nil || slices.ContainsFunc(known, func(pod state.FailingPod) bool { return pod.File == manifest.File }) {
 			continue
 		}
-		failure := newFailure{FailingPod: state.FailingPod{Pod: manifest.String(), File: manifest.File, Digest: manifest.Digest, ReportedAt: toStoredTime(now)}}
+		failure := newFailure{FailingPod: state.FailingPod{Pod: manifest.String(), File: manifest.File, Digest: manifest.Digest, ReportedAt: state.Timestamp(now)}}
 		switch {
 		case !history.oomKilledAt.IsZero():
-			failure.Since = toStoredTime(history.oomKilledAt)
+			failure.Since = state.Timestamp(history.oomKilledAt)
 			failure.OOMKilledAt = failure.Since
 			failure.Reason = "it was killed because it ran out of memory"
 			failure.isExplained = func(time.Time) bool { return false }
 		case len(history.crashes) >= maxCrashes:
-			failure.Since = toStoredTime(history.crashes[0])
+			failure.Since = state.Timestamp(history.crashes[0])
 			failure.Reason = fmt.Sprintf("it has crashed %d times within %.0f minutes", maxCrashes, crashWindow.Minutes())
 			failure.isExplained = func(time.Time) bool { return false }
 		case !history.unreadySince.IsZero() && now.Sub(history.unreadySince) >= unreadyTimeout:
-			failure.Since = toStoredTime(history.unreadySince)
+			failure.Since = state.Timestamp(history.unreadySince)
 			failure.Reason = fmt.Sprintf("it has not been ready for %.0f minutes: %s", unreadyTimeout.Minutes(), history.last.Problem)
 			failure.isExplained = history.isUnreadinessExplained
 		default:

@@ -127,7 +127,7 @@ func (p *podWatch) check(ctx context.Context) bool {
 	}
 	p.judgeConfirmedManifests(ctx, p.tracker, installed, func(m render.Manifest) bool { return p.hasFailed(next.Failing, m) })
 	if stored.FindRegression(previous.Failing) != nil && stored.FindRegression(next.Failing) == nil {
-		next.RecoveredAt = now()
+		next.RecoveredAt = state.Now()
 	}
 	isPending := func(health state.PodHealth) bool {
 		regression := stored.FindRegression(health.Failing)

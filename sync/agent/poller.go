@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
-	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 	"github.com/perch-gitops/perch/sync/state"
@@ -328,7 +328,7 @@ func renderErrorHint(err error) string {
 	case isContentError(err), errors.As(err, new(*fs.PathError)):
 		return "; push a fix"
 	default:
-		return "; rendering is retried after " + window.FormatDuration(renderRetryInterval) + ", or immediately by `perch sync`"
+		return "; rendering is retried after " + duration.HumanDuration(renderRetryInterval) + ", or immediately by `perch sync`"
 	}
 }
 

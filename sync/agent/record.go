@@ -100,7 +100,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	}
 	a.freshness.update(&a.record)
 	last := &a.record.last
-	last.Time = now()
+	last.Time = state.Now()
 	last.Outcome = result.Outcome
 	last.Error = errorText(result.Err)
 	last.Drift = a.drift.all()
@@ -151,7 +151,7 @@ func (a *Agent) recordDriftRepair(ctx context.Context, result Result) {
 		repairHasProblem := result.Outcome != lifecycle.Confirmed && result.Outcome != lifecycle.Held
 		syncHasProblem := last.PollResult == polledFailed || last.Refusal != nil || last.Wait != nil
 		if repairHasProblem || !syncHasProblem {
-			last.Time = now()
+			last.Time = state.Now()
 			last.Outcome = result.Outcome
 			last.Error = errorText(result.Err)
 			last.PollResult = ""

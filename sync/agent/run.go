@@ -22,7 +22,7 @@ const (
 func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-chan struct{}) {
 	a.isDaemon = true
 	if a.node != Unobserved {
-		a.pods.since = now()
+		a.pods.since = state.Now()
 		defer a.fleet.reportShutdown(ctx)
 	}
 	dirChanges := make(chan struct{}, 1)

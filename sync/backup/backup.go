@@ -87,7 +87,7 @@ func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
 		return state.StoredBackup{}, err
 	}
 	defer o.end()
-	if last := o.record.Local.Last; last != nil && last.Time.Equal(now()) { // A name has the precision of a second.
+	if last := o.record.Local.Last; last != nil && last.Time.Equal(state.Now()) { // A name has the precision of a second.
 		wait.Sleep(ctx, time.Second)
 	}
 	o.loadLedger(ctx)
@@ -200,7 +200,7 @@ func (m *Manager) describe(installed render.Manifests, status etcd.ClusterStatus
 		image = component.Container.Image
 	}
 	description := archive.Description{
-		Time:             now(),
+		Time:             state.Now(),
 		Node:             m.Node,
 		Cluster:          m.identifyCluster(installed, status.ID),
 		PerchVersion:     m.Version,

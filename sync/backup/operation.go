@@ -125,7 +125,7 @@ func (m *Manager) readRecord() state.Backups {
 func (o *operation) recordInterruption(step state.BackupStep) {
 	const message = "perch was killed, or the node lost power"
 	if step.Drill != "" {
-		o.record.Drill = &state.Drill{Backup: step.Drill, Time: now(), Verdict: string(temppod.Inconclusive), Message: message}
+		o.record.Drill = &state.Drill{Backup: step.Drill, Time: state.Now(), Verdict: string(temppod.Inconclusive), Message: message}
 		return
 	}
 	o.setFailure(step.Destination, message)
@@ -142,7 +142,7 @@ func (o *operation) recordFailure(ctx context.Context, destination string, err e
 }
 
 func (o *operation) setFailure(destination, message string) {
-	failure := &state.BackupFailure{Time: now(), Message: sanitize.Text(sanitize.OneLine(message), maxMessageBytes)}
+	failure := &state.BackupFailure{Time: state.Now(), Message: sanitize.Text(sanitize.OneLine(message), maxMessageBytes)}
 	if destination == "" {
 		o.record.Local.Failure = failure
 		return
@@ -196,6 +196,3 @@ func preferCause(ctx context.Context, err error) error {
 	}
 	return err
 }
-
-// now returns the current time with the precision of stored timestamps.
-func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

@@ -121,7 +121,7 @@ func (m *Manager) drill(ctx context.Context, unpacked Unpacked, dir string) Dril
 // recordDrill records what a drill says about this node's backups. A failure of another file, such as a damaged download,
 // says nothing about them.
 func (o *operation) recordDrill(result DrillResult, isNewest bool) {
-	record := state.Drill{Time: now(), Verdict: string(result.Verdict), Message: result.Message, LacksOnlyServer: result.lacksOnlyServer}
+	record := state.Drill{Time: state.Now(), Verdict: string(result.Verdict), Message: result.Message, LacksOnlyServer: result.lacksOnlyServer}
 	switch d := result.Description; {
 	case isNewest:
 		record.Backup = o.record.Local.Last.Name

@@ -13,8 +13,8 @@ import (
 	"os/user"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"k8s.io/utils/ptr"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -118,7 +118,7 @@ func (n Node) newHold(previous state.Hold, reason string) state.Hold {
 	if reason == "" && !previous.Since.IsZero() {
 		return state.Hold{Reason: previous.Reason, Operator: previous.Operator, Since: previous.Since}
 	}
-	return state.Hold{Reason: reason, Operator: n.Operator, Since: currentTime()}
+	return state.Hold{Reason: reason, Operator: n.Operator, Since: state.Now()}
 }
 
 // Release removes the hold on the node or on a Pod. It returns an error if there is no such hold, or if a hold file
@@ -186,7 +186,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		}
 		hold.Reason = cmp.Or(hold.Reason, "rollback requested")
 		// Resetting the time makes the agent retry a rollback that was attempted before this command.
-		hold.Since = currentTime()
+		hold.Since = state.Now()
 		h.Node = &hold
 	}, message)
 	result.Target = &target
@@ -291,7 +291,8 @@ func (n Node) FindRetriable(prefix string) (digest string, result CommandResult,
 	case len(result.Retried) == 0:
 		return "", result, &ConflictError{fmt.Sprintf("no revision %q was rolled back on this node; run `perch status` to list the rolled-back revisions", prefix)}
 	case prefix == "":
-		result.Message = fmt.Sprintf("unblocked %s; the desired revision will be retried on the next sync", formatRevisionCount(len(result.Retried)))
+		result.Message = fmt.Sprintf("unblocked %s; the desired revision will be retried on the next sync",
+			english.Plural(len(result.Retried), "revision", ""))
 	case len(result.Retried) > 1:
 		return "", result, &ConflictError{fmt.Sprintf("prefix %q matches %d revisions; use a longer prefix", prefix, len(result.Retried))}
 	default:
@@ -342,18 +343,9 @@ func (n Node) resolvePod(name string) (string, error) {
 	return name, nil
 }
 
-func formatRevisionCount(n int) string {
-	if n == 1 {
-		return "1 revision"
-	}
-	return fmt.Sprintf("%d revisions", n)
-}
-
 func qualifyPodName(pod string) string {
 	if !strings.Contains(pod, "/") {
 		return "kube-system/" + pod
 	}
 	return pod
 }
-
-func currentTime() time.Time { return time.Now().UTC().Truncate(time.Second) }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/sirupsen/logrus"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -162,7 +163,7 @@ func downloadSnapshot(ctx context.Context, conn grpc.ClientConnInterface, w io.W
 	defer cancel(nil)
 	stallTimer := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no data received for %s", stallTimeout)) })
 	defer stallTimer.Stop()
-	progress(fmt.Sprintf("taking etcd snapshot: 0 of %s", formatMiB(size)))
+	progress(fmt.Sprintf("taking etcd snapshot: 0 of %s", formatSize(size)))
 	stream, err := etcdserverpb.NewMaintenanceClient(conn).Snapshot(ctx, &etcdserverpb.SnapshotRequest{})
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
@@ -184,15 +185,9 @@ func downloadSnapshot(ctx context.Context, conn grpc.ClientConnInterface, w io.W
 		written += int64(n)
 		if time.Since(lastProgress) >= time.Second {
 			lastProgress = time.Now()
-			progress(fmt.Sprintf("taking etcd snapshot: %s of %s", formatMiB(written), formatMiB(size)))
+			progress(fmt.Sprintf("taking etcd snapshot: %s of %s", formatSize(written), formatSize(size)))
 		}
 	}
 }
 
-func formatMiB(n int64) string {
-	const unit = 1 << 20
-	if n < 10*unit {
-		return fmt.Sprintf("%.1f MiB", float64(n)/unit)
-	}
-	return fmt.Sprintf("%d MiB", n/unit)
-}
+func formatSize(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }

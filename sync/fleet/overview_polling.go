@@ -3,6 +3,8 @@ package fleet
 import (
 	"strings"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Polling lets a reader tell whether a node should have fetched a commit by now. Releases up to 0.7.0 leave it empty.
@@ -41,7 +43,7 @@ func (c *Cluster) trackPolling(target string) Polling {
 	defer c.mutex.Unlock()
 	if c.polls.gap > 0 && target != c.polls.target {
 		c.polls.target = target
-		c.polls.targetSince = time.Now().UTC().Truncate(time.Second)
+		c.polls.targetSince = state.Now()
 	}
 	return Polling{Follows: c.config.Follows, PollGapSeconds: int64(c.polls.gap.Seconds()), TargetSince: c.polls.targetSince}
 }

@@ -74,7 +74,7 @@ func (c *Cluster) trackRunningSince(commit string, lastConfirmed state.Change, r
 	}
 	c.record.FirstCommit = cmp.Or(c.record.FirstCommit, c.record.RunningCommit)
 	c.record.RunningCommit = commit
-	c.record.RunningSince = now.UTC().Truncate(time.Second)
+	c.record.RunningSince = state.Timestamp(now)
 	if err := c.record.save(); err != nil {
 		c.config.Log.WithError(err).Debug("failed to save the soak start time; the soak will start over if the agent restarts")
 	}

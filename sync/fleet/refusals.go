@@ -94,7 +94,7 @@ func currentRefusal(node status.Node, block *rule.Block, now time.Time) *Refusal
 	}
 	return &Refusal{
 		Commit: last.Refusal.Commit, Code: last.Refusal.Reason, Rule: last.Refusal.Rule, Reason: last.RefusalCause,
-		Time: now.UTC().Truncate(time.Second),
+		Time: state.Timestamp(now),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -62,7 +63,7 @@ func (c *Cluster) updateRollbacks(running string, block *rule.Block, now time.Ti
 	for i := range next {
 		hasSucceeded := next[i].Commit == running && (block == nil || block.Commit != running)
 		if hasSucceeded && next[i].SucceededAt.IsZero() {
-			next[i].SucceededAt = now.UTC().Truncate(time.Second)
+			next[i].SucceededAt = state.Timestamp(now)
 		}
 	}
 	next = slices.DeleteFunc(next, func(r rule.Rollback) bool { return now.Sub(r.Time) > maxRollbackAge })

@@ -66,7 +66,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		FromStore: p.next.Source != state.SourceGit,
 		From:      p.from.Origin,
 		To:        p.next.Origin,
-		Started:   ledger.Now(),
+		Started:   state.Now(),
 		Attempt:   max(stored.Attempt, p.highestAttempt),
 		Adopted:   p.adopted,
 		Baseline:  baseline,
@@ -236,14 +236,14 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 		record := state.Record{
 			Origin:  next.Origin,
 			Kind:    state.KindUpdate,
-			Started: ledger.Now(),
-			Ended:   ledger.Now(),
+			Started: state.Now(),
+			Ended:   state.Now(),
 			Outcome: lifecycle.Adopted,
 			Trigger: p.findTrigger(r.store),
 		}
 		if next.Source == state.SourceOperator {
 			record.Kind = state.KindRollback
-			stored.UndoUpdates(next.Digest, r.store.LastSync().Pods.Failing, ledger.Now())
+			stored.UndoUpdates(next.Digest, r.store.LastSync().Pods.Failing, state.Now())
 		}
 		if confirmed != nil && len(p.adopted) == 0 { // A rollback to the previous revision would remove adopted Pods.
 			record.From = confirmed.Digest

@@ -20,7 +20,7 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 	previous := stored.Confirmed
 	failing := r.store.LastSync().Pods.Failing
 	if isOperatorRollback(t) {
-		stored.UndoUpdates(t.To.Digest, failing, ledger.Now())
+		stored.UndoUpdates(t.To.Digest, failing, state.Now())
 	}
 	// A drift repair may cover only a part of the confirmed revision, so it must not replace that revision.
 	isRepairOnly := t.Source != state.SourceGit && t.Kind.IsRestore() && len(t.Adopted) == 0
@@ -42,7 +42,7 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 		stored.AdmissionFailure = nil
 	}
 	if err := t.SharedAdmissionFailure; err != nil {
-		stored.AdmissionFailure = &state.AdmissionFailure{Commit: t.To.Commit, Reason: err.Error(), Time: ledger.Now()}
+		stored.AdmissionFailure = &state.AdmissionFailure{Commit: t.To.Commit, Reason: err.Error(), Time: state.Now()}
 	}
 	blockRevisions(&stored, t.PendingBlocks)
 	record := newRecord(t, lifecycle.Confirmed)
@@ -98,7 +98,7 @@ func (r *Rollout) confirmRollback(t *ledger.Change) (lifecycle.Outcome, error) {
 
 // newRejection returns the entry for the target of a change that is being rolled back.
 func newRejection(t state.Transaction) state.Rejection {
-	return state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: ledger.Now()}
+	return state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: state.Now()}
 }
 
 // markDegraded records that the node is still unhealthy after a rollback. The change stays open, so each sync checks the
@@ -175,7 +175,7 @@ func (r *Rollout) postponeChange(t *ledger.Change, cause error) (lifecycle.Outco
 	if err != nil {
 		return lifecycle.Interrupted, errors.Join(cause, err)
 	}
-	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: ledger.Now()}
+	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: state.Now()}
 	for _, m := range manifestset.SelectFiles(t.ToManifests, ledger.FindPendingRestarts(scan, t.Transaction)) {
 		request.Pods = append(request.Pods, m.String())
 	}
@@ -203,7 +203,7 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 		Kind:     t.Kind,
 		From:     cmp.Or(t.OriginalFrom, t.From.Digest),
 		Started:  t.Started,
-		Ended:    ledger.Now(),
+		Ended:    state.Now(),
 		Outcome:  outcome,
 		Downtime: measureDowntime(t),
 		Trigger:  t.Trigger,

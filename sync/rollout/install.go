@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -297,7 +297,7 @@ func (ins *installer) timeoutSuffix() string {
 	if ins.settings.HealthTimeout == 0 {
 		return ""
 	}
-	return ", which may take " + window.FormatDuration(ins.settings.HealthTimeout)
+	return ", which may take " + duration.HumanDuration(ins.settings.HealthTimeout)
 }
 
 // installTarget installs the target of a change, and stops at the first Pod that does not become healthy. The rollback

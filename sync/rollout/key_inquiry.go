@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -74,9 +76,9 @@ type keyInquiry struct {
 	// advancedAt is when the last object was read, and err is why the last step has not finished.
 	advancedAt time.Time
 	err        error
-	// dueAt is the time of the next step, and interval is the last delay between two inquiries.
-	dueAt    time.Time
-	interval time.Duration
+	// dueAt is the time of the next step, and delays yields the delay between two inquiries.
+	dueAt  time.Time
+	delays backoff.ExponentialBackOff
 }
 
 // newInquiry returns the inquiry that must precede the replacement of some API servers by the remaining one.
@@ -87,7 +89,8 @@ func (k *encryptionKeeper) newInquiry(
 		pair := k.store.WithVolumes(render.Manifests{server.manifest, remaining})
 		servers[i].search = keysurvey.NewForUndo(k.volumeDir, installed, pair[0], pair[1])
 	}
-	return &keyInquiry{servers: servers, storage: k.storage}
+	delays := backoff.ExponentialBackOff{InitialInterval: inquiryRetryInterval, MaxInterval: maxInquiryInterval, Multiplier: 2}
+	return &keyInquiry{servers: servers, storage: k.storage, delays: delays}
 }
 
 // listDroppedServers returns the API servers that a change may have started, unless they have the encryption
@@ -157,8 +160,7 @@ func (q *keyInquiry) advance(ctx context.Context) {
 	q.isFinished = q.err == nil
 	switch {
 	case q.isFinished:
-		q.interval = min(max(2*q.interval, inquiryRetryInterval), maxInquiryInterval)
-		q.dueAt = time.Now().Add(q.interval)
+		q.dueAt = time.Now().Add(q.delays.NextBackOff())
 	case hasAdvanced:
 		q.dueAt = time.Now()
 	default:

@@ -12,7 +12,6 @@ import (
 	"github.com/perch-gitops/perch/sync/keysurvey"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
-	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -158,7 +157,7 @@ func (pf *preflight) blockDroppedKey(p *plan, server render.Manifest, found erro
 		Result: temppod.Result{Pod: server.String(), Verdict: temppod.Failed, Message: "check " + rehearsal.CheckStoredObjects + " failed: " + message},
 		Checks: []rehearsal.CheckResult{{Name: rehearsal.CheckStoredObjects, Verdict: temppod.Failed, Message: message}},
 	}
-	return pf.rehearsals.blockAfterRehearsal(p, failure, ledger.Now())
+	return pf.rehearsals.blockAfterRehearsal(p, failure, state.Now())
 }
 
 func newSurveyWaitError(p *plan, cause error, hasAdvanced bool) error {

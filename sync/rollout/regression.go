@@ -29,7 +29,7 @@ func recordUpdate(t *ledger.Change, stored *state.State, previous *state.Origin,
 	if t.Source != state.SourceGit || isOperatorRollback(t) || t.Kind.IsRestore() || len(t.FromManifests) == 0 {
 		return
 	}
-	update := state.Update{Tick: stored.Facts.Clock, Digest: t.To.Digest, Commit: t.To.Commit, ConfirmedAt: ledger.Now()}
+	update := state.Update{Tick: stored.Facts.Clock, Digest: t.To.Digest, Commit: t.To.Commit, ConfirmedAt: state.Now()}
 	if previous != nil {
 		update.Previous = previous.Commit
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -33,7 +32,7 @@ func (r *Rollout) checkReplaceable(next state.Revision, o Options) (lifecycle.Ou
 	isTarget := change.To.Digest == next.Digest
 	isRolledBackTarget := isTarget && change.IsRollingBack()
 	isRestoredRevision := change.IsRollingBack() && change.From.Digest == next.Digest
-	hasBackoffExpired := stored.Deferred.Has(next.Digest) && stored.Deferral(next.Digest, ledger.Now()) == nil
+	hasBackoffExpired := stored.Deferred.Has(next.Digest) && stored.Deferral(next.Digest, state.Now()) == nil
 	switch {
 	case change.IsActive() && isRolledBackTarget: // A disk error has prevented the rollback from finishing.
 		return lifecycle.Failed, fmt.Errorf("revision %s is still being rolled back; the next sync continues the rollback. Cause: %s",

@@ -14,7 +14,7 @@ import (
 
 // startRollback records the decision to roll back, and whether the revision is to blame.
 func (r *Rollout) startRollback(t *ledger.Change, cause error) {
-	t.Rollback = &state.Rollback{Reason: cause.Error(), Attempt: r.store.State().Attempt, Time: ledger.Now()}
+	t.Rollback = &state.Rollback{Reason: cause.Error(), Attempt: r.store.State().Attempt, Time: state.Now()}
 	if unhealthy, isUnhealthy := errors.AsType[*health.UnhealthyError](cause); isUnhealthy {
 		t.Rollback.Reason = withOutputHint(t.Rollback.Reason, unhealthy.Output)
 		t.Rollback.Output = unhealthy.Output
@@ -49,7 +49,7 @@ func (r *Rollout) RollBack(reason string) (bool, error) {
 	if !r.ledger.CanRollBack(t) {
 		return false, fmt.Errorf("revision %s cannot be rolled back: there is no revision to roll back to", t.To.Short())
 	}
-	t.Rollback = &state.Rollback{Reason: reason, Blameless: true, Attempt: r.store.State().Attempt, Time: ledger.Now()}
+	t.Rollback = &state.Rollback{Reason: reason, Blameless: true, Attempt: r.store.State().Attempt, Time: state.Now()}
 	ledger.WithOrigin(r.log, t.To).Warn("rolling back: " + reason)
 	return true, r.ledger.SaveChange(t)
 }
@@ -82,7 +82,7 @@ func (i *RollbackInfo) CanBeReplacedBy(next state.Revision) bool {
 	if i.State.Rejection(next.Digest) != nil {
 		return false
 	}
-	return next.Source == state.SourceOperator || i.State.Deferral(next.Digest, ledger.Now()) == nil
+	return next.Source == state.SourceOperator || i.State.Deferral(next.Digest, state.Now()) == nil
 }
 
 // isHeld reports whether a hold would delay a revision.

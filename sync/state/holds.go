@@ -154,7 +154,7 @@ func readHoldFile(path string) *Hold {
 		hold.Reason = "failed to check whether the file exists: " + err.Error()
 		return hold
 	}
-	hold.Since = info.ModTime().UTC().Truncate(time.Second)
+	hold.Since = Timestamp(info.ModTime())
 	if file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil { // Opening a FIFO must not block.
 		defer file.Close() //nolint:errcheck // The file is open only for reading.
 		text := make([]byte, 4*maxReasonBytes)
@@ -176,7 +176,7 @@ func UpdateHolds(dir string, update func(*Holds)) error {
 	return writeLocked(dir, holdsFile, "save holds", func() any {
 		holds, err := readHolds(dir)
 		if err != nil {
-			holds = Holds{Node: &Hold{Reason: "the previous holds could not be read", Since: time.Now().UTC().Truncate(time.Second)}}
+			holds = Holds{Node: &Hold{Reason: "the previous holds could not be read", Since: Now()}}
 		}
 		update(&holds)
 		if holds.Node == nil && len(holds.Pods) == 0 && holds.Maintenance == nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/durable"
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -91,7 +92,7 @@ func (s *Store) Load(digest string) (Revision, error) {
 		revision.Manifests = append(revision.Manifests, manifest)
 	}
 	if got := revision.Manifests.Digest(); got != digest || m.Digest != digest {
-		return Revision{}, fmt.Errorf("load revision: the manifests in %s are corrupt: unexpected digest %s", dir, shortenHash(got))
+		return Revision{}, fmt.Errorf("load revision: the manifests in %s are corrupt: unexpected digest %s", dir, sanitize.ShortHash(got))
 	}
 	return revision, nil
 }

@@ -43,7 +43,7 @@ func (m *Monitor) RecordRestart() error {
 	restart := m.plan.restart
 	m.plan = defragmentationPlan{}
 	if restart != nil {
-		restart.Time = time.Now().UTC().Truncate(time.Second)
+		restart.Time = state.Now()
 		m.lastRestart = restart
 	}
 	m.mutex.Unlock()

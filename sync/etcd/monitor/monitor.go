@@ -133,7 +133,7 @@ func findLostMembers(previous map[string]time.Time, probes []etcd.ProbeResult) m
 	lost := map[string]time.Time{}
 	for _, probe := range probes {
 		if probe.ClusterID == 0 && probe.Name != "" {
-			lost[probe.Name] = cmp.Or(previous[probe.Name], time.Now().UTC().Truncate(time.Second))
+			lost[probe.Name] = cmp.Or(previous[probe.Name], state.Now())
 		}
 	}
 	if len(lost) == 0 {

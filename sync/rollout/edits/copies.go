@@ -17,7 +17,7 @@ const listedCopyAge = 24 * time.Hour
 func (k *Keeper) Save(file string, data []byte, confirmedDigest string) {
 	k.update(func(facts *state.Edits) {
 		forgetCopies(facts, file)
-		saved := state.SavedEdit{File: file, Time: time.Now().UTC().Truncate(time.Second), UnprovenDigest: confirmedDigest}
+		saved := state.SavedEdit{File: file, Time: state.Now(), UnprovenDigest: confirmedDigest}
 		if err := facts.AddCopy(k.store.Dir(), saved, data); err != nil {
 			k.log.WithError(err).WithField("file", file).Warn("failed to save a copy of a manual edit")
 		}

@@ -81,9 +81,6 @@ func WithOrigin(log logrus.FieldLogger, origin state.Origin) logrus.FieldLogger 
 	return log.WithFields(logrus.Fields{"commit": origin.ShortCommit(), "digest": origin.Short()})
 }
 
-// Now returns the current time with the precision that the state stores.
-func Now() time.Time { return time.Now().UTC().Truncate(time.Second) }
-
 // IsLeftoverRepair reports whether a change affects a file that a replaced transaction has written or removed.
 func (t *Change) IsLeftoverRepair(change manifestdir.Change) bool {
 	if len(t.ReplacedDigests) == 0 {

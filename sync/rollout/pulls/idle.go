@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -33,11 +35,17 @@ type standInPull struct {
 	// pulledAt is the time of the last pull that provided the images.
 	pulledAt time.Time
 	retryAt  time.Time
-	delay    time.Duration
+	delays   backoff.ExponentialBackOff
 	// problem is the warning about an absent image, or the zero value.
 	problem lifecycle.Advice
 	// isCollected is true if the kubelet has removed the image soon after a pull.
 	isCollected bool
+}
+
+func newStandInPull() *standInPull {
+	return &standInPull{
+		delays: backoff.ExponentialBackOff{InitialInterval: imageCheckInterval, MaxInterval: maxIdlePullInterval, Multiplier: 2},
+	}
 }
 
 // Maintain pulls the absent images of stand-ins and updates Warnings, if a check is due. It reports whether it
@@ -135,7 +143,7 @@ func (i *Manager) trackStandIns(desired render.Manifests) {
 	for _, m := range desired {
 		i.standIns[m.Digest] = previous[m.Digest]
 		if i.standIns[m.Digest] == nil {
-			i.standIns[m.Digest] = &standInPull{}
+			i.standIns[m.Digest] = newStandInPull()
 		}
 	}
 }
@@ -146,7 +154,7 @@ func (i *Manager) restoreStandInImages(ctx context.Context, m render.Manifest, a
 	isRecentlyPulled := time.Since(pull.pulledAt) < imageRetentionInterval
 	if absent == "" {
 		if !isRecentlyPulled {
-			*pull = standInPull{}
+			*pull = *newStandInPull()
 		}
 		return false
 	}
@@ -166,8 +174,7 @@ func (i *Manager) restoreStandInImages(ctx context.Context, m render.Manifest, a
 	if ctx.Err() != nil {
 		return true
 	}
-	pull.delay = min(max(2*pull.delay, imageCheckInterval), maxIdlePullInterval)
-	pull.retryAt = time.Now().Add(pull.delay)
+	pull.retryAt = time.Now().Add(pull.delays.NextBackOff())
 	missing, _ := i.config.Runtime.FindMissingImages(ctx, render.Manifests{m}) // The caller repeats the request and handles its error.
 	switch {
 	case err != nil:

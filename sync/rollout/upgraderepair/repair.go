@@ -291,7 +291,7 @@ func (u Repairer) findBase(r replacement, owned render.Manifests) *render.Manife
 
 // writeRepair records a repair and writes its manifest.
 func (u Repairer) writeRepair(scan manifestdir.Scan, found, repaired render.Manifest) error {
-	record := state.UpgradeRepair{Time: ledger.Now(), Original: string(found.Data), Digest: repaired.Digest, Attempt: u.newAttempt(scan)}
+	record := state.UpgradeRepair{Time: state.Now(), Original: string(found.Data), Digest: repaired.Digest, Attempt: u.newAttempt(scan)}
 	if u.isUnfinished(found) {
 		record.Time = u.repairs[found.File].Time
 	}

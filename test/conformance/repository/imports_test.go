@@ -32,7 +32,6 @@ var floor = map[string]int{
 	"cmd/perch/internal/daemon/assembly":     12,
 	"cmd/perch/internal/cli":                 11,
 	"cmd/perch/internal/config":              10,
-	"cmd/perch/internal/humanize":            -1,
 	"cmd/perch/internal/pitfalls":            3,
 	"cmd/perch/internal/explain":             3,
 	"cmd/perch/internal/cli/terminal":        0,

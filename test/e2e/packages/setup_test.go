@@ -122,7 +122,7 @@ func adopts(r *rig) {
 	r.perch(r.setupCommand(), 0, "No changes.")
 	r.awaitDrill()
 	r.wantProperties("perch", map[string]string{"MainPID": pid})
-	r.perch("check", 0, ", 0 failed", "no warnings")
+	r.perch("check", 0, ", 0 failed", " 0 warnings")
 	r.undisturbed(before)
 	r.untouched(manifests)
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/state"
@@ -31,9 +31,9 @@ func DescribeBackups(times state.BackupTimes, now time.Time) string {
 
 // DescribeUsage returns the size of an etcd database and its share of the quota.
 func DescribeUsage(usage state.EtcdUsage) string {
-	text := fmt.Sprintf("%s (%s in use)", humanize.Bytes(usage.SizeBytes), humanize.Bytes(usage.InUseBytes))
+	text := fmt.Sprintf("%s (%s in use)", FormatSize(usage.SizeBytes), FormatSize(usage.InUseBytes))
 	if usage.QuotaBytes > 0 {
-		text += fmt.Sprintf(", %d%% of the quota of %s", usage.SizeBytes*100/usage.QuotaBytes, humanize.Bytes(usage.QuotaBytes))
+		text += fmt.Sprintf(", %d%% of the quota of %s", usage.SizeBytes*100/usage.QuotaBytes, FormatSize(usage.QuotaBytes))
 	}
 	return text
 }
@@ -50,8 +50,11 @@ func DescribeBackup(d archive.Description, show func(label, text string)) {
 	}
 	showf("Taken", "%s (%s ago) on %s", d.Time.UTC().Format(time.RFC3339), duration.HumanDuration(time.Since(d.Time)), d.Node)
 	showf("Cluster", "%s, with the members %s", d.Name().Cluster, strings.Join(members, ", "))
-	showf("etcd", "%s, revision %d, %s", d.Etcd.Version, d.Etcd.Revision, humanize.Bytes(d.Etcd.SizeBytes))
+	showf("etcd", "%s, revision %d, %s", d.Etcd.Version, d.Etcd.Revision, FormatSize(d.Etcd.SizeBytes))
 	showf("Kubernetes", "%s", d.KubernetesVersion)
 	showf("Commit", "%s", sanitize.ShortHash(d.Commit))
 	showf("Lacks", "%s", strings.Join(d.Omitted, ", "))
 }
+
+// FormatSize formats a size in bytes with a binary unit, such as "1.5 GiB".
+func FormatSize(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/sync/backup"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/state"
@@ -77,7 +77,7 @@ replaces Pods.`,
 
 func (r backupResult) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
-	w.Printf("Saved %s (%s, not encrypted)\n", r.Path, humanize.Bytes(r.SizeBytes))
+	w.Printf("Saved %s (%s, not encrypted)\n", r.Path, explain.FormatSize(r.SizeBytes))
 	for _, location := range r.Copies {
 		w.Printf("Copied to %s\n", location)
 	}
@@ -147,7 +147,7 @@ func (l backupList) printText(out io.Writer) error {
 		if entry.IsKept {
 			location += " (kept)"
 		}
-		rows = append(rows, []string{entry.Name, duration.HumanDuration(time.Since(entry.Time)), humanize.Bytes(entry.SizeBytes), proven, location})
+		rows = append(rows, []string{entry.Name, duration.HumanDuration(time.Since(entry.Time)), explain.FormatSize(entry.SizeBytes), proven, location})
 	}
 	w.PrintTable(rows, 0, nil, func([]string) {})
 	return w.Err

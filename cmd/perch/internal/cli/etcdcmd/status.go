@@ -12,7 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/etcd/monitor"
@@ -113,8 +113,8 @@ func formatMember(m etcd.MemberStatus) []string {
 	}
 	quota := "-"
 	if m.QuotaBytes > 0 {
-		quota = fmt.Sprintf("%s (%d%%)", humanize.Bytes(m.QuotaBytes), m.SizeBytes*100/m.QuotaBytes)
+		quota = fmt.Sprintf("%s (%d%%)", explain.FormatSize(m.QuotaBytes), m.SizeBytes*100/m.QuotaBytes)
 	}
 	return append(row, role, sanitize.Text(m.Version, maxCellBytes), strconv.FormatInt(m.Revision, 10),
-		humanize.Bytes(m.SizeBytes), humanize.Bytes(m.InUseBytes), quota)
+		explain.FormatSize(m.SizeBytes), explain.FormatSize(m.InUseBytes), quota)
 }

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func newPauseCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
@@ -69,7 +69,7 @@ func Pause(ctx context.Context, c fleet.Config, group, reason string) (Result, e
 			return Result{}, cli.WithExitCode(cli.ExitRefused, fmt.Errorf("group %q has no nodes (known groups: %s); nothing was paused", group, knownGroups))
 		}
 	}
-	mark := rule.OperatorAction{By: identifyOperator(ctx, c), Time: time.Now().UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)}
+	mark := rule.OperatorAction{By: identifyOperator(ctx, c), Time: state.Now(), Reason: sanitize.OneLine(reason)}
 	previous, err := fleet.Pause(ctx, c, group, mark)
 	if err != nil {
 		return Result{}, wrapClusterError(c, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // RetryOptions holds the flags of `perch retry --fleet`.
@@ -74,7 +75,7 @@ func RetryCommit(ctx context.Context, c fleet.Config, prefix, reason string) (Re
 	}
 	retry := rule.Retry{
 		Commit:         commit,
-		OperatorAction: rule.OperatorAction{By: identifyOperator(ctx, c), Time: f.Time.UTC().Truncate(time.Second), Reason: sanitize.OneLine(reason)},
+		OperatorAction: rule.OperatorAction{By: identifyOperator(ctx, c), Time: state.Timestamp(f.Time), Reason: sanitize.OneLine(reason)},
 		Seen:           map[string]time.Time{},
 	}
 	var nodes []string

@@ -306,8 +306,8 @@ func (s Status) printNodeTable(w *terminal.FieldWriter, colors terminal.Colorize
 				formatCell(g.Name),
 				formatCell(n.Name),
 				formatYesNo(n.Ready),
-				formatCell(abbreviateCommit(n.Target)),
-				formatCell(abbreviateCommit(n.Running)),
+				formatCell(fmt.Sprintf("%.12s", n.Target)),
+				formatCell(fmt.Sprintf("%.12s", n.Running)),
 				formatCell(cli.DisplayName(n.Outcome)),
 				s.formatAge(n.Since),
 				slot,
@@ -369,9 +369,6 @@ func (s Status) formatAge(t time.Time) string {
 func formatCell(text string) string {
 	return cmp.Or(sanitize.Text(text, maxCellBytes), "-")
 }
-
-// abbreviateCommit shortens a commit hash to the length that is used in logs.
-func abbreviateCommit(commit string) string { return commit[:min(len(commit), 12)] }
 
 func formatYesNo(value bool) string {
 	if value {

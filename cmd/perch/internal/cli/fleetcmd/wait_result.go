@@ -8,9 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
@@ -122,11 +123,11 @@ func (r *WaitResult) describeCommit() string {
 }
 
 func (r *WaitResult) describeCount() string {
-	return fmt.Sprintf("%d of %s", r.Running, humanize.Count(r.Nodes, "node"))
+	return fmt.Sprintf("%d of %s", r.Running, english.Plural(r.Nodes, "node", ""))
 }
 
 func (r *WaitResult) describeSteps() string {
-	return "barriers require " + humanize.Count(len(r.Steps), "step") + " first: " + strings.Join(r.Steps, ", ")
+	return "barriers require " + english.Plural(len(r.Steps), "step", "") + " first: " + strings.Join(r.Steps, ", ")
 }
 
 // describeProgress returns one line with the count and the first node that remains.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/spf13/pflag"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
@@ -41,8 +42,8 @@ type statusPoster struct {
 	// publisher is nil if no status is posted.
 	publisher *commitstatus.Publisher
 	// No request is sent before retryAt.
-	retryAt       time.Time
-	retryInterval time.Duration
+	retryAt time.Time
+	delays  backoff.ExponentialBackOff
 }
 
 func (p *statusPoster) addFlags(flags *pflag.FlagSet) {
@@ -89,6 +90,7 @@ func (p *statusPoster) complete(flags *pflag.FlagSet, commit string) (err error)
 	}
 	name := commitstatus.ClusterStatusName(p.target.Cluster)
 	p.publisher = &commitstatus.Publisher{Client: &commitstatus.Client{Target: p.target, Name: name, Token: token, Link: p.link, Version: cli.Version}}
+	p.delays = backoff.ExponentialBackOff{InitialInterval: statusRetryInterval, MaxInterval: maxStatusRetryInterval, Multiplier: 2}
 	return nil
 }
 
@@ -139,10 +141,9 @@ func (p *statusPoster) postResult(ctx context.Context, result *WaitResult) error
 func (p *statusPoster) publish(ctx context.Context, commit string, status commitstatus.Status) error {
 	_, err := p.publisher.Publish(ctx, commit, status, true)
 	if err == nil || ctx.Err() != nil {
-		p.retryInterval = 0
+		p.delays.Reset()
 		return err
 	}
-	p.retryInterval = min(max(2*p.retryInterval, statusRetryInterval), maxStatusRetryInterval)
-	p.retryAt = time.Now().Add(max(p.retryInterval, commitstatus.RetryAfter(err)))
+	p.retryAt = time.Now().Add(max(p.delays.NextBackOff(), commitstatus.RetryAfter(err)))
 	return err
 }

@@ -5,9 +5,10 @@ import (
 	"path"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -134,7 +135,7 @@ func (v statusView) describeHealth() string {
 		text += fmt.Sprintf(", %d of %d Pods not ready", notReady, len(v.Live.Pods))
 	}
 	if failing := len(v.FailingPods); failing > 0 {
-		text += ", " + humanize.Count(failing, "Pod") + " failing"
+		text += ", " + english.Plural(failing, "Pod", "") + " failing"
 	}
 	if evidence != "" {
 		text += " (source: " + evidence + ")"

@@ -2,7 +2,6 @@ package nodecmd
 
 import (
 	"errors"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -91,7 +90,7 @@ func retryLocally(n control.Node, digestPrefix string) (done control.CommandResu
 	stored := store.State()
 	stored.StartFailures = stored.StartFailures.Retried()
 	for _, digest := range done.Retried {
-		stored.Retry(digest, time.Now().UTC().Truncate(time.Second))
+		stored.Retry(digest, state.Now())
 	}
 	return done, store.Save(stored)
 }

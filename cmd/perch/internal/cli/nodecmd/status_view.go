@@ -9,13 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/sanitize"
-	"github.com/perch-gitops/perch/nodeselect/window"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -175,7 +174,7 @@ func (v statusView) printWaitReason() {
 		reason = "revision " + v.Desired.Short() + " is waiting for the hold to be released"
 	}
 	if remaining := v.Wait.Until.Sub(v.now); !v.Wait.Until.IsZero() && remaining > 0 {
-		reason += ", in " + window.FormatDuration(remaining)
+		reason += ", in " + duration.HumanDuration(remaining)
 	}
 	v.PrintColoredField("Waiting", reason, v.colors.Yellow)
 }
@@ -248,7 +247,7 @@ func (v statusView) printRejections() {
 	printList(v.Deferred, "Backing off", func(r status.Rejection) string { return "until " + v.formatTime(r.Until) })
 	switch omitted := max(0, others-maxOtherRejections) + outdated; {
 	case others == 0 && outdated > 0:
-		v.PrintField("Superseded", humanize.Count(outdated, "failed revision")+"; see perch status -o json")
+		v.PrintField("Superseded", english.Plural(outdated, "failed revision", "")+"; see perch status -o json")
 	case omitted > 0:
 		v.PrintField("", fmt.Sprintf("and %d more; see perch status -o json", omitted))
 	}
@@ -375,7 +374,7 @@ func (v statusView) printStaticPodURL() {
 func (v statusView) formatTime(t time.Time) string {
 	timestamp := t.UTC().Format(time.RFC3339)
 	if t.After(v.now) {
-		return timestamp + " (in " + window.FormatDuration(t.Sub(v.now)) + ")"
+		return timestamp + " (in " + duration.HumanDuration(t.Sub(v.now)) + ")"
 	}
 	return timestamp + " (" + v.formatAge(t) + " ago)"
 }

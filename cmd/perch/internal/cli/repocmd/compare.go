@@ -6,9 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -97,7 +98,7 @@ func (c Comparison) summary() string {
 	switch {
 	case len(c.Pods) > 0:
 		text = fmt.Sprintf("%d of %s would change. Pods to restart: %d, to start: %d, to stop: %d.",
-			c.ChangedNodes, humanize.Count(c.Nodes, "node"), c.Restarts, c.Starts, c.Stops)
+			c.ChangedNodes, english.Plural(c.Nodes, "node", ""), c.Restarts, c.Starts, c.Stops)
 	case len(c.NotCompared)+len(c.Errors) > 0:
 		text = "No Pod changes on the nodes that could be compared."
 	case !c.Unlisted.IsEmpty(), slices.Contains(c.FleetFile, "overlays"): // A selector may gain or lose unlisted nodes.
@@ -113,17 +114,17 @@ func (c Comparison) summary() string {
 	}
 	if n := len(c.NotCompared); n > 0 {
 		text += fmt.Sprintf(" %s (%s) cannot be compared because %s is invalid for them.",
-			humanize.Count(n, "node"), abbreviateList(c.NotCompared), c.From.Name)
+			english.Plural(n, "node", ""), abbreviateList(c.NotCompared), c.From.Name)
 	}
 	if overlays := c.Unlisted.NotCompared; len(overlays) > 0 {
 		text += fmt.Sprintf(" Unlisted nodes with %s cannot be compared because %s is invalid for them.",
 			describeOverlays(overlays), c.From.Name)
 	}
 	if n := len(c.Refusals); n > 0 {
-		text += fmt.Sprintf(" %s would be refused.", humanize.Count(n, "change"))
+		text += fmt.Sprintf(" %s would be refused.", english.Plural(n, "change", ""))
 	}
 	if n := len(c.Steps); n > 0 {
-		text += fmt.Sprintf(" Barriers require %s on the way.", humanize.Count(n, "step"))
+		text += fmt.Sprintf(" Barriers require %s on the way.", english.Plural(n, "step", ""))
 	}
 	if len(c.Irreversible) > 0 {
 		text += " This change cannot be undone."
@@ -132,7 +133,7 @@ func (c Comparison) summary() string {
 		text += " It overrides a guard."
 	}
 	if n := len(c.Errors); n > 0 {
-		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Name, humanize.Count(n, "error"))
+		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Name, english.Plural(n, "error", ""))
 	}
 	return text
 }

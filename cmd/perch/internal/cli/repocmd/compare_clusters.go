@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -85,7 +85,7 @@ func (c RepositoryComparison) summary() string {
 			invalid = append(invalid, cluster.Path)
 		}
 	}
-	text := fmt.Sprintf("%d of %s would change", len(changed), humanize.Count(len(c.Clusters), "cluster"))
+	text := fmt.Sprintf("%d of %s would change", len(changed), english.Plural(len(c.Clusters), "cluster", ""))
 	if len(changed) > 0 {
 		text += ": " + abbreviateList(changed)
 	}
@@ -141,7 +141,7 @@ func (c RepositoryComparison) printMarkdown(out io.Writer) error {
 		text.WriteString(section.String())
 	}
 	if omitted > 0 {
-		w.Printf("\nThe details of %s are omitted to fit the comment size limit; run `perch diff` to see them.\n", humanize.Count(omitted, "cluster"))
+		w.Printf("\nThe details of %s are omitted to fit the comment size limit; run `perch diff` to see them.\n", english.Plural(omitted, "cluster", ""))
 	}
 	_, err := io.WriteString(out, text.String())
 	return err

@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -56,10 +57,10 @@ func printWarnings(w *terminal.Writer, warnings []review.Finding, since string, 
 	printFindings(w, "warning: ", shown, totalNodes)
 	known := len(warnings) - len(shown)
 	if known == 0 {
-		return humanize.Count(len(shown), "warning")
+		return english.Plural(len(shown), "warning", "")
 	}
-	w.Printf("not shown: %s that %s already has; run without --since to see all warnings\n", humanize.Count(known, "warning"), since)
-	return fmt.Sprintf("%s (%d not shown)", humanize.Count(len(warnings), "warning"), known)
+	w.Printf("not shown: %s that %s already has; run without --since to see all warnings\n", english.Plural(known, "warning", ""), since)
+	return fmt.Sprintf("%s (%d not shown)", english.Plural(len(warnings), "warning", ""), known)
 }
 
 // setRevision sets the revision of each finding and returns the list.
@@ -84,7 +85,7 @@ func describeSkippedNodes(names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("skipped %s without an overlay or without variables: %s\n", humanize.Count(len(names), "worker"), abbreviateList(names))
+	return fmt.Sprintf("skipped %s without an overlay or without variables: %s\n", english.Plural(len(names), "worker", ""), abbreviateList(names))
 }
 
 // describeScope describes the affected overlays and nodes. It returns "" if there are none.

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
@@ -75,7 +76,7 @@ func (g changeGroup) formatValuesByNode(index int) string {
 		parts = append(parts, values+" "+escapeMarkdown(scope))
 	}
 	if omitted := len(variants) - maxRowValues; omitted > 0 {
-		parts = append(parts, "and "+humanize.Count(omitted, "other value")+" in the diff")
+		parts = append(parts, "and "+english.Plural(omitted, "other value", "")+" in the diff")
 	}
 	return strings.Join(parts, "; ")
 }

@@ -5,10 +5,11 @@ import (
 	"io"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -121,7 +122,7 @@ func printEditedFiles(w *terminal.Writer, files []editedFile, isDryRun bool) {
 	if isDryRun {
 		verb = "would change"
 	}
-	w.Printf("\nStep 1 %s %s:\n\n", verb, humanize.Count(len(files), "file"))
+	w.Printf("\nStep 1 %s %s:\n\n", verb, english.Plural(len(files), "file", ""))
 	for _, file := range files {
 		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(file.Diff))
 	}

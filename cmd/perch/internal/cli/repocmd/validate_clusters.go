@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -62,7 +62,7 @@ func (v RepositoryValidation) printText(out io.Writer) error {
 		}
 	}
 	printFindings(w, "warning: ", v.Warnings, 0)
-	if total := humanize.Count(len(v.Clusters), "cluster"); v.Valid {
+	if total := english.Plural(len(v.Clusters), "cluster", ""); v.Valid {
 		w.Printf("valid: %s\n", total)
 	} else {
 		w.Printf("invalid: %d of %s: %s\n", len(invalid), total, abbreviateList(invalid))

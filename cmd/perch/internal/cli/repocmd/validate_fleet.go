@@ -3,8 +3,9 @@ package repocmd
 import (
 	"io"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 )
 
@@ -62,14 +63,14 @@ func (v FleetValidation) printText(out io.Writer) error {
 		if len(g.Nodes) > 0 {
 			names = ": " + abbreviateList(g.Nodes)
 		}
-		w.Printf("group %s: %s, %d at once%s\n", g.Name, humanize.Count(len(g.Nodes), "node"), g.MaxConcurrent, names)
+		w.Printf("group %s: %s, %d at once%s\n", g.Name, english.Plural(len(g.Nodes), "node", ""), g.MaxConcurrent, names)
 	}
 	w.Printf("%s", describeSkippedNodes(v.Skipped))
 	result := "valid"
 	if !v.Valid {
-		result = "invalid, " + humanize.Count(len(v.Errors)+len(v.Refusals), "error")
+		result = "invalid, " + english.Plural(len(v.Errors)+len(v.Refusals), "error", "")
 	}
-	w.Printf("%s: %s, %s, %s, %s\n", result, humanize.Count(v.Nodes, "node"), humanize.Count(v.Revisions, "distinct revision"),
-		humanize.Count(v.Pods, "Pod"), warningCount)
+	w.Printf("%s: %s, %s, %s, %s\n", result, english.Plural(v.Nodes, "node", ""), english.Plural(v.Revisions, "distinct revision", ""),
+		english.Plural(v.Pods, "Pod", ""), warningCount)
 	return w.Err
 }

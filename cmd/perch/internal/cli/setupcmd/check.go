@@ -7,11 +7,11 @@ import (
 	"os"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/checks"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
 	"github.com/perch-gitops/perch/internal/secretfile"
@@ -94,7 +94,7 @@ func (r CheckReport) printText(width int, out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	printResults(w, width, r.Checks)
 	w.Printf("\n%d passed, %d failed, %d skipped, %s.\n", r.Checks.Count(checks.Pass), r.Checks.Count(checks.Fail), r.Checks.Count(checks.Skip),
-		humanize.Count(r.Checks.Count(checks.Warn), "warning"))
+		english.Plural(r.Checks.Count(checks.Warn), "warning", ""))
 	return w.Err
 }
 

@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/renewal"
 	"github.com/perch-gitops/perch/sync/certificates"
 )
@@ -63,7 +63,7 @@ func printRenewal(result renewal.Result, out io.Writer) error {
 		w.Printf("Restored %s, which an interrupted renewal had damaged or changed.\n", file)
 	}
 	if len(result.Renewed) > 0 {
-		w.Printf("Renewed %s. The previous files are in %s.\n", humanize.Count(len(result.Renewed), "certificate"), result.Backup)
+		w.Printf("Renewed %s. The previous files are in %s.\n", english.Plural(len(result.Renewed), "certificate", ""), result.Backup)
 		w.Printf("Pods use them once they have restarted; see `perch status`.\n")
 	}
 	for _, note := range result.Notes {

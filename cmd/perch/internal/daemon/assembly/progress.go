@@ -35,7 +35,7 @@ type progressReporter struct {
 func (p *progressReporter) recordStep(step string) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	record := state.Progress{Step: step, Since: time.Now().UTC().Truncate(time.Second)}
+	record := state.Progress{Step: step, Since: state.Now()}
 	p.store.SaveProgress(record) //nolint:errcheck // The important steps are also logged.
 	hangIfRequested(step)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/internal/lists"
@@ -19,7 +20,7 @@ const maxListedNodes = 3
 func (v *view) summarize(r Report) string {
 	refusals := ""
 	if n := len(v.listRefusingMembers()); n > 0 {
-		refusals = formatCount(n, "node") + " cannot apply the latest commit"
+		refusals = english.Plural(n, "node", "") + " cannot apply the latest commit"
 	}
 	switch {
 	case r.Nodes == 0:
@@ -27,9 +28,9 @@ func (v *view) summarize(r Report) string {
 	case r.Commit == "" && refusals != "":
 		return "no usable commit: " + refusals
 	case r.Commit == "":
-		return fmt.Sprintf("no commit fetched yet on %s", formatCount(r.Nodes, "node"))
+		return fmt.Sprintf("no commit fetched yet on %s", english.Plural(r.Nodes, "node", ""))
 	}
-	parts := []string{fmt.Sprintf("%s: %d of %s updated", r.DescribeCommit(r.Commit), r.Running, formatCount(r.Nodes, "node"))}
+	parts := []string{fmt.Sprintf("%s: %d of %s updated", r.DescribeCommit(r.Commit), r.Running, english.Plural(r.Nodes, "node", ""))}
 	if r.Newest != "" {
 		parts = append(parts, r.DescribeCommit(r.Newest)+" follows after a barrier")
 	}
@@ -37,10 +38,10 @@ func (v *view) summarize(r Report) string {
 		parts = append(parts, refusals)
 	}
 	if names := newJudge(r).selectNames(Node.CannotFetch); len(names) > 0 {
-		parts = append(parts, formatCount(len(names), "node")+" cannot fetch from Git, which may have newer commits")
+		parts = append(parts, english.Plural(len(names), "node", "")+" cannot fetch from Git, which may have newer commits")
 	}
 	if count := len(r.Unenrolled); count > 0 {
-		parts = append(parts, formatCount(count, "node")+" not enrolled")
+		parts = append(parts, english.Plural(count, "node", "")+" not enrolled")
 	}
 	parts = append(parts, v.describeSlotHolders()...)
 	if r.Paused != nil {
@@ -56,7 +57,7 @@ func (v *view) summarize(r Report) string {
 		}
 	}
 	if len(pausedGroups) > 0 {
-		parts = append(parts, pluralize(len(pausedGroups), "group")+" "+strings.Join(pausedGroups, ", ")+" paused")
+		parts = append(parts, english.PluralWord(len(pausedGroups), "group", "")+" "+strings.Join(pausedGroups, ", ")+" paused")
 	}
 	for _, c := range r.Blocked {
 		if !r.isStoppedBy(c) {
@@ -88,7 +89,7 @@ func (v *view) describeSlotHolders() []string {
 		parts = append(parts, text)
 	}
 	if omitted := len(slots) - maxListedNodes; omitted > 0 {
-		parts = append(parts, formatCount(omitted, "more slot")+" held")
+		parts = append(parts, english.Plural(omitted, "more slot", "")+" held")
 	}
 	return parts
 }
@@ -157,15 +158,5 @@ func (v *view) listNodeProblems(n Node) []string {
 func formatNodes(names []string) string { return formatNames("node", names) }
 
 func formatNames(noun string, names []string) string {
-	return pluralize(len(names), noun) + " " + lists.JoinFirst(names, maxListedNodes)
-}
-
-// formatCount formats a count with its noun, as in "1 node" or "2 nodes".
-func formatCount(n int, noun string) string { return fmt.Sprintf("%d %s", n, pluralize(n, noun)) }
-
-func pluralize(n int, noun string) string {
-	if n == 1 {
-		return noun
-	}
-	return noun + "s"
+	return english.PluralWord(len(names), noun, "") + " " + lists.JoinFirst(names, maxListedNodes)
 }

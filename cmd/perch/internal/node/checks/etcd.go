@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -78,7 +79,7 @@ func checkEtcdMembers(ctx context.Context, n *Node) Result {
 		}
 	}
 	problems = append(problems, n.checkEtcdDatabase(ctx, client, size)...)
-	return combine(problems, pass("%s healthy", humanize.Count(size, "member")))
+	return combine(problems, pass("%s healthy", english.Plural(size, "member", "")))
 }
 
 // checkExternalEtcd only warns, because this node can neither repair nor harm the etcd of its API server.
@@ -105,7 +106,7 @@ func (n *Node) checkExternalEtcd(ctx context.Context, client *etcd.Client) Resul
 	if err := temppod.CheckEtcdImage(n.Config.Etcd.Image, version); err != nil {
 		problems = append(problems, warn(err.Error()+", so the tests that need a temporary etcd are inconclusive", temppod.EtcdImageFix))
 	}
-	return combine(problems, pass("%s of the external etcd healthy", humanize.Count(len(status.Members), "member")))
+	return combine(problems, pass("%s of the external etcd healthy", english.Plural(len(status.Members), "member", "")))
 }
 
 // checkEtcdDatabase reports a database that is nearly full or cannot be defragmented automatically, and members that the

@@ -4,8 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
@@ -57,5 +58,5 @@ func checkPods(_ context.Context, n *Node) Result {
 			problems = append(problems, warn(fmt.Sprintf("%s is not ready: %s", pod.Pod, pod.Reason), "find the cause with `crictl ps -a` and `crictl logs`"))
 		}
 	}
-	return combine(problems, pass("%s ready", humanize.Count(len(n.live.Pods), "static Pod")))
+	return combine(problems, pass("%s ready", english.Plural(len(n.live.Pods), "static Pod", "")))
 }

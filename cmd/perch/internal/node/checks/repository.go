@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/signature"
 	"github.com/perch-gitops/perch/internal/sanitize"
@@ -73,7 +74,7 @@ func checkManifests(_ context.Context, n *Node) Result {
 	case n.revision == nil:
 		return skip(requiresCommit)
 	}
-	success := pass("the repository defines %s for this node", humanize.Count(len(n.revision.Manifests), "Pod"))
+	success := pass("the repository defines %s for this node", english.Plural(len(n.revision.Manifests), "Pod", ""))
 	return combine(append(checkEtcdAddresses(n.revision.Manifests), n.findWarnings(state.WarningOverride, state.WarningVersion)...), success)
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
+	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/operator"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -136,7 +136,7 @@ func (c Cluster) checkVersions(status etcd.ClusterStatus) error {
 func (c Cluster) showDefragmentation(status etcd.ClusterStatus) {
 	var members []string
 	for _, m := range status.Members {
-		members = append(members, fmt.Sprintf("%s (%s, of which %s in use)", m.Name, humanize.Bytes(m.SizeBytes), humanize.Bytes(m.InUseBytes)))
+		members = append(members, fmt.Sprintf("%s (%s, of which %s in use)", m.Name, explain.FormatSize(m.SizeBytes), explain.FormatSize(m.InUseBytes)))
 	}
 	if len(status.Alarms) > 0 {
 		c.Operator.PrintField("Full", "the history is compacted first, which makes watchers list again, and the alarms are disarmed afterward")
@@ -192,7 +192,7 @@ func (c Cluster) defragmentMember(ctx context.Context, status etcd.ClusterStatus
 
 func (c Cluster) finishDefragmentation(ctx context.Context, status etcd.ClusterStatus) error {
 	for _, m := range status.Members {
-		c.Operator.Reportf("%s now has %s.", m.Name, humanize.Bytes(m.SizeBytes))
+		c.Operator.Reportf("%s now has %s.", m.Name, explain.FormatSize(m.SizeBytes))
 	}
 	if len(status.Alarms) == 0 {
 		return nil

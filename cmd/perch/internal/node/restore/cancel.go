@@ -73,7 +73,7 @@ func newCancelJournal(undo state.Restore) (state.Restore, error) {
 	next := undo
 	next.IsUndo = false
 	next.Command = cancelCommand
-	next.Started = now()
+	next.Started = state.Now()
 	next.Phase = state.RestoreBegun
 	next.Incoming = undo.Outgoing
 	next.Outgoing = undo.Original

@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // fleetTimeout covers a load balancer that has yet to notice the API server.
@@ -149,5 +150,5 @@ func (r *Runner) releaseSlots(ctx context.Context, access fleet.Config, slots []
 }
 
 func newOperatorAction() rule.OperatorAction {
-	return rule.OperatorAction{By: control.CurrentUser(), Reason: "etcd was restored", Time: now()}
+	return rule.OperatorAction{By: control.CurrentUser(), Reason: "etcd was restored", Time: state.Now()}
 }

@@ -33,7 +33,7 @@ func isKeptDir(name string) bool {
 
 // newDirName returns a dated name that a directory does not have yet.
 func newDirName(dir, prefix string) string {
-	base := prefix + "-" + now().Format("20060102-150405")
+	base := prefix + "-" + state.Now().Format("20060102-150405")
 	name := base
 	for i := 2; exists(filepath.Join(dir, name)); i++ {
 		name = fmt.Sprintf("%s-%d", base, i)

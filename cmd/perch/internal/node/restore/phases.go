@@ -106,7 +106,7 @@ func (r *Runner) closeChange(store *state.Store) error {
 	r.Operator.Reportf("Closing the unfinished change to commit %s.", change.To.ShortCommit())
 	stored.InProgress = nil
 	stored.AddRecord(state.Record{
-		Origin: change.To, Kind: change.Kind, From: change.From.Digest, Started: change.Started, Ended: now(),
+		Origin: change.To, Kind: change.Kind, From: change.From.Digest, Started: change.Started, Ended: state.Now(),
 		Outcome: lifecycle.Replaced, Reason: "closed by a restore of etcd",
 	})
 	return store.Save(stored)

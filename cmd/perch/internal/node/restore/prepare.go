@@ -115,7 +115,7 @@ func (r *Runner) locateData(p *plan) error {
 	case p.data.ForcesNewCluster:
 		return operator.Refuse("Pod %s has --force-new-cluster, which would evict the other members; remove that flag first", p.member)
 	}
-	p.journal = state.Restore{Phase: state.RestoreBegun, Started: now(), Command: r.request.identify(), DataDir: dataDir}
+	p.journal = state.Restore{Phase: state.RestoreBegun, Started: state.Now(), Command: r.request.identify(), DataDir: dataDir}
 	if p.data.WALDir != filepath.Join(dataDir, memberDir, "wal") {
 		p.journal.WALDir = p.data.WALDir
 	}
@@ -236,5 +236,3 @@ func (p *plan) listRestoreArguments() []string {
 		"--mark-compacted",
 	}
 }
-
-func now() time.Time { return time.Now().UTC().Truncate(time.Second) }

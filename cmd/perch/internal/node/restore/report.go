@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
-	"github.com/perch-gitops/perch/cmd/perch/internal/humanize"
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/shell"
@@ -25,7 +24,7 @@ func (r *Runner) showPlan(p *plan) {
 	if contents := p.source.Contents; contents != nil {
 		explain.DescribeBackup(contents.Description, show)
 	} else {
-		show("etcd", fmt.Sprintf("%s, revision %d, %s", p.source.ClusterVersion, p.source.Revision, humanize.Bytes(p.source.SizeBytes)))
+		show("etcd", fmt.Sprintf("%s, revision %d, %s", p.source.ClusterVersion, p.source.Revision, explain.FormatSize(p.source.SizeBytes)))
 	}
 	component, _ := controlplane.Find(p.member.Pod, controlplane.Etcd)
 	versions := "etcd " + component.Release()

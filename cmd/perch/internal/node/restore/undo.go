@@ -85,7 +85,7 @@ func (r *Runner) newUndoJournal(p *plan) (next state.Restore, kept string, err e
 	next.Phase = state.RestoreBegun
 	next.IsUndo = true
 	next.Command = undoCommand
-	next.Started = now()
+	next.Started = state.Now()
 	next.ConfirmedOff = nil
 	next.Incoming = next.Original
 	next.Outgoing = newDirName(next.DataDir, "undone")
