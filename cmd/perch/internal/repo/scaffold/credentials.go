@@ -120,7 +120,7 @@ func findSecret(name string, data []byte) string {
 			return name + ": contains a password"
 		}
 		for _, match := range fileSettingPattern.FindAllStringSubmatch(line, -1) {
-			if key := match[1] + match[3]; s.isSecret(key, match[2]+match[4]) {
+			if key := match[1] + match[3]; isSecret(key, match[2]+match[4]) {
 				return fmt.Sprintf("%s: %s looks like a secret", name, key)
 			}
 		}

@@ -50,8 +50,7 @@ func CheckSecrets(dir string, manifests render.Manifests, allowed []string) erro
 	return nil
 }
 
-// FindSecretLocations returns each FILE:FIELD that CheckSecrets accepts as allowed. This includes secret metadata, which
-// earlier releases also rejected.
+// FindSecretLocations returns each FILE:FIELD that CheckSecrets accepts as allowed.
 func FindSecretLocations(manifests render.Manifests) []string {
 	var locations []string
 	for _, m := range manifests {
@@ -59,7 +58,7 @@ func FindSecretLocations(manifests render.Manifests) []string {
 		if err := yaml.Unmarshal(m.Content(), &doc); err != nil {
 			continue // CheckSecrets reports the error.
 		}
-		s := secretScanner{includesMetadata: true}
+		s := secretScanner{}
 		s.scanValue("", "", doc)
 		for _, p := range s.problems {
 			locations = append(locations, m.File+":"+p.Field)
@@ -70,8 +69,7 @@ func FindSecretLocations(manifests render.Manifests) []string {
 
 // secretScanner finds suspected secrets in a decoded document.
 type secretScanner struct {
-	problems         strictyaml.Problems
-	includesMetadata bool // If set, values that only describe a secret are reported too.
+	problems strictyaml.Problems
 }
 
 // scanValue recursively scans the value of a field. name is the name associated with the value, such as a variable name.
@@ -155,18 +153,18 @@ func (s *secretScanner) scanString(field, name, value string) {
 			return
 		}
 	}
-	if s.isSecret(name, value) {
+	if isSecret(name, value) {
 		s.problems.Add(field, "%s looks like a secret", strings.TrimLeft(name, "-"))
 		return
 	}
 	for _, variable := range inlineVariablePattern.FindAllStringSubmatch(value, -1) {
-		if s.isSecret(variable[1], variable[2]) {
+		if isSecret(variable[1], variable[2]) {
 			s.problems.Add(field, "%s looks like a secret", variable[1])
 			return
 		}
 	}
 	for _, flag := range inlineFlagPattern.FindAllStringSubmatch(value, -1) {
-		if s.isSecret(flag[1], flag[2]) {
+		if isSecret(flag[1], flag[2]) {
 			s.problems.Add(field, "--%s looks like a secret", flag[1])
 			return
 		}
@@ -179,7 +177,7 @@ var secretReferencePattern = regexp.MustCompile(`^/[a-z][a-z0-9._-]+(/[A-Za-z0-9
 
 // isSecret reports whether a value looks like a secret, given its name. A path is not a secret, because the file stays on
 // the node.
-func (s *secretScanner) isSecret(name, value string) bool {
+func isSecret(name, value string) bool {
 	if value == "" || secretReferencePattern.MatchString(value) {
 		return false
 	}
@@ -191,8 +189,7 @@ func (s *secretScanner) isSecret(name, value string) bool {
 	if _, err := strconv.ParseBool(value); err == nil && len(value) > 1 {
 		return false
 	}
-	isIgnoredMetadata := !s.includesMetadata && isSecretMetadata(name, value)
-	if nonSecretNamePattern.MatchString(name) || isIgnoredMetadata {
+	if nonSecretNamePattern.MatchString(name) || isSecretMetadata(name, value) {
 		return false
 	}
 	if secretNamePattern.MatchString(name) {

@@ -104,10 +104,10 @@ func TestKubeadmsManifestsHoldNoSecrets(t *testing.T) {
 	}
 }
 
-func TestSecrets_AllowsHarmlessValuesExplicitly(t *testing.T) {
+func TestCheckSecrets_AcceptsMetadataOfASecret(t *testing.T) {
 	folder, manifests := pods(t, "cp-1", map[string]string{"a.yaml": podWith(`    args: [--secrets-version=1]`)})
-	if err := CheckSecrets(folder, manifests, []string{"a.yaml:spec.containers[0].args[0]"}); err != nil {
-		t.Errorf("the flag that earlier releases required is refused: %v", err)
+	if err := CheckSecrets(folder, manifests, nil); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -133,9 +133,9 @@ func TestCheckSecrets_TellsURLPathsFromSecrets(t *testing.T) {
 			if err := CheckSecrets(dir, manifests, nil); (err != nil) != test.isSecret {
 				t.Errorf("CheckSecrets() = %v, want a secret: %t", err, test.isSecret)
 			}
-			// Earlier releases required the flag for each of these values.
-			if err := CheckSecrets(dir, manifests, []string{location}); err != nil {
-				t.Errorf("--allow-secrets is rejected: %v", err)
+			// The flag is an error for a value that does not need it.
+			if err := CheckSecrets(dir, manifests, []string{location}); (err == nil) != test.isSecret {
+				t.Errorf("with --allow-secrets, CheckSecrets() = %v", err)
 			}
 		})
 	}
