@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/internal/shell"
@@ -27,6 +28,19 @@ const barrierTrailer = "Barrier: true"
 type editedFile struct {
 	Path string `json:"path"`
 	Diff string `json:"diff"`
+}
+
+// refuseLegacyLayout returns a refusal if the cluster in dir has the legacy layout. Every command that edits an existing
+// repository calls it first.
+func refuseLegacyLayout(dir string) error {
+	// The command reports a directory that cannot be opened in its own words.
+	if tree, err := openForEditing(dir); err == nil && scaffold.IsLegacy(tree) {
+		reason := fmt.Sprintf("the repository has the older layout with %s, which perch renders but does not edit; "+
+			"convert it first by running `%s` with perch 0.11.0, which restarts no Pod",
+			scaffold.LegacyComponentFile, sanitizeLine(shell.Join([]string{"perch", "init", "--convert", dir})))
+		return &upgrade.RefusalError{Reason: reason}
+	}
+	return nil
 }
 
 // checkCommitted refuses a working tree that differs from HEAD, or only warns in a dry run. The commit of a step holds only its

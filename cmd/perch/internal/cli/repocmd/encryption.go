@@ -89,6 +89,9 @@ func newEncryptionStep(o *cli.Options, rotate bool, cmd *cobra.Command) *cobra.C
 
 func runEncryption(ctx context.Context, dir string, flags encryptionFlags) (EncryptionResult, error) {
 	result := EncryptionResult{Files: []editedFile{}, Warnings: []string{}, DryRun: flags.dryRun, request: flags.request}
+	if err := refuseLegacyLayout(dir); err != nil {
+		return result, err
+	}
 	workTree, err := openCluster(ctx, dir)
 	if err != nil {
 		return result, err

@@ -228,7 +228,7 @@ func TestRender_KubeadmConfigForExternalEtcd(t *testing.T) {
 
 func TestInit_KeepsTheOverlaysOfListedEtcdHosts(t *testing.T) {
 	r := newExternalRepo(t, "cp-1")
-	// Releases up to 0.7.0 wrote this layout.
+	// Each etcd host has its own copy of the manifests.
 	for _, node := range []string{"etcd-1", "etcd-2"} {
 		if err := os.CopyFS(filepath.Join(r.Dir, "overlays", node), os.DirFS(writeExternalNode(t, node))); err != nil {
 			t.Fatal(err)

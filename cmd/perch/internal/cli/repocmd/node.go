@@ -116,6 +116,9 @@ func withNodeEdit(
 }
 
 func (r *NodeResult) run(ctx context.Context) error {
+	if err := refuseLegacyLayout(r.dir); err != nil {
+		return err
+	}
 	tree, err := openCluster(ctx, r.dir)
 	if err != nil {
 		return err

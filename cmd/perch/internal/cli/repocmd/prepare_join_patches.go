@@ -58,7 +58,7 @@ func joinWarnings(pods render.Manifests) []string {
 		case pod == nil && name == controlplane.Etcd: // The cluster uses an external etcd.
 		case pod == nil:
 			warnings = append(warnings, fmt.Sprintf("the repository has no Pod kube-system/%s for this node, so kubeadm generates one that perch does not manage", name))
-		case bytes.Contains(pod.Data, []byte(" initialDelaySeconds: 0\n")): // Releases up to 0.6.0 have generated this value.
+		case bytes.Contains(pod.Data, []byte(" initialDelaySeconds: 0\n")):
 			warnings = append(warnings, fmt.Sprintf("kubeadm drops `initialDelaySeconds: 0` from Pod %s, so perch has to restart it once after the join; "+
 				"the value 1 in the repository avoids that for later nodes", pod))
 		case !isCanonical(*pod):

@@ -164,6 +164,9 @@ func parseReleaseFlag(name, text string, major uint) (upgrade.Release, error) {
 }
 
 func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags upgradeFlags) (UpgradeResult, error) {
+	if err := refuseLegacyLayout(dir); err != nil {
+		return UpgradeResult{}, err
+	}
 	workTree, err := openCluster(ctx, dir)
 	if err != nil {
 		return UpgradeResult{}, err

@@ -152,7 +152,7 @@ func TestUpgrade_NamesAnEncodingThatItCannotEdit(t *testing.T) {
 
 func TestUpgrade_WorksInGeneratedRepositories(t *testing.T) {
 	const testdata = "../../repo/scaffold/testdata/"
-	for _, dir := range []string{testdata + "golden/1.37", testdata + "legacy/477bb69/1.37", testdata + "legacy/2796997/1.37", "../../../../../examples/fleet"} {
+	for _, dir := range []string{testdata + "golden/1.37", "../../../../../examples/fleet"} {
 		t.Run(strings.TrimPrefix(filepath.Clean(strings.ReplaceAll(dir, "../", "")), "repo/scaffold/"), func(t *testing.T) {
 			t.Parallel()
 			r := upgradeRepo{Repo: gittest.New(t), t: t}

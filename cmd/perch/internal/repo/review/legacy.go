@@ -2,8 +2,7 @@ package review
 
 import "github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 
-// This file checks the layout that perch init generated in releases 0.1.0 and 0.2.0.
-
+// checkLegacyBase reports the values in the base of the legacy layout that never reach a node.
 func checkLegacyBase(c *comparison) {
 	if c.after.FileErr != nil {
 		return

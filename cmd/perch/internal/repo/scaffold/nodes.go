@@ -110,7 +110,7 @@ func (e *nodeEditor) selectNodes(ctx context.Context) error {
 		return err
 	}
 	if len(fleet.Nodes) == 0 {
-		return fmt.Errorf("%s has no list of nodes; if an earlier release has generated the repository, run `perch init --convert` first", nodeselect.File)
+		return fmt.Errorf("%s has no list of nodes; add the field nodes, as docs/fleet-file.md describes", nodeselect.File)
 	}
 	if e.before, err = e.renderFleet(ctx); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (e *nodeEditor) selectNodes(ctx context.Context) error {
 	return nil
 }
 
-// explainRefusal adds advice if an etcd host has its own copy of the manifest, as releases up to 0.7.0 wrote it.
+// explainRefusal adds advice if an etcd host has its own copy of the manifest instead of a shared base.
 func (e *nodeEditor) explainRefusal(err error) error {
 	hasCopy := slices.ContainsFunc(e.models, func(model nodeselect.Node) bool { return e.hasFile(ownOverlay(model.Name) + "/etcd.yaml") })
 	if e.IsEtcdHost && e.Added.Name != "" && hasCopy {

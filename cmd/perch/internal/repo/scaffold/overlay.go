@@ -73,8 +73,8 @@ func (o *overlay) userPatches() []patchEntry {
 	return slices.DeleteFunc(slices.Clone(o.patches), patchEntry.isGeneratedFile)
 }
 
-// removalPatchPattern matches the inline patch that init generates to remove a Pod. The first release put the namespace in
-// the patch rather than in a target.
+// removalPatchPattern matches the inline patch that init generates to remove a Pod. Existing repositories may have
+// the namespace in the patch rather than in a target.
 var removalPatchPattern = regexp.MustCompile(`^\{apiVersion: v1, kind: Pod, metadata: \{(?:namespace: (\S+), )?name: "?([^"\s}]+)"?\}, \$patch: delete\}$`)
 
 func (o *overlay) parseEntry(node *kyaml.Node) patchEntry {

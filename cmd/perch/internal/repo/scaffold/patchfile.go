@@ -30,7 +30,8 @@ const (
 	checksumPrefix = "# checksum: "
 )
 
-// Earlier versions of perch wrote these headers, which must not be changed.
+// Existing repositories also have generated patches with these headers, which must not be changed. A patch that is not
+// recognized counts as a person's, and would never be regenerated or removed.
 const (
 	// The first two headers have no checksum. Files with the first header test only list items.
 	firstPatchHeader = `# Where this node differs from base in more than its values. Places in a list are numbers: each is preceded by a test, so that
@@ -139,8 +140,8 @@ func upgradeHeader(text string) string {
 	return text
 }
 
-// hasGeneratedShape reports whether an earlier release could have generated the operations. Those releases never appended
-// with "-", and preceded each change with a test.
+// hasGeneratedShape reports whether the operations of a patch without a checksum look unedited. A generated patch never
+// appends with "-", and precedes each change with a test.
 func (p patchFile) hasGeneratedShape(testsMappings bool) bool {
 	var previous operation
 	for _, o := range p.operations {

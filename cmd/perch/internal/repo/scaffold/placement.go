@@ -88,7 +88,7 @@ func (i *importer) openOwnOverlay(fleet nodeselect.Fleet) (*overlay, error) {
 	}
 	o.siblings = siblings
 	// An overlay that a person created without content is not init's to remove.
-	i.mayRemoveOverlay = i.mayRemoveOverlay || len(o.patches) > 0
+	i.mayRemoveOverlay = len(o.patches) > 0
 	return o.in(i.Repository), nil
 }
 
