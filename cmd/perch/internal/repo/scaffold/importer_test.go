@@ -281,11 +281,7 @@ func TestImport_OwnAndAbsentPods(t *testing.T) {
 }
 
 func TestImport_KeepsUserOverlay(t *testing.T) {
-	f := newTestFleet(t, "1.36", "cp-1")
-	f.replace("perch.yaml", "path: base", "path: overlays/cp-1")
-	f.write(cp1Kustomization, "resources:\n- ../../base\n- values.yaml\n")
-	f.customize()
-	f.replace(cp1Kustomization, "- values.yaml\n", "")
+	f := newCustomizedFleet(t, "1.36")
 	before := f.files()
 	f.adopt("cp-1", f.installed("cp-1"))
 	wantSameFiles(t, f.files(), before)

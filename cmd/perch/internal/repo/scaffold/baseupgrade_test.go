@@ -7,11 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/render"
 )
 
 // kubeadm writes what its own configuration says. A flag that only the repository has is lost then, and nobody would notice that among four
@@ -24,14 +19,6 @@ func TestAFlagThatAnUpgradeHasDroppedIsNamed(t *testing.T) {
 	r := grow(t, folder, "cp-1", manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1"))
 	if !slices.Equal(r.LostFlags, []string{"kube-apiserver --event-ttl"}) {
 		t.Errorf("lost are %v", r.LostFlags)
-	}
-}
-
-func TestKubeadmGetsFlagsInEveryForm(t *testing.T) {
-	c := corev1.Container{Command: []string{"kube-apiserver", "--allow-privileged", "--event-ttl", "2h", "--profiling"}, Args: []string{"--v=3", "--secure-port", "6443"}}
-	got := findExtraArgs(c, kubeadmFlags[controlplane.APIServer], defaultPKIDir, func(string) bool { return false })
-	if want := []kubeadmArg{{"event-ttl", "2h"}, {"profiling", "true"}, {"v", "3"}}; !slices.Equal(got, want) {
-		t.Errorf("got %v", got)
 	}
 }
 
@@ -105,64 +92,20 @@ func TestAnUpgradeIsWrittenWholeOrNotAtAll(t *testing.T) {
 	}
 }
 
-// Those manifests were written by kubeadm, by the ClusterConfiguration in testdata/kubeadm/generate.sh.
-func TestKubeadmConfigurationHasWhatDiffersFromItsDefaults(t *testing.T) {
-	for cluster, want := range map[string]string{"1.35": "", "1.36": "", "1.37": "", "1.37-ipv6": `apiServer:
-  extraArgs:
-  - name: audit-log-path
-    value: /var/log/kubernetes/audit.log
-  - name: audit-policy-file
-    value: /etc/kubernetes/audit/policy.yaml
-  - name: encryption-provider-config
-    value: /etc/kubernetes/enc/enc.yaml
-  - name: service-account-issuer
-    value: https://issuer.example.com
-  - name: service-account-issuer
-    value: https://kubernetes.default.svc.cluster.local
-  extraEnvs:
-  - name: GOMEMLIMIT
-    value: 2GiB
-  extraVolumes:
-  - hostPath: /etc/kubernetes/audit
-    mountPath: /etc/kubernetes/audit
-    name: audit
-    pathType: DirectoryOrCreate
-    readOnly: true
-  - hostPath: /var/log/kubernetes
-    mountPath: /var/log/kubernetes
-    name: audit-log
-    pathType: DirectoryOrCreate
-  - hostPath: /etc/kubernetes/enc
-    mountPath: /etc/kubernetes/enc
-    name: enc
-    readOnly: true
-controllerManager:
-  extraArgs:
-  - name: bind-address
-    value: '::'
-  - name: node-cidr-mask-size-ipv6
-    value: "64"
-`} {
-		for _, node := range nodes() {
-			got, err := GenerateKubeadmConfig(node, manifestsIn(t, filepath.Join("testdata/kubeadm", cluster, node), node))
-			if err != nil || string(got) != want {
-				t.Errorf("%s %s: error %v, got\n%s", cluster, node, err, got)
-			}
-		}
+func TestAdd_MovesKubeadmChangesIntoBase(t *testing.T) {
+	f := newTestFleet(t, "1.35", "cp-1")
+	files := kubeadmFiles(t, "1.36", "cp-1")
+	files["kube-scheduler.yaml"] = replaceOnce(t, files["kube-scheduler.yaml"], "    - --leader-elect=true\n", "    - --leader-elect=true\n    - --new=1\n")
+	if r := f.adopt("cp-1", files); !r.BaseUpgraded || len(r.PatchedPods) > 0 || !slices.Equal(r.LostVolumes, []string{"kube-controller-manager flexvolume-dir"}) {
+		t.Errorf("moved %v, patched %v, omissions %+v", r.BaseUpgraded, r.PatchedPods, r.Omissions)
 	}
 }
 
-// A cluster may keep its certificates elsewhere, as its ClusterConfiguration says already.
-func TestKubeadmConfigurationOmitsItsCertificatesFolder(t *testing.T) {
-	set := manifestsIn(t, "testdata/kubeadm/1.37/cp-1", "cp-1")
-	for i, m := range set {
-		moved, err := render.Parse(m.File, []byte(strings.ReplaceAll(string(m.Data), "/etc/kubernetes/pki", "/srv/pki")))
-		if err != nil {
-			t.Fatal(err)
-		}
-		set[i] = moved
+func TestImport_RecordsImageRepositoryOfBase(t *testing.T) {
+	f := newTestFleet(t, "1.36", "cp-1")
+	f.replace("base/etcd.yaml", "registry.k8s.io/", "mirror.example.com:5000/")
+	if r := f.adopt("cp-1", kubeadmFiles(t, "1.37", "cp-1")); !slices.Equal(r.ReplacingVariables, []string{"etcdImage"}) {
+		t.Errorf("replacing %v", r.ReplacingVariables)
 	}
-	if got, err := GenerateKubeadmConfig("cp-1", set); err != nil || len(got) > 0 {
-		t.Errorf("error %v, got\n%s", err, got)
-	}
+	f.wantText("perch.yaml", "# replaces: mirror.example.com:5000/etcd:3.6.8-0\n")
 }

@@ -14,7 +14,7 @@ import (
 type object = map[string]any
 
 // newRandomFleet imports nodes with random Pods. It returns the repository, and the manifest directory of each node.
-func newRandomFleet(t *testing.T, random *rand.Rand, grow func(*testing.T, string, string, render.Manifests) Repository) (string, map[string]string) {
+func newRandomFleet(t *testing.T, random *rand.Rand) (string, map[string]string) {
 	t.Helper()
 	folder := filepath.Join(t.TempDir(), "fleet")
 	inPlace := map[string]string{}
