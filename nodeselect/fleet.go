@@ -25,6 +25,7 @@
 //	overrides:
 //	- guard: EtcdVersion
 //	  of: "kube-system/etcd 3.7.3 -> 3.6.16"
+//	  reason: The downgrade is enabled on the cluster.
 //
 // It can define maintenance windows. A node without a matching window may change at any time, and a node with several
 // may change while any of them is open. A commit that is marked urgent in its message (gitsrc.Commit.Urgent) does not

@@ -2,64 +2,60 @@ package nodeselect
 
 import (
 	"fmt"
-	"slices"
-	"strings"
+
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Guard is the name that an override uses for a safety check. Each name covers several rules of package sync/guard, because
-// released agents reject any other.
+// Guard is the name in an override: that of a rule of package sync/guard, or an alias. Parse accepts any name, because an
+// unknown one lifts nothing, and must not make a commit invalid.
 type Guard string
 
-// These are the guard names that appear in overrides.
+// These are the aliases. Each stands for several rules, and stays valid because commits and stored state contain it.
 const (
-	// EtcdVersion blocks a change to an etcd version that cannot read the existing data.
-	EtcdVersion Guard = "EtcdVersion"
-	// VersionSkew blocks incompatible versions: a violation of the Kubernetes skew policy or of etcd's minimum patch
-	// version, or an API server that would reject existing tokens or data.
-	VersionSkew Guard = "VersionSkew"
-	// KubeletNotReady blocks a change that the kubelet would not carry out.
-	KubeletNotReady Guard = "KubeletNotReady"
-	// ForeignFile blocks a change that conflicts with an unmanaged file.
-	ForeignFile Guard = "ForeignFile"
-	// LastControlPlanePod blocks a change that removes the node's control plane or the etcd that its API server uses.
+	EtcdVersion         Guard = "EtcdVersion"
+	VersionSkew         Guard = "VersionSkew"
+	KubeletNotReady     Guard = "KubeletNotReady"
+	ForeignFile         Guard = "ForeignFile"
 	LastControlPlanePod Guard = "LastControlPlanePod"
-	// EtcdQuorum blocks a change if etcd would lose quorum without this node's member, or if that member would start a new
-	// cluster or lose its data.
-	EtcdQuorum Guard = "EtcdQuorum"
+	EtcdQuorum          Guard = "EtcdQuorum"
 )
 
-var guardNames = []string{string(EtcdVersion), string(VersionSkew), string(KubeletNotReady), string(ForeignFile), string(LastControlPlanePod), string(EtcdQuorum)}
+// maxReasonBytes limits the reason of an override wherever it is stored or shown.
+const maxReasonBytes = 300
 
 // Override allows a change that a guard blocks. It identifies the exact change, so that a stale override does not apply
-// to a later one.
+// to a later one. To find out whether a list has an override, use guard.HasOverride rather than ==.
 type Override struct {
 	Guard Guard `json:"guard"`
 	// Of identifies the blocked change and must be copied verbatim from the error message. It is the same on all nodes.
 	Of string `json:"of"`
+	// Reason tells reviewers why the change is deliberate. It has no effect.
+	Reason string `json:"reason,omitempty"`
 }
 
-// Validate checks an override that does not come from a fleet file.
-func (o Override) Validate() error {
-	v := validator{invalidFields: map[string]bool{}}
-	v.validateOverrides([]Override{o})
-	return v.problems.Err()
+// String formats the override as a YAML flow mapping, without its reason. Go's quoted strings are valid YAML, because
+// double-quoted YAML strings support the same escapes.
+func (o Override) String() string {
+	return fmt.Sprintf("{guard: %s, of: %q}", sanitize.Text(string(o.Guard), maxReasonBytes), o.Of)
+}
+
+// FormatReason returns the reason as one short line of visible characters.
+func (o Override) FormatReason() string {
+	return sanitize.Text(sanitize.OneLine(o.Reason), maxReasonBytes)
 }
 
 func (v *validator) validateOverrides(overrides []Override) {
 	firstIndex := map[Override]int{}
-	known := strings.Join(guardNames, ", ")
 	for i, o := range overrides {
 		field := fmt.Sprintf("overrides[%d]", i)
 		if o.Guard == "" {
-			v.add(field+".guard", "is required; supported values: %s", known)
-		} else if !slices.Contains(guardNames, string(o.Guard)) {
-			v.add(field+".guard", "unknown guard %q; supported values: %s; copy the override that the refusal prints, "+
-				"not the name of its rule", o.Guard, known)
+			v.add(field+".guard", "is required; copy it from the guard's error message")
 		}
 		if o.Of == "" {
 			v.add(field+".of", "is required; copy it from the guard's error message")
 			continue
 		}
+		o.Reason = ""
 		if previous, isDuplicate := firstIndex[o]; isDuplicate {
 			v.add(field, "duplicates overrides[%d]", previous)
 			continue

@@ -2,6 +2,7 @@ package nodeselect
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -13,13 +14,15 @@ func TestOverridesAreReadAsTheyStand(t *testing.T) {
 - {guard: KubeletNotReady, of: kubelet}
 - {guard: ForeignFile, of: kubelet}
 - {guard: LastControlPlanePod, of: "kube-system/etcd"}
+- {guard: OfALaterRelease, of: a, reason: It is deliberate.}
 `))
 	want := []Override{
-		{EtcdVersion, "kube-system/etcd 3.7.3 -> 3.6.16"},
-		{VersionSkew, "kubelet 1.38 with kube-system/kube-apiserver 1.37.2"},
-		{KubeletNotReady, "kubelet"},
-		{ForeignFile, "kubelet"},
-		{LastControlPlanePod, "kube-system/etcd"},
+		{Guard: EtcdVersion, Of: "kube-system/etcd 3.7.3 -> 3.6.16"},
+		{Guard: VersionSkew, Of: "kubelet 1.38 with kube-system/kube-apiserver 1.37.2"},
+		{Guard: KubeletNotReady, Of: "kubelet"},
+		{Guard: ForeignFile, Of: "kubelet"},
+		{Guard: LastControlPlanePod, Of: "kube-system/etcd"},
+		{Guard: "OfALaterRelease", Of: "a", Reason: "It is deliberate."},
 	}
 	if err != nil || !slices.Equal(f.Overrides, want) {
 		t.Errorf("got %v, %v", f.Overrides, err)
@@ -27,16 +30,13 @@ func TestOverridesAreReadAsTheyStand(t *testing.T) {
 }
 
 func TestAnOverrideThatCannotBeMeantIsAnError(t *testing.T) {
-	const known = "EtcdVersion, VersionSkew, KubeletNotReady, ForeignFile, LastControlPlanePod, EtcdQuorum"
-	const hint = "; copy the override that the refusal prints, not the name of its rule"
 	for name, tt := range map[string]struct{ in, want string }{
-		"a guard that there is not":  {"- {guard: etcdVersion, of: a}\n", `perch.yaml line 5: overrides[0].guard: unknown guard "etcdVersion"; supported values: ` + known + hint},
-		"no guard":                   {"- of: a\n", "perch.yaml line 5: overrides[0].guard: is required; supported values: " + known},
+		"no guard":                   {"- of: a\n", "perch.yaml line 5: overrides[0].guard: is required; copy it from the guard's error message"},
 		"nothing that is overridden": {"- guard: VersionSkew\n", "perch.yaml line 5: overrides[0].of: is required; copy it from the guard's error message"},
 		"an empty of":                {"- guard: VersionSkew\n  of: \"\"\n", "perch.yaml line 6: overrides[0].of: is required; copy it from the guard's error message"},
-		"the same twice":             {"- {guard: ForeignFile, of: a}\n- {guard: ForeignFile, of: b}\n- {guard: ForeignFile, of: a}\n", "perch.yaml line 7: overrides[2]: duplicates overrides[0]"},
+		"the same twice":             {"- {guard: ForeignFile, of: a}\n- {guard: ForeignFile, of: b}\n- {guard: ForeignFile, of: a, reason: b}\n", "perch.yaml line 7: overrides[2]: duplicates overrides[0]"},
 		"a field that there is not":  {"- {guard: ForeignFile, of: a, node: b}\n", "perch.yaml line 5: overrides[0].node: unknown field"},
-		"all at once": {"- guard: \"no\"\n  of: a\n- guard: ForeignFile\n", `perch.yaml line 5: overrides[0].guard: unknown guard "no"; supported values: ` + known + hint +
+		"all at once": {"- guard: \"\"\n  of: a\n- guard: ForeignFile\n", "perch.yaml line 5: overrides[0].guard: is required; copy it from the guard's error message" +
 			"\nperch.yaml line 7: overrides[1].of: is required; copy it from the guard's error message"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,5 +45,12 @@ func TestAnOverrideThatCannotBeMeantIsAnError(t *testing.T) {
 				t.Errorf("got:\n%v\nwant:\n%s", err, tt.want)
 			}
 		})
+	}
+}
+
+func TestOverride_FormatReason(t *testing.T) {
+	got := Override{Reason: "first\n  second \x1b[2J\u202e" + strings.Repeat("é", 1000)}.FormatReason()
+	if !strings.HasPrefix(got, "first second [2Jé") || !strings.HasSuffix(got, "é…") || len(got) > maxReasonBytes {
+		t.Errorf("got %q", got)
 	}
 }

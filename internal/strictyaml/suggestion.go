@@ -12,10 +12,14 @@ import (
 // similar enough.
 func suggestField(path string, root reflect.Type) string {
 	dot := strings.LastIndex(path, ".")
-	written := path[dot+1:]
+	return FindSimilar(path[dot+1:], slices.Sorted(maps.Keys(jsonFields(typeAt(root, path[:max(dot, 0)])))))
+}
+
+// FindSimilar returns the first of the names that are most similar to a misspelled one, or an empty string if none is similar enough.
+func FindSimilar(written string, names []string) string {
 	best := ""
 	bestDistance := 3
-	for _, name := range slices.Sorted(maps.Keys(jsonFields(typeAt(root, path[:max(dot, 0)])))) {
+	for _, name := range names {
 		dist := editDistance(strings.ToLower(written), strings.ToLower(name))
 		if dist < bestDistance && 3*dist <= len(name)+1 {
 			best, bestDistance = name, dist

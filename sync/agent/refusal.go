@@ -95,7 +95,7 @@ func refusalOfError(err error) *state.Refusal {
 		reason = state.ReasonBlockedElsewhere
 	case errors.As(err, &guardErr):
 		first := guardErr.Objections[0].Rule
-		return &state.Refusal{Reason: state.ReasonGuard + string(first.Guard), Rule: first.Name}
+		return &state.Refusal{Reason: state.ReasonGuard + first.Code(), Rule: first.Name}
 	case errors.As(err, new(*images.UnavailableError)):
 		reason = state.ReasonImage
 	case !errors.As(err, &preflight):

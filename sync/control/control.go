@@ -19,6 +19,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -180,7 +181,7 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 		}
 		hold := n.newHold(previous, reason)
 		hold.Revision = target.Digest
-		hold.Overrides = overrides
+		hold.Overrides = guard.StoredOverrides(overrides, nil)
 		if len(overrides) == 0 {
 			hold.Overrides = previous.Overrides
 		}

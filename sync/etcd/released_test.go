@@ -16,7 +16,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 	} {
 		t.Run(tt.of, func(t *testing.T) {
 			got := members(tt.members).checkRestart(version.MustParseGeneric(tt.next))
-			if len(got) != 1 || got[0].Rule.Guard != "EtcdQuorum" || got[0].Of != tt.of {
+			if len(got) != 1 || got[0].Rule.Alias != "EtcdQuorum" || got[0].Of != tt.of {
 				t.Errorf("got %q, want one objection {guard: EtcdQuorum, of: %q}", got, tt.of)
 			}
 		})

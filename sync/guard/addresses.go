@@ -107,7 +107,7 @@ func checkEtcdServers(ctx context.Context, c Change, host Host, wasDelayed bool)
 	}
 	objection := EtcdServersConnection.Object(fmt.Sprintf("this node cannot connect to %s, so the API server would fail; correct the flag, or make etcd reachable there",
 		strings.Join(urls, " or ")))
-	objection.FormerOf = LocalEtcdServers.FormatSubject(strings.Join(urls, ","))
+	objection.CoveredBy = LocalEtcdServers.Override(strings.Join(urls, ","))
 	return []Objection{objection}
 }
 

@@ -177,12 +177,17 @@ func (f flagChange) newObjections(rule *Rule, values []string, reason string) []
 }
 
 // newObjection returns an objection to dropping a flag. Its subject includes the next release, which comes from Git and
-// is therefore the same on all nodes. This makes the override expire with the next upgrade.
+// is therefore the same on all nodes. This makes the override expire with the next upgrade. The rules about tokens omit the release.
 func (f flagChange) newObjection(rule *Rule, reason string, dropped ...any) Objection {
 	if f.isRepair {
 		reason += "; the flag was added manually on this node; run `perch init --into CLONE` to import it into the repository"
 	}
-	return rule.Object(reason, append([]any{f.next.nameAndRelease()}, dropped...)...)
+	objection := rule.Object(reason, append([]any{f.next.nameAndRelease()}, dropped...)...)
+	if rule.OutlastsUpgrades {
+		objection.FormerOf = objection.Of
+		objection.Of = rule.FormatSubject(append([]any{f.next.name}, dropped...)...)
+	}
+	return objection
 }
 
 // droppedValues returns the old values that are definitely missing from next. An unresolved variable may have any

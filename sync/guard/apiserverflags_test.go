@@ -80,7 +80,11 @@ func TestObjections_APIServerFlags(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var want []string
 			for flag := range strings.FieldsSeq(tt.dropped) {
-				want = append(want, "kube-system/api 1.37.2 without "+flag)
+				server := "kube-system/api 1.37.2"
+				if name, _, _ := strings.Cut(flag[2:], "="); IsRepeatable(name) { // These are the flags about tokens.
+					server = "kube-system/api"
+				}
+				want = append(want, server+" without "+flag)
 			}
 			change := Change{Before: apiServerWithFlags(t, tt.before), After: apiServerWithFlags(t, tt.after), IsDriftRepair: tt.isRepair}
 			objects(t, change, nodeselect.VersionSkew, want...)

@@ -15,7 +15,7 @@ import (
 
 // AllowsEndpointLoss reports whether resolved overrides let a change take the control-plane endpoint away.
 func AllowsEndpointLoss(overrides []nodeselect.Override) bool {
-	return slices.Contains(overrides, ControlPlaneEndpoint.Override())
+	return HasOverride(overrides, ControlPlaneEndpoint.Override())
 }
 
 // CheckEndpointAddress objects if a Pod other than the control plane names the host or an address of the control-plane

@@ -72,8 +72,10 @@ type Objection struct {
 	// Advice holds the two parts of Reason, if they are known.
 	Advice lifecycle.Advice
 
-	// FormerOf is the broader subject that earlier releases printed. Overrides may still use it.
+	// FormerOf is the subject that earlier releases printed. Overrides may still use it.
 	FormerOf string
+	// CoveredBy is an override of another rule that lifts this objection too, or the zero value.
+	CoveredBy nodeselect.Override
 }
 
 // String formats the objection as it appears in a refusal.
@@ -81,12 +83,18 @@ func (o Objection) String() string { return fmt.Sprintf("%s: %s: %s", o.Rule.Nam
 
 // Override returns the override for the objection, without a limit to one commit.
 func (o Objection) Override() nodeselect.Override {
-	return nodeselect.Override{Guard: o.Rule.Guard, Of: o.Of}
+	return nodeselect.Override{Guard: nodeselect.Guard(o.Rule.Name), Of: o.Of}
 }
 
 func (o Objection) isOverriddenBy(override nodeselect.Override) bool {
-	matchesFormerOf := o.FormerOf != "" && override.Of == o.FormerOf
-	return override.Guard == o.Rule.Guard && (override.Of == o.Of || matchesFormerOf)
+	if hasEffectOf(override, o.CoveredBy) {
+		return true
+	}
+	if override.Of == "" || !o.Rule.acceptsName(override.Guard) {
+		return false
+	}
+	needsVersion := o.Rule.OutlastsUpgrades && override.Guard == o.Rule.Alias
+	return override.Of == o.FormerOf || (override.Of == o.Of && !needsVersion)
 }
 
 // Check returns the objections to a change in a stable order. The version guards skip Pods whose version is unknown;

@@ -53,8 +53,8 @@ func objects(t *testing.T, c Change, guard nodeselect.Guard, want ...string) {
 	t.Helper()
 	var got []string
 	for _, o := range Check(c) {
-		if o.Rule.Guard != guard {
-			t.Errorf("%s: %s: %s", o.Rule.Guard, o.Of, o.Reason)
+		if o.Rule.Alias != guard {
+			t.Errorf("%s: %s: %s", o.Rule.Alias, o.Of, o.Reason)
 		}
 		if o.Reason == "" {
 			t.Errorf("no reason for %s", o.Of)

@@ -27,20 +27,53 @@ func ResolveOverrides(overrides []nodeselect.Override, contentID string) []nodes
 	resolved := slices.Clone(overrides)
 	for _, override := range overrides {
 		condition, isLimited := strings.CutSuffix(override.Of, contentSeparator+contentID)
-		bare := nodeselect.Override{Guard: override.Guard, Of: condition}
-		if isLimited && disablesRule(bare) && !slices.Contains(resolved, bare) {
+		bare := nodeselect.Override{Guard: override.Guard, Of: condition, Reason: override.Reason}
+		if isLimited && disablesRule(bare) && !HasOverride(resolved, bare) {
 			resolved = append(resolved, bare)
 		}
 	}
 	return resolved
 }
 
+// StoredOverrides returns overrides as the state directory holds them for a revision with the given Pods. They have their
+// aliases, so that they keep their effect after a downgrade of perch, and JSON keeps its spelling. The result is nil if it is empty.
+func StoredOverrides(overrides []nodeselect.Override, set render.Manifests) (stored []nodeselect.Override) {
+	for _, override := range overrides {
+		forms := []nodeselect.Override{override}
+		switch rules := FindRules(override); {
+		case len(rules) == 0, rules[0].Alias == "", isAlias(override.Guard):
+		case rules[0].OutlastsUpgrades:
+			forms = append(forms, listVersionedOverrides(override, rules[0], set)...)
+		default:
+			forms[0].Guard = rules[0].Alias
+		}
+		for _, form := range forms {
+			form.Reason = form.FormatReason()
+			stored = lists.AppendUnique(stored, form)
+		}
+	}
+	return stored
+}
+
+// UnknownNameWarnings returns a warning for each override that a node ignores because of its name.
+func UnknownNameWarnings(overrides []nodeselect.Override) (warnings []lifecycle.Advice) {
+	for _, override := range overrides {
+		if err := CheckName(override.Guard); err != nil {
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: fmt.Sprintf("the override %s in the fleet file %s is ignored", override, nodeselect.File),
+				Fix:     err.Error(),
+			})
+		}
+	}
+	return warnings
+}
+
 // OverrideWarnings returns a warning for each override in a fleet file that would also allow later changes on a node
-// with the given Pods.
+// with the given Pods, or whose text does not belong to its rule.
 func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []lifecycle.Advice {
 	var warnings []lifecycle.Advice
 	for _, override := range overrides {
-		name := fmt.Sprintf("the override {guard: %s, of: %q} in the fleet file %s", override.Guard, override.Of, nodeselect.File)
+		name := fmt.Sprintf("the override %s in the fleet file %s", override, nodeselect.File)
 		switch {
 		case disablesRule(override):
 			warnings = append(warnings, lifecycle.Advice{
@@ -52,15 +85,19 @@ func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []l
 				Problem: name + " also allows a later commit to remove these Pods from the nodes that still run them",
 				Fix:     "remove it once the intended change has been applied",
 			})
+		case allowsTokenLoss(override, set):
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: name + " allows any later commit to drop a value that the API server uses",
+				Fix:     "remove it, unless the next commit drops that value",
+			})
+		case CheckName(override.Guard) == nil && !isAlias(override.Guard) && len(FindRules(override)) == 0:
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: name + " has no effect, because that rule prints no such text",
+				Fix:     "copy both lines from the refusal",
+			})
 		}
 	}
 	return warnings
-}
-
-// NameRules returns the names of the rules whose override a text may be, as in "A or B". It returns an empty string if the
-// text has the form of no rule.
-func NameRules(override nodeselect.Override) string {
-	return strings.Join(lists.Map(FindRules(override), func(r *Rule) string { return r.Name }), " or ")
 }
 
 // allowsRemoval reports whether an override would allow a change that removes the control plane or one of its

@@ -32,7 +32,7 @@ func TestResolveOverrides_LimitsConditionsToOneContent(t *testing.T) {
 			if warnings := OverrideWarnings(printed, nil); len(warnings) > 0 {
 				t.Errorf("warnings for the printed override: %q", warnings)
 			}
-			released := []nodeselect.Override{{Guard: objection.Rule.Guard, Of: objection.Of}}
+			released := []nodeselect.Override{{Guard: objection.Rule.Alias, Of: objection.Of}}
 			if !isAllowed(released, contentID) || len(OverrideWarnings(released, nil)) != 1 {
 				t.Errorf("%v has to work, with a warning", released)
 			}
@@ -66,7 +66,7 @@ func TestError_RollbackPrintsTheWholeCommand(t *testing.T) {
 		Objections:        []Objection{DuplicatePod.Object("it is in the way", "ann's copy"), {Rule: TwoEtcdMembers, Of: "2 members"}},
 		ExistingOverrides: []nodeselect.Override{{Guard: nodeselect.EtcdVersion, Of: "a -> b"}},
 	}
-	const want = `perch rollback --override 'EtcdVersion: a -> b' --override 'ForeignFile: ann'\''s copy' --override 'EtcdQuorum: 2 members'`
+	const want = `perch rollback --override 'EtcdVersion: a -> b' --override 'DuplicatePod: ann'\''s copy' --override 'TwoEtcdMembers: 2 members'`
 	if text := refusal.Error(); !strings.HasSuffix(text, "\n"+want) || strings.Contains(text, "perch.yaml") || strings.Contains(text, "revert") {
 		t.Errorf("got:\n%s", text)
 	}
@@ -74,7 +74,7 @@ func TestError_RollbackPrintsTheWholeCommand(t *testing.T) {
 
 func TestRemoveOverridden_IgnoresAnOverrideWithoutASubject(t *testing.T) {
 	objection := KubeletNotReady.Object("it is starting")
-	if len(RemoveOverridden([]Objection{objection}, []nodeselect.Override{{Guard: objection.Rule.Guard}})) == 0 {
+	if len(RemoveOverridden([]Objection{objection}, []nodeselect.Override{{Guard: objection.Rule.Alias}})) == 0 {
 		t.Error("an override without a subject disables the guard")
 	}
 }

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -42,7 +43,7 @@ func TestError_PrintsThePinnedOverrides(t *testing.T) {
 		AgentAccess.OverrideFor(contentID),
 		EncryptionKeyOfRollback.Override(),
 	} {
-		got = append(got, fmt.Sprintf("outside a guard's refusal: %s: %s", override.Guard, override.Of))
+		got = append(got, fmt.Sprintf("outside a guard's refusal: %s: %s", findRule(override.Guard).Code(), override.Of))
 	}
 	pinned, err := os.ReadFile(pinnedOverridesFile)
 	if err != nil {
@@ -61,16 +62,23 @@ func TestError_PrintsThePinnedOverrides(t *testing.T) {
 	}
 }
 
-// describeOverrides returns the override that a refusal prints, and the subject that earlier releases printed.
+// describeOverrides returns the override of an objection under its alias, if it has one, and the other subject that lifts it.
 func describeOverrides(objection Objection) string {
 	text := "none"
 	for _, override := range (&Error{Objections: []Objection{objection}, ContentID: contentID}).suggestedOverrides() {
-		text = fmt.Sprintf("%s: %s", override.Guard, override.Of)
+		text = objection.Rule.Code() + ": " + strings.Replace(override.Of, objection.Of, describeAliasSubject(objection), 1)
 	}
-	if objection.FormerOf != "" {
-		text += " (formerly " + objection.FormerOf + ")"
+	if other := cmp.Or(objection.FormerOf, objection.CoveredBy.Of); other != "" && !objection.Rule.OutlastsUpgrades {
+		text += " (formerly " + other + ")"
 	}
 	return text
+}
+
+func describeAliasSubject(objection Objection) string {
+	if objection.Rule.OutlastsUpgrades {
+		return objection.FormerOf
+	}
+	return objection.Of
 }
 
 func listBadChanges(t *testing.T) []badChange {

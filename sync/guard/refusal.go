@@ -83,6 +83,7 @@ func (e *Error) ListRules() (names []string) {
 func (e *Error) headline() string {
 	const refused = "change refused, nothing was changed; "
 	needsOtherChange := slices.ContainsFunc(e.Objections, func(o Objection) bool { return !o.Rule.ClearsByItself })
+	hasOverrides := len(e.suggestedOverrides()) > 0
 	switch {
 	case e.Cause == CauseRollback && needsOtherChange:
 		return refused + "run `perch release` to cancel the rollback, or use --override to force it:"
@@ -90,6 +91,10 @@ func (e *Error) headline() string {
 		return refused + "the rollback will start once this is resolved, unless you cancel it with `perch release`:"
 	case !needsOtherChange:
 		return refused + "it is retried on every sync and will start once this is resolved:"
+	case e.Cause == CauseDriftRepair && !hasOverrides:
+		return refused + "manual edits stay in place until this is resolved:"
+	case !hasOverrides:
+		return refused + "push a revert or a fix:"
 	case e.Cause == CauseDriftRepair:
 		return refused + "manual edits stay in place until this is resolved or overridden:"
 	default:

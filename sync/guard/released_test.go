@@ -70,7 +70,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 		{"VersionSkew", "kube-system/api 1.37.2 without --etcd-prefix=/registry", replaceFlags("", "--etcd-prefix=/other")},
 	} {
 		t.Run(tt.of, func(t *testing.T) {
-			if len(tt.objections) != 1 || tt.objections[0].Rule.Guard != tt.guard || tt.objections[0].Of != tt.of {
+			if len(tt.objections) != 1 || tt.objections[0].Rule.Alias != tt.guard || describeAliasSubject(tt.objections[0]) != tt.of {
 				t.Errorf("got %q, want one objection {guard: %s, of: %q}", tt.objections, tt.guard, tt.of)
 			}
 		})

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -11,11 +12,13 @@ import (
 // Rule is one row of the table in rules.go. Code that treats some objections differently reads that from their rule, and never
 // from a guard's name or a subject.
 type Rule struct {
-	// Name identifies the rule in messages and in JSON. It never changes.
+	// Name identifies the rule in overrides, in messages and in JSON. It never changes.
 	Name string
-	// Guard is the name that the rule's override uses. It need not describe the rule, because released agents reject a fleet
-	// file with any name but these six.
-	Guard nodeselect.Guard
+	// Alias is a second name that the rule's override may have, and that many rules share. A new rule has none.
+	Alias nodeselect.Guard
+	// Twin is the name of a rule that can object to the same change with the same subject. Its override lifts this rule too, so
+	// that one refusal does not follow the other.
+	Twin string
 	// Subject is the form of Objection.Of, with a placeholder in braces for each value. Users copy the result into their
 	// fleet files, so it never changes, and no value may differ between nodes.
 	Subject string
@@ -36,6 +39,8 @@ type Rule struct {
 	ProtectsPod bool
 	// ProtectsEndpoint is true if an override of the rule also lets the change take the control-plane endpoint away.
 	ProtectsEndpoint bool
+	// OutlastsUpgrades is true if the subject names an API server without its version. Under the alias, it has the version.
+	OutlastsUpgrades bool
 
 	// format and pattern are Subject as a format for package fmt, and as a regular expression.
 	format  string
@@ -91,7 +96,7 @@ func (r *Rule) FormatSubject(values ...any) string {
 
 // Override returns the override for the subject with the given values, without a limit to one commit.
 func (r *Rule) Override(values ...any) nodeselect.Override {
-	return nodeselect.Override{Guard: r.Guard, Of: r.FormatSubject(values...)}
+	return nodeselect.Override{Guard: nodeselect.Guard(r.Name), Of: r.FormatSubject(values...)}
 }
 
 // OverrideFor is like Override, but allows only the commit with the given content ID.
@@ -107,27 +112,5 @@ func limitOverride(override nodeselect.Override, contentID string) nodeselect.Ov
 	return override
 }
 
-// FindRules returns the rules whose override a text from a fleet file may be. Several rules can share a form. If the text fits
-// several forms, the one with the most fixed text wins.
-func FindRules(override nodeselect.Override) (found []*Rule) {
-	subject, _, isLimited := strings.Cut(override.Of, contentSeparator)
-	mostFixedBytes := 0
-	for _, r := range allRules {
-		hasScope := r.Scope == ScopeCondition || (r.Scope == ScopeCommit && isLimited) || (r.Scope == ScopeChange && !isLimited)
-		if r.Guard != override.Guard || !hasScope || !r.pattern.MatchString(subject) {
-			continue
-		}
-		fixedBytes := len(placeholderPattern.ReplaceAllString(r.Subject, ""))
-		if r.Scope == ScopeCommit { // These forms overlap only if one override lifts both rules.
-			fixedBytes = len(subject)
-		}
-		switch {
-		case fixedBytes > mostFixedBytes:
-			found = []*Rule{r}
-			mostFixedBytes = fixedBytes
-		case fixedBytes == mostFixedBytes:
-			found = append(found, r)
-		}
-	}
-	return found
-}
+// Code returns the name that follows "guard:" in JSON, metrics and annotations.
+func (r *Rule) Code() string { return cmp.Or(string(r.Alias), r.Name) }

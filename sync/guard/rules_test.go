@@ -37,23 +37,30 @@ func renderRulesPage() string {
 	var page strings.Builder
 	fmt.Fprintf(&page, "<!-- This page is generated from sync/guard/rules.go. To update it, run: %s -->\n\n", rulesCommand)
 	page.WriteString("# Rules\n\n" +
-		"Each refusal names its rule, and prints the exact [override](../fleet-file.md#override-a-refusal). The name in an override is one of\n" +
-		"six that older agents accept, so it need not be that of the rule.\n\n" +
+		"Each refusal names its rule, and prints the exact [override](../fleet-file.md#override-a-refusal). The override has the name of the rule as\n" +
+		"`guard`, and the text below as `of`. An [alias](../fleet-file.md#aliases) is accepted in place of the name.\n\n" +
 		"If a rule clears by itself, the same commit starts once the cause on the node or in the cluster is gone. The other rules\n" +
 		"need another commit, or an override.\n\n" +
-		"| Rule | Cause | Clears by itself | Override |\n|---|---|---|---|\n")
+		"| Rule | Cause | Clears by itself | Override | Alias |\n|---|---|---|---|---|\n")
 	for _, rule := range allRules {
 		clears := "No"
 		if rule.ClearsByItself {
 			clears = "Yes"
 		}
-		override := fmt.Sprintf("`%s: %s`", rule.Guard, rule.Subject)
+		override := fmt.Sprintf("`%s`", rule.Subject)
 		if rule.IsLimited() {
-			override = fmt.Sprintf("`%s: %s%s{ID}`", rule.Guard, rule.Subject, contentSeparator)
+			override = fmt.Sprintf("`%s%s{ID}`", rule.Subject, contentSeparator)
 		} else if rule.Scope == ScopeNone {
 			override = "None"
 		}
-		fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", rule.Name, rule.Summary, clears, override)
+		if rule.Twin != "" && rule.Scope != ScopeNone {
+			override += "; also lifts `" + rule.Twin + "`"
+		}
+		alias := "None"
+		if rule.Alias != "" {
+			alias = "`" + string(rule.Alias) + "`"
+		}
+		fmt.Fprintf(&page, "| `%s` | %s | %s | %s | %s |\n", rule.Name, rule.Summary, clears, override, alias)
 	}
 	return page.String()
 }
@@ -75,9 +82,6 @@ func TestRules_HavePinnedOverrides(t *testing.T) {
 			t.Errorf("two rules have the name %s", rule.Name)
 		}
 		names = append(names, rule.Name)
-		if err := (nodeselect.Override{Guard: rule.Guard, Of: "subject"}).Validate(); err != nil {
-			t.Errorf("released agents would reject the override of %s: %v", rule.Name, err)
-		}
 	}
 }
 
@@ -152,8 +156,9 @@ func TestNameRules_NamesWhatAnOverrideLifts(t *testing.T) {
 	for want, override := range map[string]nodeselect.Override{
 		"KMSPluginSettings":                    KMSPluginSettings.OverrideFor(contentID, "kube-system/kms"),
 		"RehearsalCheck":                       RehearsalCheck.OverrideFor(contentID, "new-pods"),
-		"EncryptionKeyOfFix or RehearsalCheck": RehearsalCheck.OverrideFor(contentID, "stored-objects"),
-		"DuplicatePod or HostPortConflict":     DuplicatePod.Override("etcd.yaml.bak"),
+		"EncryptionKeyOfFix or RehearsalCheck": {Guard: nodeselect.VersionSkew, Of: "rehearsal check stored-objects for content " + contentID},
+		"DuplicatePod or HostPortConflict":     {Guard: nodeselect.ForeignFile, Of: "etcd.yaml.bak"},
+		"DuplicatePod":                         DuplicatePod.Override("etcd.yaml.bak"),
 		"":                                     Rehearsal.Override(), // Without a content ID, it lifts nothing.
 	} {
 		if got := NameRules(override); got != want {

@@ -10,7 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
-	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
@@ -70,7 +70,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		Attempt:   max(stored.Attempt, p.highestAttempt),
 		Adopted:   p.adopted,
 		Baseline:  baseline,
-		Overrides: p.next.Overrides,
+		Overrides: guard.StoredOverrides(p.next.Overrides, p.next.Manifests),
 		Trigger:   p.findTrigger(r.store),
 
 		WaitingDigest:  r.findWaitingDigest(p),
@@ -187,10 +187,10 @@ func (r *Rollout) logChangeStart(p *plan) {
 	}
 	log := ledger.WithOrigin(r.log, p.next.Origin)
 	for _, objection := range p.overridden {
-		log.WithFields(logrus.Fields{"rule": objection.Rule.Name, "guard": objection.Rule.Guard, "of": objection.Of}).Warn("overridden by the fleet file: " + objection.Reason)
+		log.WithFields(logrus.Fields{"rule": objection.Rule.Name, "guard": objection.Rule.Code(), "of": objection.Of}).Warn("overridden by the fleet file: " + objection.Reason)
 	}
 	for _, objection := range p.preexisting {
-		log.WithFields(logrus.Fields{"rule": objection.Rule.Name, "guard": objection.Rule.Guard, "of": objection.Of}).Warn("ignoring a preexisting problem: " + objection.Reason)
+		log.WithFields(logrus.Fields{"rule": objection.Rule.Name, "guard": objection.Rule.Code(), "of": objection.Of}).Warn("ignoring a preexisting problem: " + objection.Reason)
 	}
 	if p.restart != nil {
 		log.WithField("files", p.restart.files).Info("restarting Pods")
@@ -269,5 +269,5 @@ func newOwnership(revision state.Revision, adopted []string) state.Ownership {
 		set = manifestset.WithoutFiles(set, adopted)
 	}
 	// Empty overrides must be nil, so that they equal the value that is read back from disk.
-	return state.Ownership{Files: manifestset.Files(set), Overrides: append([]nodeselect.Override(nil), revision.Overrides...)}
+	return state.Ownership{Files: manifestset.Files(set), Overrides: guard.StoredOverrides(revision.Overrides, set)}
 }

@@ -54,7 +54,7 @@ func TestRollout_RefusesToCutEtcdOff(t *testing.T) {
 	} {
 		runEtcdHost(t, "a move to "+address+" needs the printed override", func(t *testing.T, c *usedCluster) {
 			next := newEtcdHostRevision(t, "c2", address, "")
-			c.mustApply(next, lifecycle.Refused, "push a revert", "guard: EtcdQuorum", subject)
+			c.mustApply(next, lifecycle.Refused, "push a revert", "guard: EtcdClient", subject)
 			next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: subject}}
 			c.mustApply(next, lifecycle.Confirmed)
 		})

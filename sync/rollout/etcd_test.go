@@ -140,7 +140,7 @@ func TestAnEtcdOfTwoMembersIsChangedIfTheFleetFileSaysSo(t *testing.T) {
 	etcd.objection = &guard.Objection{Rule: guard.TwoEtcdMembers, Of: "2 members", Reason: "both are a quorum"}
 	next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 	next.ContentID = "3f2a9c1d0b7e"
-	has(t, m.apply(next, lifecycle.Held), "guard: EtcdQuorum", `of: "2 members for content 3f2a9c1d0b7e"`)
+	has(t, m.apply(next, lifecycle.Held), "guard: TwoEtcdMembers", `of: "2 members for content 3f2a9c1d0b7e"`)
 	next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "2 members"}}
 	m.apply(next, lifecycle.Confirmed) //nolint:errcheck // the outcome tells
 }

@@ -107,11 +107,11 @@ func mayDropKeys(next state.Revision) bool {
 	if next.Source == state.SourceGit {
 		return isSurveyOverridden(next)
 	}
-	return slices.Contains(next.Overrides, guard.EncryptionKeyOfRollback.Override())
+	return guard.HasOverride(next.Overrides, guard.EncryptionKeyOfRollback.Override())
 }
 
 func isSurveyOverridden(next state.Revision) bool {
-	return slices.Contains(listOverriddenChecks(next), rehearsal.CheckStoredObjects) || slices.Contains(next.Overrides, guard.Rehearsal.OverrideFor(next.ContentID))
+	return slices.Contains(listOverriddenChecks(next), rehearsal.CheckStoredObjects) || guard.HasOverride(next.Overrides, guard.Rehearsal.OverrideFor(next.ContentID))
 }
 
 // startSurvey returns the survey that an earlier sync started for the same change, or a new one.
@@ -182,7 +182,7 @@ func newSurveyWaitError(p *plan, cause error, hasAdvanced bool) error {
 // preflight checks.
 func (r *Rollout) KeepKeys(ctx context.Context, requested state.Revision) (state.Revision, error) {
 	old := manifestset.FindAPIServer(requested.Manifests)
-	if old == nil || manifestset.LocateEncryptionConfig(old) == "" || slices.Contains(requested.Overrides, guard.EncryptionKeyOfRollback.Override()) {
+	if old == nil || manifestset.LocateEncryptionConfig(old) == "" || guard.HasOverride(requested.Overrides, guard.EncryptionKeyOfRollback.Override()) {
 		return requested, nil
 	}
 	p := r.planner.planChange(requested, Standalone())

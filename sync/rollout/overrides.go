@@ -46,6 +46,7 @@ func (r *Rollout) LiftOverriddenBlock(next state.Revision) error {
 // version, and the flags that a guard will refuse. It sends no requests.
 func guardWarnings(next state.Revision) []state.Warning {
 	return slices.Concat(
+		state.NewWarnings(state.WarningOverride, guard.UnknownNameWarnings(next.Overrides)...),
 		state.NewWarnings(state.WarningOverride, guard.OverrideWarnings(next.Overrides, next.Manifests)...),
 		state.NewWarnings(state.WarningVersion, guard.VersionWarnings(next.Manifests)...),
 		state.NewWarnings(state.WarningUpgrade, guard.EtcdFlagWarnings(next.Manifests)...),

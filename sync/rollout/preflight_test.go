@@ -170,7 +170,7 @@ func TestPreflight_ChecksAgainAfterEachWait(t *testing.T) {
 		}
 		err := n.apply(n.next, lifecycle.Held)
 		n.wantWait(err, lifecycle.CheckSkew)
-		wantErrorText(t, err, "{guard: VersionSkew, of: ")
+		wantErrorText(t, err, "{guard: ClusterVersionSkew, of: ")
 	})
 	for _, check := range []string{lifecycle.CheckEtcd, lifecycle.CheckRegression, lifecycle.CheckStandIn, lifecycle.CheckHold} {
 		runStacked(t, check+" after the snapshot", func(_ *testing.T, n *stackedNode) {

@@ -107,7 +107,7 @@ func TestRollout_RefusesARevisionThatFailsItsRehearsal(t *testing.T) {
 			"Pod kube-system/web failed its rehearsal: `web -t` exited with code 1 (`perch status` on the node shows its output)\n" +
 			"push a fix, or run `perch retry` if the cause was on this node\n" +
 			"to skip the rehearsal, add the following to the fleet file perch.yaml (merge it with any existing overrides):\n" +
-			"overrides:\n- guard: VersionSkew\n  of: \"rehearsal for content 0123456789c2\""
+			"overrides:\n- guard: Rehearsal\n  of: \"rehearsal for content 0123456789c2\""
 		for range 2 {
 			if err := m.apply(next, lifecycle.Refused); err.Error() != want {
 				t.Errorf("refusal = %q, want %q", err, want)
@@ -134,10 +134,8 @@ func TestRollout_SkipsTheRehearsalWithThePrintedOverride(t *testing.T) {
 		next := checkedWeb(t, "c2", fakes.BehaviorFalseAlarm)
 		next.Overrides = parsePrintedOverride(t, m.apply(next, lifecycle.Refused))
 		m.requireRehearsals(1)
-		// Released agents accept any nonempty text, but only these guards (nodeselect/override.go in 477bb69 and 2796997).
-		releasedGuards := []nodeselect.Guard{"EtcdVersion", "VersionSkew", "KubeletNotReady", "ForeignFile", "LastControlPlanePod", "EtcdQuorum"}
-		if len(next.Overrides) != 1 || !slices.Contains(releasedGuards, next.Overrides[0].Guard) {
-			t.Fatalf("overrides = %v, want one that released agents accept", next.Overrides)
+		if len(next.Overrides) != 1 || next.Overrides[0].Guard != "Rehearsal" {
+			t.Fatalf("overrides = %v, want that of the rule Rehearsal", next.Overrides)
 		}
 
 		if preview, err := m.Preview(t.Context(), next, m.LeaveDrift); err != nil || preview.Outcome != "" || len(preview.Warnings) > 0 {

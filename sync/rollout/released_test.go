@@ -16,7 +16,7 @@ func TestObjection_ReleasedIdentifiers(t *testing.T) {
 	expect := func(t *testing.T, err error, name nodeselect.Guard, of string) {
 		t.Helper()
 		refusal, ok := errors.AsType[*guard.Error](err)
-		if !ok || len(refusal.Objections) != 1 || refusal.Objections[0].Rule.Guard != name || refusal.Objections[0].Of != of {
+		if !ok || len(refusal.Objections) != 1 || refusal.Objections[0].Rule.Alias != name || refusal.Objections[0].Of != of {
 			t.Errorf("got %v, want one objection {guard: %s, of: %q}", err, name, of)
 		}
 	}

@@ -155,7 +155,7 @@ func (ins *installer) waitToStopMember(ctx context.Context, in installation, cha
 // awaitsThirdVoter reports whether a rollback has been waiting, so that two voters mean that an operator has removed a dead
 // member. The wait then lasts until its replacement votes, unless an operator has accepted the outage.
 func (in installation) awaitsThirdVoter() bool {
-	acceptsOutage := in.options.Caller.IsAlone() || slices.Contains(in.Overrides, guard.TwoEtcdMembers.Override())
+	acceptsOutage := in.options.Caller.IsAlone() || guard.HasOverride(in.Overrides, guard.TwoEtcdMembers.Override())
 	return (in.KeepsMember || in.IsPostponed()) && !acceptsOutage
 }
 

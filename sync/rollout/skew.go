@@ -79,7 +79,7 @@ func (s *SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.
 	var reasons, overrides []string
 	for _, delay := range guard.RemoveOverridden(verdict.Delays, p.next.Overrides) {
 		reasons = append(reasons, delay.Rule.Name+": "+delay.Reason)
-		overrides = append(overrides, fmt.Sprintf("{guard: %s, of: %q}", delay.Rule.Guard, delay.Of))
+		overrides = append(overrides, delay.Override().String())
 	}
 	return newSkewWaitError(p, strings.Join(reasons, "; ")+"; update those nodes first or, to force the change, add to the overrides in the fleet file: "+strings.Join(overrides, ", "))
 }

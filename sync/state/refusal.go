@@ -25,7 +25,7 @@ const (
 	ReasonSecret     = "secret"     // An encrypted file cannot be decrypted.
 	ReasonRehearsal  = "rehearsal"  // A Pod of the revision failed its rehearsal on this node.
 	ReasonRolledBack = "taken-back" // The revision was rolled back on this node.
-	ReasonGuard      = "guard:"     // This prefix is followed by the name of the guard that objects.
+	ReasonGuard      = "guard:"     // This prefix is followed by the alias of the rule that objects, or its name if it has none.
 )
 
 // IsNodeSpecific reports whether the refusal is caused by the current state of the node rather than by the commit itself.

@@ -86,7 +86,7 @@ func mayUseAccessWebhook(set render.Manifests) bool {
 }
 
 func allowsAccessLoss(next state.Revision) bool {
-	return slices.Contains(next.Overrides, guard.AgentAccess.OverrideFor(next.ContentID))
+	return guard.HasOverride(next.Overrides, guard.AgentAccess.OverrideFor(next.ContentID))
 }
 
 // awaitAccess returns nil as soon as the API server among the given Pods serves the agent, or else the last error.

@@ -25,7 +25,7 @@ func TestExternalEtcd_WithJoinedHosts(t *testing.T) {
 	r.step("a moved client port is refused", func() {
 		r.wantNoRestart(func() {
 			r.pushEdit("etcd", "s/:2379/:2479/")
-			r.inClone("! perch validate . --since HEAD~", 0, "EtcdQuorum")
+			r.inClone("! perch validate . --since HEAD~", 0, "guard: EtcdClientPort")
 			r.inClone("! perch fleet wait --timeout 3m", 0, "refused")
 			r.git.Revert()
 			r.awaitFleet()

@@ -17,8 +17,10 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/signature"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/backup"
+	"github.com/perch-gitops/perch/sync/guard"
 )
 
 // This file generates the JSON Schemas. Field names and types come from the Go types. Descriptions and defaults come from
@@ -77,10 +79,9 @@ var schemaSources = map[string]schemaSource{
 		page:     "fleet-file.md",
 		sections: map[string]string{"rollout": "Order in which nodes are updated, and how many change at once."},
 		enums: map[string][]any{
-			"apiVersion": {nodeselect.APIVersion},
-			"kind":       {nodeselect.Kind},
-			"overrides[].guard": {nodeselect.EtcdVersion, nodeselect.VersionSkew, nodeselect.KubeletNotReady, nodeselect.ForeignFile,
-				nodeselect.LastControlPlanePod, nodeselect.EtcdQuorum},
+			"apiVersion":        {nodeselect.APIVersion},
+			"kind":              {nodeselect.Kind},
+			"overrides[].guard": lists.Map(guard.ListNames(), func(name string) any { return name }),
 		},
 	},
 }

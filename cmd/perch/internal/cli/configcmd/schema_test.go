@@ -24,6 +24,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/packaging"
+	"github.com/perch-gitops/perch/sync/guard"
 )
 
 var updateSchemas = flag.Bool("update-schemas", false, "regenerate the files in packaging/schemas")
@@ -166,6 +167,9 @@ func TestSchema_EnumsMatchValidation(t *testing.T) {
 // hasValueProblem reports whether perch rejects a value for the field at path and quotes that value in the message.
 func hasValueProblem(t *testing.T, schema, path, value string) bool {
 	t.Helper()
+	if path == "overrides[].guard" { // perch validate checks this name after the file has been parsed.
+		return guard.CheckName(nodeselect.Guard(value)) != nil
+	}
 	document := value
 	for _, segment := range slices.Backward(strings.Split(path, ".")) {
 		key, isList := strings.CutSuffix(segment, "[]")

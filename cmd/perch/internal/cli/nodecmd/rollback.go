@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/assembly"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/control"
+	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -47,7 +48,7 @@ run "perch fleet pause" or "perch hold", or push a revert.
 
 If the revision lacks an encryption key of the API server, the node keeps its
 present encryption configuration. To drop the key although objects may need it,
-name the revision and add --override "VersionSkew: encryption keys".
+name the revision and add --override "EncryptionKeyOfRollback: encryption keys".
 
 Guards apply as they do to a push. If a guard refuses the rollback, the error
 shows the --override flag that forces it. The node stays held after a refusal;
@@ -137,12 +138,12 @@ func printDryRun(o *cli.Options, cmd *cobra.Command, preview control.RollbackPre
 func parseOverrides(values []string) ([]nodeselect.Override, error) {
 	var overrides []nodeselect.Override
 	for _, value := range values {
-		guard, subject, ok := strings.Cut(value, ":")
-		override := nodeselect.Override{Guard: nodeselect.Guard(strings.TrimSpace(guard)), Of: strings.TrimSpace(subject)}
+		name, subject, ok := strings.Cut(value, ":")
+		override := nodeselect.Override{Guard: nodeselect.Guard(strings.TrimSpace(name)), Of: strings.TrimSpace(subject)}
 		if !ok || override.Of == "" {
 			return nil, fmt.Errorf(`invalid --override %q: must have the form "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16"`, value)
 		}
-		if err := override.Validate(); err != nil {
+		if err := guard.CheckName(override.Guard); err != nil {
 			return nil, fmt.Errorf("invalid --override %q: %w", value, err)
 		}
 		overrides = append(overrides, override)

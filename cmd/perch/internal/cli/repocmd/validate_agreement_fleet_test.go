@@ -74,7 +74,7 @@ var fleetEdits = []fleetEdit{
 	{refusal: "EtcdVersion", apply: func(f *randomFleet, r *rand.Rand) {
 		f.etcdVersions[pick(r, agreementNodes...)] = pick(r, "3.5.21", "3.8.0")
 	}},
-	{refusal: "VersionSkew: kube-system/etcd 3.6.5 ->", prepare: func(f *randomFleet) { f.etcdVersions["cp-1"] = "3.6.5" },
+	{refusal: "EtcdPatchVersion: kube-system/etcd 3.6.5 ->", prepare: func(f *randomFleet) { f.etcdVersions["cp-1"] = "3.6.5" },
 		apply: func(f *randomFleet, _ *rand.Rand) {
 			f.etcdVersions = map[string]string{"cp-1": "3.7.0", "cp-2": "3.7.0"}
 		}},
@@ -95,13 +95,13 @@ var fleetEdits = []fleetEdit{
 	{refusal: "with its WAL in", apply: func(f *randomFleet, r *rand.Rand) {
 		f.etcdFlags = []string{pick(r, "--wal-dir=/data/wal", "--wal-dir=/tmp/wal")}
 	}},
-	{refusal: "VersionSkew: kube-system/kube-apiserver 1.36.3 ->", apply: func(f *randomFleet, r *rand.Rand) {
+	{refusal: "APIServerVersion: kube-system/kube-apiserver 1.36.3 ->", apply: func(f *randomFleet, r *rand.Rand) {
 		f.serverVersion = pick(r, "v1.34.1", "v1.38.0")
 	}},
 	{refusal: "VersionSkew: kube-system/kube-scheduler", apply: func(f *randomFleet, r *rand.Rand) {
 		f.clientVersion = pick(r, "v1.34.1", "v1.37.2")
 	}},
-	{refusal: "VersionSkew: kubelet 1.33 with kube-system/kube-apiserver", needsKubelet: true, apply: func(f *randomFleet, _ *rand.Rand) {
+	{refusal: "KubeletVersionSkew: kubelet 1.33 with kube-system/kube-apiserver", needsKubelet: true, apply: func(f *randomFleet, _ *rand.Rand) {
 		f.serverVersion = "v1.37.2"
 		f.clientVersion = "v1.37.2"
 	}},
@@ -111,7 +111,7 @@ var fleetEdits = []fleetEdit{
 	{refusal: "without --encryption-provider-config",
 		prepare: func(f *randomFleet) { f.serverFlags = []string{"--encryption-provider-config=/etc/encryption.yaml"} },
 		apply:   func(f *randomFleet, _ *rand.Rand) { f.serverFlags = nil }},
-	{refusal: "KubeletNotReady: kube-system/kube-scheduler", apply: func(f *randomFleet, r *rand.Rand) {
+	{refusal: "NodeAffinity: kube-system/kube-scheduler", apply: func(f *randomFleet, r *rand.Rand) {
 		f.clientSpec = pick(r, `, nodeSelector: {node-role.kubernetes.io/control-plane: ""}`,
 			", affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "+
 				"{nodeSelectorTerms: [{matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]}]}}}")

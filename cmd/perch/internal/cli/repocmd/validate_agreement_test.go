@@ -92,7 +92,7 @@ func compareRefusals(t *testing.T, repo *gittest.Repo, args []string, agents map
 		switch {
 		case isRefusal:
 			for _, objection := range refusal.Objections {
-				override := nodeselect.Override{Guard: objection.Rule.Guard, Of: objection.Of}
+				override := objection.Override()
 				actual[override] = true
 				if !slices.Contains(all, override) {
 					all = append(all, override)

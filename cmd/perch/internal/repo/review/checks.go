@@ -30,6 +30,7 @@ type check struct {
 // checks lists all checks, in the order in which their findings are reported.
 var checks = []check{
 	{run: checkRendering},
+	{run: checkOverrides},
 	{run: checkLegacyBase},
 	{run: checkPods},
 	{run: checkGuards},

@@ -286,7 +286,7 @@ func TestEngine_RefusesToCutEtcdOff(t *testing.T) {
 		return newPod("etcd", "3.6.11", "--advertise-client-urls=https://192.0.2.21:2379", "--listen-client-urls=https://"+address)
 	}
 	for name, c := range map[string]struct{ fleet, address, refusal, warning string }{
-		"a moved port is refused":              {fleet: oneNode, address: "192.0.2.21:2479", refusal: `{guard: EtcdQuorum, of: "kube-system/etcd client port 2379 -> 2479"}`},
+		"a moved port is refused":              {fleet: oneNode, address: "192.0.2.21:2479", refusal: `{guard: EtcdClientPort, of: "kube-system/etcd client port 2379 -> 2479"}`},
 		"the override allows it":               {fleet: oneNode + override, address: "192.0.2.21:2479"},
 		"a moved address is a warning":         {fleet: oneNode, address: "192.0.2.31:2379", warning: "no longer listen on 192.0.2.21:2379"},
 		"a port on unknown nodes is a warning": {fleet: "overlays: [{path: a, nodeNames: [cp-*]}]", address: "192.0.2.21:2479", warning: "2379 -> 2479"},

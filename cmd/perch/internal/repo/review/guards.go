@@ -1,11 +1,13 @@
 package review
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -110,6 +112,36 @@ func (c *comparison) suppress(target Target, o guard.Objection) bool {
 	return true
 }
 
+// checkOverrides reports the overrides that nodes would ignore, and those that would allow more than they were written for. The
+// earlier revision is not checked, because its commit cannot be corrected.
+func checkOverrides(c *comparison) {
+	file := c.after.File
+	fileErr, isInvalid := errors.AsType[strictyaml.FileError](c.after.FileErr)
+	if isInvalid { // All problems are reported at once.
+		strictyaml.DecodePartial(c.after.fileData, &file)
+	}
+	var problems strictyaml.Problems
+	for i, override := range file.Overrides {
+		field := fmt.Sprintf("overrides[%d]", i)
+		if err := guard.CheckName(override.Guard); err != nil && override.Guard != "" {
+			problems.Add(field+".guard", "%v", err)
+		}
+		if slices.ContainsFunc(c.transitions, func(t transition) bool { return guard.IsRevived(override, t.before, t.after) }) {
+			problems.Add(field, "this change brings back the value that the override %s allows to drop, "+
+				"so a later commit could invalidate new tokens without a refusal; remove the override", override)
+		}
+	}
+	if len(problems) == 0 {
+		return
+	}
+	for i, p := range problems {
+		problems[i].Line = strictyaml.FindLine(c.after.fileData, p.Field)
+	}
+	problems = append(problems, fileErr.Problems...)
+	problems.Sort()
+	c.addRepositoryError(strictyaml.FileError{File: nodeselect.File, Problems: problems})
+}
+
 // checkAddedOverrides reports the new overrides that no predicted objection explains, such as one that skips a rehearsal.
 func checkAddedOverrides(c *comparison) {
 	if c.before == nil || c.before.FileErr != nil {
@@ -145,7 +177,7 @@ func isOverridden(o guard.Objection, overrides ...nodeselect.Override) bool {
 }
 
 func describeWithOverride(o guard.Objection) string {
-	return fmt.Sprintf("%s; to force it, add this override to the fleet file (%s): {guard: %s, of: %q}", o, nodeselect.File, o.Rule.Guard, o.Of)
+	return fmt.Sprintf("%s; to force it, add this override to the fleet file (%s): %s", o, nodeselect.File, o.Override())
 }
 
 func describeVersions(set render.Manifests) guard.Versions {

@@ -74,7 +74,7 @@ func TestEngine_ReviewsSteps(t *testing.T) {
 		step := r.commit("3.6.15", "Upgrade etcd")
 		r.commit("3.6.16", "Patch etcd"+barrier)
 		objection := r.review(t, step).Refusals[0].Objection
-		r.Edit("perch.yaml", "nodes:", "overrides: [{guard: "+string(objection.Rule.Guard)+", of: \""+objection.Of+"\"}]\nnodes:")
+		r.Edit("perch.yaml", "nodes:", "overrides: [{guard: "+objection.Rule.Name+", of: \""+objection.Of+"\"}]\nnodes:")
 		report := r.review(t, step)
 		expectFinding(t, report.Refusals, "")
 		expectFinding(t, report.Overridden, "an override suppresses")

@@ -164,7 +164,7 @@ func checkGuards(before, after Fleet, step Step) (warnings []string, err error) 
 	for _, refusal := range report.Refusals {
 		if step.IsRecord && !refusal.Objection.Rule.PreventsStart {
 			warnings = lists.AppendUnique(warnings, fmt.Sprintf("upgraded nodes accept this commit, but `perch diff` and other nodes refuse it "+
-				"by the rule %s, unless you add the override {guard: %s, of: %q}", refusal.Rule, refusal.Objection.Rule.Guard, refusal.Objection.Of))
+				"by the rule %s, unless you add the override %s", refusal.Rule, refusal.Objection.Override()))
 			continue
 		}
 		reasons = lists.AppendUnique(reasons, refusal.Objection.String())
