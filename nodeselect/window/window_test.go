@@ -217,17 +217,17 @@ func TestAWindowIsDescribedInItsOwnZone(t *testing.T) {
 		at, want string
 	}{
 		"days before":    {saturdays, "2026-11-24T13:00:00Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 3d12h"},
-		"in summer":      {saturdays, "2026-07-10T23:00:00Z", "the maintenance window opens at 2026-07-11 02:00 CEST, in 1h"},
-		"hours before":   {saturdays, "2026-11-27T20:49:10Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 4h11m"},
-		"a day before":   {saturdays, "2026-11-27T01:00:00Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 1d"},
-		"minutes before": {saturdays, "2026-11-28T00:48:01Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 12m"},
-		"seconds before": {saturdays, "2026-11-28T00:59:59.5Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 1s"},
+		"in summer":      {saturdays, "2026-07-10T23:00:00Z", "the maintenance window opens at 2026-07-11 02:00 CEST, in 60m"},
+		"hours before":   {saturdays, "2026-11-27T20:49:10Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 4h10m"},
+		"a day before":   {saturdays, "2026-11-27T01:00:00Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 24h"},
+		"minutes before": {saturdays, "2026-11-28T00:48:01Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 11m"},
+		"seconds before": {saturdays, "2026-11-28T00:59:59.5Z", "the maintenance window opens at 2026-11-28 02:00 CET, in 0s"},
 		"open":           {saturdays, "2026-11-28T01:00:00Z", "the maintenance window is open until 2026-11-28 06:00 CET, for 4h"},
 		"nearly over":    {saturdays, "2026-11-28T04:40:00Z", "the maintenance window is open until 2026-11-28 06:00 CET, for 20m"},
 		"over":           {saturdays, "2026-11-28T05:00:00Z", "the maintenance window opens at 2026-12-05 02:00 CET, in 6d20h"},
 		"never closed":   {windows(t, window.Window{Schedule: "* * * * *", Duration: "1m"}), "2026-11-28T05:00:00Z", "the maintenance window is open for at least 7d"},
 		"the zone of the one that is next": {windows(t, window.Window{Schedule: "0 2 * * *", Duration: "1h", TimeZone: berlin}, window.Window{Schedule: "0 2 * * *", Duration: "1h", TimeZone: newYork}),
-			"2026-11-28T05:00:00Z", "the maintenance window opens at 2026-11-28 02:00 EST, in 2h"},
+			"2026-11-28T05:00:00Z", "the maintenance window opens at 2026-11-28 02:00 EST, in 120m"},
 		"none": {window.Windows{}, "2026-11-28T05:00:00Z", "no maintenance window is configured: changes are allowed at any time"},
 	} {
 		t.Run(name, func(t *testing.T) {
