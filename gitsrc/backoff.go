@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
@@ -18,7 +19,7 @@ const (
 type tipBackoff struct {
 	tip     plumbing.Hash
 	err     error
-	delay   time.Duration
+	delays  backoff.ExponentialBackOff
 	retryAt time.Time
 }
 
@@ -43,9 +44,9 @@ func (b *tipBackoff) recordFailure(tip plumbing.Hash, err error) {
 		return
 	}
 	if tip != b.tip {
-		*b = tipBackoff{tip: tip, delay: initialRetryDelay / 2}
+		b.tip = tip
+		b.delays = backoff.ExponentialBackOff{InitialInterval: initialRetryDelay, MaxInterval: maxRetryDelay, Multiplier: 2}
 	}
 	b.err = err
-	b.delay = min(2*b.delay, maxRetryDelay)
-	b.retryAt = time.Now().Add(b.delay)
+	b.retryAt = time.Now().Add(b.delays.NextBackOff())
 }

@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/kustomize/api/types"
 
-	"github.com/perch-gitops/perch/internal/sops"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
@@ -109,12 +108,9 @@ func (w *walker) readGenerator(kind, file string, doc strictyaml.Document, field
 }
 
 func (w *walker) readEnvFile(g *generator, file string) {
-	content := w.src.files[file]
-	if sops.IsUTF16(content) {
-		w.addProblem(file, 1, "", "is encoded in UTF-16, but kustomize reads env files as UTF-8: save it as UTF-8")
-		return
-	}
-	scanner := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(content, []byte("\ufeff"))))
+	// Like kustomize, skip only the byte order mark of UTF-8, and decode nothing (api/kv/kv.go, keyValuesFromLine).
+	content := bytes.TrimPrefix(w.src.files[file], []byte("\ufeff"))
+	scanner := bufio.NewScanner(bytes.NewReader(content))
 	at := location{file: file, line: 1}
 	for ; scanner.Scan(); at.line++ {
 		if !utf8.Valid(scanner.Bytes()) {

@@ -44,7 +44,7 @@ func TestGenerator_MistakesAreLocated(t *testing.T) {
 		"an invalid key of a Secret":  {secrets("- {name: s, envs: [a.env]}", env+"A=\nhunter2+/==\n"), "o/a.env line 2: Secret kube-system/s-"},
 		"the merge key of YAML":       {configMaps("- {name: c, literals: ['<<=a']}"), "line 4: configMapGenerator[0].literals[0]: a key must consist of"},
 		"Latin-1":                     {secrets("- {name: s, envs: [a.env]}", env+"A=1\nB=hunter2\xe4\n"), "o/a.env line 2: is not valid UTF-8"},
-		"UTF-16":                      {configMaps("- {name: c, envs: [a.env]}", env+"\xff\xfeA\x00"), "o/a.env line 1: is encoded in UTF-16"},
+		"UTF-16":                      {configMaps("- {name: c, envs: [a.env]}", env+"\xff\xfeA\x00"), "o/a.env line 1: is not valid UTF-8, which kustomize requires"},
 		"nothing to merge into":       {configMaps("- {name: d}\n- {name: c, behavior: merge}"), `line 5: configMapGenerator[1]: behavior: merge requires an existing ConfigMap "c"`},
 		"a repeated name":             {configMaps("- {name: c}\n- {name: c, behavior: Merge}"), `line 5: configMapGenerator[1]: ConfigMap "c" is already defined: c (o/kustomization.yaml line 4)`},
 		"one namespace for two": {secrets("- {name: s, namespace: a, literals: [a=hunter2]}\n- {name: s, namespace: b}"),

@@ -30,7 +30,7 @@ func (a *Access) newHostKeyVerifier(addr string) (*hostKeyVerifier, error) {
 	}
 	usable, hasDSAKeys, err := usableKnownHostsFiles(files)
 	if err != nil {
-		return nil, fmt.Errorf("read known hosts: %w", err)
+		return nil, fmt.Errorf("read known hosts: %w%s", err, describeByteOrderMark(files))
 	}
 	db, err := knownhosts.NewDB(usable...)
 	if err != nil {

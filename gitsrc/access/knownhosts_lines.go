@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 // dsaKeyType is a key type that golang.org/x/crypto/ssh cannot parse but that still appears in old files.
@@ -44,8 +47,8 @@ func usableKnownHostsFiles(files []string) (usable []string, hasDSAKeys bool, er
 // of the first host name. The other lines of such a file work, so it is not an error.
 func describeByteOrderMark(files []string) string {
 	for _, file := range files {
-		if data, err := os.ReadFile(file); err == nil && strings.HasPrefix(string(data), "\uFEFF") {
-			return "; line 1 of " + file + " is ignored until you remove the byte order mark at its start"
+		if data, err := os.ReadFile(file); err == nil && !bytes.Equal(textfile.Decode(data), data) {
+			return "; line 1 of " + file + " cannot be used: remove the byte order mark at its start, and save it as UTF-8"
 		}
 	}
 	return ""

@@ -56,6 +56,7 @@ func TestAServerIsKnownByItsHostKeys(t *testing.T) {
 		"another type than it has":                       {[]string{"ecdsa"}, other("ed25519"), []string{"no common algorithm for host key"}},
 		"nobody is known":                                {all, none, []string{"key is unknown", "presented host key ssh-ed25519 SHA256:", "add the key to "}},
 		"a byte order mark hides the first line":         {all, every(func(*testing.T, *sshd) string { return "\uFEFF" }, key("ed25519")), []string{"remove the byte order mark"}},
+		"a byte order mark precedes a comment":           {all, func(*testing.T, *sshd) string { return "\uFEFF# hosts\n" }, []string{"remove the byte order mark"}},
 		"the name is known without its port":             {all, marked("", "127.0.0.1", "host_ed25519"), []string{"key is unknown"}},
 		"another host is known by this key":              {all, marked("", "git.example.com", "host_ed25519"), []string{"key is unknown"}},
 		"a wildcard is known":                            {all, marked("", "*", "host_ed25519"), nil},

@@ -5,11 +5,11 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // MaxRetryAfter is the longest Retry-After delay that is honored.
@@ -60,29 +60,12 @@ func (e *StatusError) describeStatus() string {
 // newStatusError builds a StatusError from a response. It reads a short body to the end so that the connection can be
 // reused.
 func newStatusError(resp *http.Response, body io.Reader) *StatusError {
-	e := &StatusError{Code: resp.StatusCode, RetryAfter: parseRetryAfter(resp.Header, time.Now())}
+	e := &StatusError{Code: resp.StatusCode, RetryAfter: wait.ParseRetryAfter(resp.Header, MaxRetryAfter)}
 	text, _ := io.ReadAll(io.LimitReader(body, 8<<10))
 	if parseMediaType(resp.Header) == "text/plain" {
 		e.Text = sanitize.Text(string(text), 200)
 	}
 	return e
-}
-
-// parseRetryAfter parses a Retry-After header, which is a number of seconds or a date (RFC 9110, section 10.2.3). A
-// date is interpreted relative to the Date header, if present.
-func parseRetryAfter(h http.Header, now time.Time) time.Duration {
-	value := strings.TrimSpace(h.Get("Retry-After"))
-	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
-		return min(time.Duration(seconds)*time.Second, MaxRetryAfter)
-	}
-	when, err := http.ParseTime(value)
-	if err != nil {
-		return 0
-	}
-	if date, err := http.ParseTime(h.Get("Date")); err == nil {
-		now = date
-	}
-	return max(0, min(when.Sub(now), MaxRetryAfter))
 }
 
 func parseMediaType(h http.Header) string {

@@ -16,24 +16,37 @@ import (
 	"syscall"
 	"unicode"
 
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
-// byteOrderMark is what some editors put at the start of a UTF-8 file. It is never part of the content.
-const byteOrderMark = "\uFEFF"
-
-// Read returns the content of a secret file without a byte order mark and trailing line breaks. It keeps spaces, which may
-// be part of a password; see ReadToken and WhitespaceHint.
+// Read returns the text of a secret file, decoded by textfile.Decode and without trailing line breaks. It keeps spaces,
+// which may be part of a password; see ReadToken and WhitespaceHint.
 //
 // The name is an absolute path, or a bare name that is resolved in $CREDENTIALS_DIRECTORY (see LoadCredential= in
 // systemd.exec(5)). Symbolic links are followed, and the checks apply to their target. The file must be a regular file of
 // 1 byte to 64 KiB, must be owned by root or the current user, and must not grant any permissions to other users. Errors
 // include a suggested fix, and the file name unless it may be the secret itself; see Quote.
 func Read(name string) ([]byte, error) {
+	data, err := readText(name, secretPolicy)
+	if err != nil {
+		return nil, err
+	}
+	return trimLineBreaks(name, data)
+}
+
+// ReadBinary is like Read for a secret that may be random bytes, such as the key of an HMAC. It never decodes UTF-16,
+// because one such secret in 32,768 starts like it.
+func ReadBinary(name string) ([]byte, error) {
 	data, err := readFile(name, secretPolicy)
 	if err != nil {
 		return nil, err
 	}
+	return trimLineBreaks(name, bytes.TrimPrefix(data, []byte("\ufeff")))
+}
+
+func trimLineBreaks(name string, data []byte) ([]byte, error) {
 	if data = bytes.TrimRight(data, "\r\n"); len(data) == 0 {
 		return nil, fmt.Errorf("secret file %q: is empty; write the secret to it", name)
 	}
@@ -65,10 +78,8 @@ func checkLine(name string, data []byte) ([]byte, error) {
 	switch {
 	case len(data) == 0:
 		return nil, fmt.Errorf("secret file %q: is empty; write the secret to it", name)
-	case bytes.HasPrefix(data, []byte("\xff\xfe")), bytes.HasPrefix(data, []byte("\xfe\xff")):
-		return nil, fmt.Errorf("secret file %q: is UTF-16 text; convert it, for example with `iconv -f UTF-16 -t UTF-8`", name)
 	case bytes.ContainsFunc(data, sanitize.IsControl):
-		return nil, fmt.Errorf("secret file %q: must contain only the secret, on a single line and without control characters", name)
+		return nil, fmt.Errorf("secret file %q: must contain only the secret, on a single line and without control characters; save it as UTF-8", name)
 	}
 	return data, nil
 }
@@ -92,14 +103,14 @@ func WithWhitespaceHint(err error, name string) error {
 
 // ReadPublic reads a file that may be world-readable but must be writable only by its owner, such as a CA bundle. The
 // name is resolved as in Read.
-func ReadPublic(name string) ([]byte, error) { return readFile(name, publicPolicy) }
+func ReadPublic(name string) ([]byte, error) { return readText(name, publicPolicy) }
 
 // ReadTrusted is like ReadPublic, but has a custom size limit and accepts an empty file.
 func ReadTrusted(name string, maxBytes int64) ([]byte, error) {
 	p := publicPolicy
 	p.maxBytes = maxBytes
 	p.allowEmpty = true
-	return readFile(name, p)
+	return readText(name, p)
 }
 
 // OpenPublic opens a file with the same ownership and permission checks as ReadPublic.
@@ -139,6 +150,14 @@ var (
 	}
 )
 
+func readText(name string, p policy) ([]byte, error) {
+	data, err := readFile(name, p)
+	if err != nil {
+		return nil, err
+	}
+	return textfile.Decode(data), nil
+}
+
 func readFile(name string, p policy) ([]byte, error) {
 	f, err := openFile(name, p)
 	if err != nil {
@@ -154,7 +173,7 @@ func readFile(name string, p policy) ([]byte, error) {
 	case len(data) == 0 && !p.allowEmpty:
 		err = errors.New("is empty")
 	default:
-		return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
+		return data, nil
 	}
 	return nil, fmt.Errorf("%s %q: %w", p.label, name, err)
 }
@@ -186,10 +205,8 @@ func openFile(name string, p policy) (*os.File, error) {
 
 // sandboxHint returns a hint if path is hidden from the service by ProtectHome= or PrivateTmp= in its systemd unit.
 func sandboxHint(path string) string {
-	for _, dir := range []string{"/root", "/home", "/run/user", "/tmp", "/var/tmp"} {
-		if strings.HasPrefix(path, dir+"/") {
-			return "; the perch service cannot access files under " + dir + ": move the file to /etc/perch"
-		}
+	if dir := paths.FindHiddenDir(path); dir != "" {
+		return "; the perch service cannot access files under " + dir + ": move the file to /etc/perch"
 	}
 	return ""
 }

@@ -17,10 +17,15 @@ func TestRead_DropsWhatEditorsAdd(t *testing.T) {
 		"a password keeps its spaces":                    {secretfile.ReadLine, "\uFEFF hunter2 \r\n", " hunter2 ", ""},
 		"a key loses a byte order mark":                  {secretfile.Read, "\uFEFFa\nb\n", "a\nb", ""},
 		"a CA bundle loses a byte order mark":            {secretfile.ReadPublic, "\uFEFFa\n", "a\n", ""},
-		"a binary secret is kept":                        {secretfile.Read, "\xff\xfe\x00 ", "\xff\xfe\x00 ", ""},
+		"a binary secret is kept":                        {secretfile.ReadBinary, "\xff\xfe\x00 ", "\xff\xfe\x00 ", ""},
 		"a blank token is an error":                      {secretfile.ReadToken, "\uFEFF \n", "", "is empty"},
 		"a token of two lines is an error":               {secretfile.ReadToken, "hunter2\nhunter2", "", "single line"},
-		"UTF-16 is an error":                             {secretfile.ReadToken, "\xff\xfeh\x00\r\x00\n\x00", "", "UTF-16"},
+		"a binary secret loses the mark of UTF-8":        {secretfile.ReadBinary, "\uFEFFhunter2\r\n", "hunter2", ""},
+		"a password keeps bytes that are not UTF-8":      {secretfile.ReadLine, "\uFEFFM\xfcnchen\n", "M\xfcnchen", ""},
+		"a binary keyring is kept":                       {secretfile.ReadPublic, "\x99\x01\xff\xfe\x00\n", "\x99\x01\xff\xfe\x00\n", ""},
+		"a token may be in UTF-16":                       {secretfile.ReadToken, "\xff\xfeh\x00\r\x00\n\x00", "h", ""},
+		"a key may be in big-endian UTF-16":              {secretfile.Read, "\xfe\xff\x00a\x00\n\x00b\x00\n", "a\nb", ""},
+		"UTF-16 without a mark is an error":              {secretfile.ReadToken, "h\x00i\x00", "", "save it as UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "secret")

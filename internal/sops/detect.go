@@ -58,17 +58,6 @@ func IsAllPlaintext(name string, text []byte) bool {
 	return hasPlaintext && !hasCiphertext
 }
 
-// IsUTF16 reports whether text starts with a UTF-16 byte order mark, which Windows PowerShell writes when output is
-// redirected.
-func IsUTF16(text []byte) bool {
-	return bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff"))
-}
-
-// narrowASCII removes the NUL bytes from UTF-16 text so that its ASCII characters can be searched. Other text is
-// returned unchanged.
-func narrowASCII(text []byte) []byte {
-	if !IsUTF16(text) {
-		return text
-	}
-	return bytes.ReplaceAll(text, []byte{0}, nil)
-}
+// narrowASCII removes the NUL bytes from text, so that its ASCII characters can be searched in any Unicode encoding.
+// Unlike decoding, this needs no byte order mark, and also works for a file that mixes encodings.
+func narrowASCII(text []byte) []byte { return bytes.ReplaceAll(text, []byte{0}, nil) }

@@ -54,9 +54,4 @@ func TestDecrypt_Encodings(t *testing.T) {
 			t.Errorf("got %q, %v", got, err)
 		}
 	})
-	t.Run("other formats in UTF-16 are refused with the cause", func(t *testing.T) {
-		if _, err := Digest("settings.env", toUTF16(files["settings.env"])); err == nil || !strings.Contains(err.Error(), "UTF-16") {
-			t.Errorf("got %v", err)
-		}
-	})
 }

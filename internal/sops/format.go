@@ -5,6 +5,8 @@ import (
 	"errors"
 	"path"
 	"regexp"
+
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 // format is a file format that sops supports. Its read function returns the metadata under the key "sops".
@@ -56,20 +58,25 @@ func readFile(name string, text []byte) (*file, error) {
 	if len(text) > maxFileBytes || bytes.Count(text, []byte(","))+bytes.Count(text, []byte("\n")) > maxValues {
 		return nil, errTooLarge
 	}
-	normalized := normalizeText(text)
+	decoded := textfile.Decode(text)
+	normalized := normalizeLineEndings(decoded)
 	format := detectFormat(name, normalized)
-	if IsUTF16(text) && format.name != formatYAML.name { // Only the YAML parser decodes UTF-16.
-		return nil, errors.New("is encoded in UTF-16, which sops cannot decrypt: save it as UTF-8")
+	if format.name == formatYAML.name {
+		// In this order, UTF-16 keeps its CRLF. The parser accepts those, and the digest of a stored file depends on them.
+		normalized = textfile.Decode(normalizeLineEndings(text))
 	}
 	f, err := parse(format, normalized)
+	if err != nil && bytes.IndexByte(decoded, 0) >= 0 {
+		return nil, errors.New("contains a NUL byte, so it is binary, or UTF-16 without a byte order mark: save it as UTF-8")
+	}
 	if err != nil {
 		return nil, err
 	}
-	f.hasAmbiguousBOM = format.name == formatDotenv.name && bytes.HasPrefix(text, []byte(byteOrderMark))
+	if hasBOM := !bytes.Equal(decoded, text); hasBOM && format.name == formatDotenv.name {
+		f.textWithBOM = append([]byte("\ufeff"), normalized...)
+	}
 	return f, nil
 }
-
-const byteOrderMark = "\ufeff"
 
 // parse splits text into its documents and the sops metadata.
 func parse(format format, text []byte) (*file, error) {
@@ -93,10 +100,9 @@ func parse(format format, text []byte) (*file, error) {
 	return f, err
 }
 
-// normalizeText removes the byte order mark and CRLF line endings that a Windows editor or Git's autocrlf adds to a
-// whole file. sops always ends lines with \n, regardless of the values.
-func normalizeText(text []byte) []byte {
-	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
+// normalizeLineEndings removes the CRLF line endings that a Windows editor or Git's autocrlf adds to a whole file. sops
+// always ends lines with \n, regardless of the values.
+func normalizeLineEndings(text []byte) []byte {
 	if bytes.Count(text, []byte("\r\n")) == bytes.Count(text, []byte("\n")) {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	}

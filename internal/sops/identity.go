@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 // Identity is a private key that decrypts the files encrypted for its recipient.
@@ -64,13 +66,16 @@ const (
 	pemEnd    = "-----END"
 )
 
+var lineBreakPattern = regexp.MustCompile(`\r*\n|\r`)
+
 // parseIdentities parses a key file. It does not pass on errors from age and ssh, because they may quote the key or
 // mention Go types.
 func parseIdentities(text []byte) (identities []Identity, problems []string) {
+	text = textfile.Decode(text)
 	if problem := describeWrongFormat(text); problem != "" {
 		return nil, []string{"line 1: " + problem}
 	}
-	lines := strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+	lines := lineBreakPattern.Split(string(text), -1)
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}
@@ -111,14 +116,8 @@ func describeWrongFormat(text []byte) string {
 	switch {
 	case bytes.HasPrefix(text, []byte("age-encryption.org/")):
 		return encryptedIdentityMessage
-	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return "the file is encoded as UTF-16: convert it with `iconv -f UTF-16 -t UTF-8`"
 	case bytes.IndexByte(text, 0) >= 0:
 		return "the file is binary or UTF-16: key files must be UTF-8 text, as written by age-keygen and ssh-keygen"
-	case bytes.HasPrefix(text, []byte("PuTTY-User-Key-File")):
-		return "the key is in PuTTY format: convert it with `puttygen -O private-openssh`"
-	case bytes.IndexByte(text, '\r') >= 0 && bytes.IndexByte(text, '\n') < 0:
-		return "lines end with a bare carriage return: convert the line endings to LF"
 	}
 	return ""
 }
@@ -151,7 +150,8 @@ func describeInvalidAgeLine(line string) string {
 	case strings.HasPrefix(line, "ssh-"), strings.HasPrefix(line, "ecdsa-"):
 		return "found an SSH public key, which belongs in .sops.yaml: specify the private key, usually the same file without .pub"
 	}
-	return "expected a comment (#) or a key that starts with " + agePrefix + ": remove the line, or create a key with age-keygen"
+	return "expected a comment (#), a key that starts with " + agePrefix + ", or an SSH private key in the OpenSSH format: " +
+		"remove the line, convert the key, or create one with age-keygen"
 }
 
 func isPEMBegin(line string) bool { return strings.HasPrefix(line, pemBegin) }

@@ -9,6 +9,9 @@ import (
 // readINI parses the INI that sops writes with gopkg.in/ini.v1. Values before the first section belong to the section
 // DEFAULT. In the resulting tree, a comment above a key follows that key, and a comment above a section is the
 // section's first entry.
+//
+// The library cannot replace this function. It reports no line numbers, and it reads some manual edits differently, such
+// as single quotes or a comment after a section's name. That would change the digests of such files, and restart Pods.
 func readINI(text []byte) ([]*node, error) {
 	r := iniReader{rest: string(text)}
 	section := &node{}

@@ -12,6 +12,8 @@ import (
 	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 var errWrongPassphrase = errors.New("the passphrase is wrong, or the key is damaged")
@@ -19,6 +21,7 @@ var errWrongPassphrase = errors.New("the passphrase is wrong, or the key is dama
 // ParseIdentities parses the content of a key file for a command. If the file is encrypted with `age --passphrase`, or is an
 // SSH key with a passphrase, it calls askPassphrase. Its errors never quote the content.
 func ParseIdentities(text []byte, askPassphrase func() ([]byte, error)) ([]age.Identity, error) {
+	text = textfile.Decode(text)
 	trimmed := bytes.TrimSpace(text)
 	if len(trimmed) == 0 {
 		return nil, errors.New("it is empty")

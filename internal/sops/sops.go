@@ -41,11 +41,11 @@ func decryptFile(name string, text []byte, identities []Identity) (*file, error)
 		return nil, err
 	}
 	err = f.decrypt(key)
-	if err == nil || !f.hasAmbiguousBOM {
+	if err == nil || f.textWithBOM == nil {
 		return f, err
 	}
 	// The byte order mark may have been present when sops encrypted the file. Only authentication can determine that.
-	withBOM, parseErr := parse(f.format, append([]byte(byteOrderMark), normalizeText(text)...))
+	withBOM, parseErr := parse(f.format, f.textWithBOM)
 	if parseErr != nil || withBOM.decrypt(key) != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func Digest(name string, text []byte) (string, error) {
 		return "", wrapFileError(name, f.duplicateKeyErr)
 	}
 	if err := f.checkNoPlaintext(); err != nil {
-		if f.hasAmbiguousBOM && errors.Is(err, errPlaintext) {
+		if f.textWithBOM != nil && errors.Is(err, errPlaintext) {
 			err = fmt.Errorf("%w; the file starts with a byte order mark, which prevents the rule from matching the first key: remove the mark before encrypting", err)
 		}
 		return "", wrapFileError(name, err)
@@ -114,9 +114,9 @@ type file struct {
 	documents []*node
 	metadata
 
-	// hasAmbiguousBOM is true for a dotenv file whose byte order mark was removed before parsing. sops treats the mark
-	// as part of the first key (stores/dotenv/store.go), but an editor may also have added it after encryption.
-	hasAmbiguousBOM bool
+	// textWithBOM is the other reading of a dotenv file that starts with a byte order mark, and otherwise nil. sops treats
+	// the mark as part of the first key (stores/dotenv/store.go), but an editor may also have added it after encryption.
+	textWithBOM []byte
 	// duplicateKeyErr describes the first duplicate key that the format does not allow, in the values or the metadata.
 	duplicateKeyErr error
 }

@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	yaml "sigs.k8s.io/yaml/goyaml.v3"
+
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 // errorPrefixPattern matches the prefix and line number of a syntax error from the YAML libraries.
@@ -32,6 +34,7 @@ var syntaxHints = []struct{ message, cause string }{
 
 // explainSyntaxError converts an error from the YAML library into a Problem with the line and the likely cause.
 func explainSyntaxError(data []byte, err error) Problem {
+	data = textfile.Decode(data) // The parser has decoded it too.
 	message, line := splitParserError(err)
 	p := Problem{Line: line, Message: "invalid YAML: " + message}
 	for _, find := range []func([]byte) (int, string){findEncodingError, findConflictMarker} {
@@ -92,10 +95,6 @@ func splitParserError(err error) (message string, line int) {
 
 // findEncodingError returns the line and a description of the first NUL byte or invalid UTF-8 sequence.
 func findEncodingError(data []byte) (line int, reason string) {
-	if bytes.HasPrefix(data, []byte{0xff, 0xfe}) || bytes.HasPrefix(data, []byte{0xfe, 0xff}) {
-		// The parser supports UTF-16 with a byte order mark.
-		return 0, ""
-	}
 	offset := bytes.IndexByte(data, 0)
 	if offset >= 0 {
 		return lineAtOffset(data, offset), "found a NUL byte: the file is UTF-16 or binary; save it as UTF-8"

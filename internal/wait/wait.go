@@ -1,4 +1,4 @@
-// Package wait provides interruptible sleeps and jitter.
+// Package wait provides interruptible sleeps, jitter, and the delays that servers request.
 package wait
 
 import (

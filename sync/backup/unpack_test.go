@@ -88,8 +88,8 @@ func TestManager_CallsOnlyDamagedFilesDamaged(t *testing.T) {
 		"a cut in compressed data":   {wrap(t, snapshot, newGzip)[:100], "it is truncated"},
 		"another program's archive":  {wrap(t, wrap(t, snapshot, newTar), newGzip), "extract that with `tar -xf`"},
 		"another program's database": {foreign, "it is the database of another program"},
-		"zip":                        {[]byte("PK\x03\x04..."), "open it with `unzip`"},
-		"a passphrase":               {[]byte("age-encryption.org/v1\n-> scrypt ..."), "open it with `age -d`"},
+		"zip":                        {[]byte("PK\x03\x04..."), "perch reads zstd, gzip, bzip2"},
+		"a passphrase":               {[]byte("age-encryption.org/v1\n-> scrypt ..."), "age without a passphrase"},
 		"a window of 128 MiB":        {[]byte("\x28\xb5\x2f\xfd\x00\x88\x09\x00\x00x"), "zstd -d --long"},
 		"an unknown format":          {[]byte("\x85\x01\x0c\x03"), "open it with that first"},
 	} {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
@@ -13,8 +15,8 @@ import (
 // backs off after a failure, because an overloaded API server cannot recover if a thousand nodes retry at once.
 type connection struct {
 	client       *apiClient
-	random       *rand.Rand // See Config.Random.
-	failures     int
+	random       *rand.Rand                  // See Config.Random.
+	delays       *backoff.ExponentialBackOff // delays is nil unless the last request has failed.
 	lastErr      error
 	backoffUntil time.Time
 }
@@ -47,7 +49,7 @@ func (c *connection) close() {
 
 // recordSuccess resets the backoff. next is the time until the next request, or 0 if none is planned.
 func (c *connection) recordSuccess(next time.Duration) {
-	c.failures = 0
+	c.delays = nil
 	c.lastErr = nil
 	c.backoffUntil = time.Time{}
 	if next == 0 || next > apiclient.IdleTimeout {
@@ -58,9 +60,12 @@ func (c *connection) recordSuccess(next time.Duration) {
 // recordFailure closes the connection and returns the delay before the next attempt.
 func (c *connection) recordFailure(err error, now time.Time) time.Duration {
 	c.close()
-	delay := min(initialBackoff<<min(c.failures, 10), maxBackoff)
+	if c.delays == nil {
+		c.delays = &backoff.ExponentialBackOff{InitialInterval: initialBackoff, MaxInterval: maxBackoff, Multiplier: 2}
+	}
+	// The jitter does not come from the library, which cannot use Config.Random.
+	delay := c.delays.NextBackOff()
 	delay = max(delay/2+wait.Jitter(c.random, delay/2), apiclient.RetryAfter(err))
-	c.failures++
 	c.lastErr = err
 	c.backoffUntil = now.Add(delay)
 	return delay

@@ -36,7 +36,7 @@ func TestWhoIsNotAnsweredAsksLessAndLess(t *testing.T) {
 	if wait := l.recordFailure(patchOwnNode(t, openClient(t, newKubeletConfig(t, busy, "token: t"))), now); wait != time.Minute {
 		t.Errorf("told to come back in a minute it does in %s", wait)
 	}
-	if l.recordSuccess(0); l.remainingBackoff(now) != 0 || l.failures != 0 {
+	if l.recordSuccess(0); l.remainingBackoff(now) != 0 || l.recordFailure(errors.New("no"), now) > initialBackoff {
 		t.Error("it holds back although it was answered")
 	}
 }

@@ -241,7 +241,7 @@ func TestAClusterThatDoesNotAnswerIsLeftAlone(t *testing.T) {
 	c.fails(nil)
 	a.connection.backoffUntil = time.Now().Add(24 * time.Hour) // by a clock that was put back since
 	goes(t, a.Acquire(t.Context(), in(cp, c1)))
-	if a.connection.failures != 0 || a.Settle(t.Context(), in(cp, c1).ran(), true) != (outcome{}) || c.holder("cp-0") != "-" {
+	if a.connection.lastErr != nil || a.Settle(t.Context(), in(cp, c1).ran(), true) != (outcome{}) || c.holder("cp-0") != "-" {
 		t.Errorf("after an answer it holds back still: %+v", a.connection)
 	}
 }

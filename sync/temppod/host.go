@@ -61,12 +61,13 @@ func (LocalHost) FreePort() (int, error) {
 	return listener.Addr().(*net.TCPAddr).Port, listener.Close()
 }
 
-// hiddenDirs lists the directories whose content the sandbox of the systemd unit hides from the agent.
-var hiddenDirs = []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp", "/dev", "/usr/lib/modules", "/lib/modules"}
+// kernelDirs lists the directories that PrivateDevices= and ProtectKernelModules= hide from the agent.
+var kernelDirs = []string{"/dev", "/usr/lib/modules", "/lib/modules"}
 
 // IsHiddenFromService reports whether the sandbox of the systemd unit hides a path.
 func IsHiddenFromService(path string) bool {
-	return slices.ContainsFunc(hiddenDirs, func(dir string) bool { return paths.IsWithin(path, dir) })
+	isKernelPath := slices.ContainsFunc(kernelDirs, func(dir string) bool { return paths.IsWithin(path, dir) })
+	return isKernelPath || paths.FindHiddenDir(path) != ""
 }
 
 // IsMissing implements Host.

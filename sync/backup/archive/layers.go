@@ -24,16 +24,6 @@ const (
 	extractAdvice = "if the archive holds a snapshot of etcd, extract that with `tar -xf`, and pass it"
 )
 
-// otherFormats lists the formats that perch recognizes by their first bytes, but leaves to their own programs.
-var otherFormats = []struct{ prefix, name, command string }{
-	{"PK\x03\x04", "a zip archive", "unzip"},
-	{"\xfd7zXZ\x00", "compressed with xz", "xz -d"},
-	{"\x04\x22\x4d\x18", "compressed with lz4", "lz4 -d"},
-	{"Salted__", "encrypted with OpenSSL", "openssl enc -d"},
-	{"-----BEGIN PGP MESSAGE", "encrypted with OpenPGP", "gpg -d"},
-	{"age-encryption.org/v1\n-> scrypt ", "encrypted with a passphrase", "age -d"},
-}
-
 // isTar recognizes the POSIX and the GNU format.
 func isTar(head []byte) bool {
 	const magicOffset = 257
@@ -73,14 +63,4 @@ func decrypt(r io.Reader, identities []age.Identity) (io.Reader, error) {
 		return nil, fmt.Errorf("%w to other recipients", ErrEncrypted)
 	}
 	return plaintext, err
-}
-
-// explainFormat returns the error for content that perch does not read, although it may be intact.
-func explainFormat(head []byte) error {
-	for _, format := range otherFormats {
-		if bytes.HasPrefix(head, []byte(format.prefix)) {
-			return newFormatError("it is %s; open it with `%s`, and pass the result", format.name, format.command)
-		}
-	}
-	return newFormatError("it is not a perch backup or a snapshot of etcd; if another program has encrypted or packed it, open it with that first")
 }

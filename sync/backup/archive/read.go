@@ -3,7 +3,6 @@ package archive
 import (
 	"archive/tar"
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +13,8 @@ import (
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 const (
@@ -135,7 +136,8 @@ func (c *contentReader) read(r io.Reader, layers int) error {
 	case inner == nil && isTar(head):
 		return c.readEntries(content)
 	default:
-		return explainFormat(head)
+		return newFormatError("it is not a perch backup or a snapshot of etcd; perch reads zstd, gzip, bzip2, and age " +
+			"without a passphrase; if another program has encrypted or packed it, open it with that first")
 	}
 }
 
@@ -202,7 +204,7 @@ func (c *contentReader) readDescription(content io.Reader) error {
 		Kind          string `json:"kind"`
 		FormatVersion int    `json:"formatVersion"`
 	}
-	text = bytes.TrimPrefix(text, []byte("\uFEFF"))
+	text = textfile.Decode(text)
 	switch err := json.Unmarshal(text, &format); {
 	case err != nil:
 		return fmt.Errorf("%s: %w", descriptionEntry, err)

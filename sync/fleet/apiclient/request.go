@@ -12,13 +12,13 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // These constants limit how much of a response is read.
@@ -158,9 +158,7 @@ func (e *endpoint) send(ctx context.Context, r Request, out any) (serverTime tim
 		failure.reason = status.Message
 		failure.message += ": " + sanitize.Message(reduceWebhookURLs(status.Message), 500)
 	}
-	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil {
-		failure.retryAfter = min(max(0, time.Duration(min(seconds, 3600))*time.Second), MaxRetryAfter)
-	}
+	failure.retryAfter = wait.ParseRetryAfter(response.Header, MaxRetryAfter)
 	return serverTime, failure
 }
 

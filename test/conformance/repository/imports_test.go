@@ -101,6 +101,7 @@ var floor = map[string]int{
 	"internal/durable":                       -1,
 	"internal/selinux":                       -3,
 	"internal/sanitize":                      -3,
+	"internal/textfile":                      -3,
 	"internal/lists":                         -3,
 	"internal/localnet":                      -3,
 	"internal/paths":                         -3,

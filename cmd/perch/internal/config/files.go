@@ -21,7 +21,7 @@ type fileReference struct {
 
 func (c AgentConfiguration) fileReferences() []fileReference {
 	files := append(authFileReferences("source.auth.", c.Source.Auth),
-		fileReference{"webhook.secretFile", c.Webhook.SecretFile, secretfile.Read},
+		fileReference{"webhook.secretFile", c.Webhook.SecretFile, secretfile.ReadBinary},
 		fileReference{"webhook.certificateFile", c.Webhook.CertificateFile, webhook.ReadCertificate},
 		fileReference{"webhook.keyFile", c.Webhook.KeyFile, secretfile.Read},
 		fileReference{"kubernetes.kubeconfig", c.Kubernetes.Kubeconfig, secretfile.Read},
@@ -41,7 +41,7 @@ func (c AgentConfiguration) fileReferences() []fileReference {
 		prefix := fmt.Sprintf("notifications[%d].", i)
 		files = append(files,
 			fileReference{prefix + "urlFile", n.URLFile, notify.ReadURL},
-			fileReference{prefix + "secretFile", n.SecretFile, secretfile.Read},
+			fileReference{prefix + "secretFile", n.SecretFile, secretfile.ReadBinary},
 			fileReference{prefix + "bearerTokenFile", n.BearerTokenFile, secretfile.ReadToken},
 			fileReference{prefix + "caFile", n.CAFile, secretfile.ReadPublic})
 	}

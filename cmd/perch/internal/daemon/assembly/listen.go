@@ -45,7 +45,7 @@ func (n *Node) Listen(ctx context.Context, m *metrics.Metrics, syncRequests chan
 	if c.Webhook.IsEnabled() {
 		servers.Go(func() {
 			serveWebhook(ctx, c.Webhook, webhook.Options{
-				ReadSecret: func() ([]byte, error) { return secretfile.Read(c.Webhook.SecretFile) },
+				ReadSecret: func() ([]byte, error) { return secretfile.ReadBinary(c.Webhook.SecretFile) },
 				Poll:       requestSync,
 				OnResult:   m.RecordWebhook,
 				Log:        log,

@@ -13,6 +13,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 const (
@@ -88,15 +89,15 @@ func (c *Client) newResponseError(method string, response *http.Response, messag
 // parseDelay returns the time for which the host does not want another request, or 0.
 func parseDelay(response *http.Response, message string) time.Duration {
 	header := response.Header
-	now, err := http.ParseTime(header.Get("Date"))
-	if err != nil {
-		now = time.Now()
-	}
-	if delay := notify.ParseRetryAfter(header.Get("Retry-After"), now); delay > 0 {
+	if delay := wait.ParseRetryAfter(header, maxRateLimitDelay); delay > 0 {
 		return delay
 	}
 	if response.StatusCode != http.StatusForbidden && response.StatusCode != http.StatusTooManyRequests {
 		return 0
+	}
+	now, err := http.ParseTime(header.Get("Date"))
+	if err != nil {
+		now = time.Now()
 	}
 	if reset, err := strconv.ParseInt(header.Get("X-RateLimit-Reset"), 10, 64); err == nil && header.Get("X-RateLimit-Remaining") == "0" {
 		return min(max(time.Unix(reset, 0).Sub(now), 0), maxRateLimitDelay) + time.Second

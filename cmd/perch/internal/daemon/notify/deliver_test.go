@@ -294,12 +294,3 @@ func TestAnEndlessAnswerIsNotRead(t *testing.T) {
 		t.Errorf("%d MiB of an answer were read", sent.Load()>>20)
 	}
 }
-
-func TestRetryAfter(t *testing.T) {
-	for header, want := range map[string]time.Duration{"": 0, "5": 5 * time.Second, "-5": 0, "999999999": time.Hour, "99999999999999999999": 0, "soon": 0,
-		start.Add(time.Minute).Format(http.TimeFormat): time.Minute, start.Add(-time.Minute).Format(http.TimeFormat): 0, start.Add(9000 * time.Hour).Format(http.TimeFormat): time.Hour} {
-		if got := ParseRetryAfter(header, start); got != want {
-			t.Errorf("%q: %s, want %s", header, got, want)
-		}
-	}
-}

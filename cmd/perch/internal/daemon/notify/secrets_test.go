@@ -1,6 +1,10 @@
 package notify
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -27,4 +31,20 @@ func TestConfig_ReadsPastedSecrets(t *testing.T) {
 			t.Errorf("got the error %v", got.err)
 		}
 	})
+}
+
+func TestConfig_SignsWithBinarySecret(t *testing.T) {
+	const secret = "\xff\xfe\x00\x9c\x01\x02" // It starts like UTF-16.
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mac := hmac.New(sha256.New, []byte(secret))
+		_, err := io.Copy(mac, r.Body)
+		if err != nil || r.Header.Get("X-Hub-Signature-256") != fmt.Sprintf("sha256=%x", mac.Sum(nil)) {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer server.Close()
+	c := Config{URL: server.URL, SecretFile: file(t, "secret", secret, 0o600)}
+	if got := c.sendEvent(t.Context(), Options{}, event(Degraded, "")); got.err != nil {
+		t.Error(got.err)
+	}
 }

@@ -14,12 +14,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // deliveryResult is the result of one delivery attempt.
@@ -82,7 +82,7 @@ func (c Config) newRequest(ctx context.Context, o Options, e Event) (*http.Reque
 	request.Header.Set("X-Perch-Event", string(e.Kind))
 	request.Header.Set("X-Perch-Delivery", e.ID)
 	if c.SecretFile != "" {
-		secret, err := secretfile.Read(c.SecretFile)
+		secret, err := secretfile.ReadBinary(c.SecretFile)
 		if err != nil {
 			return nil, fmt.Errorf("secretFile: %w", err)
 		}
@@ -184,19 +184,8 @@ func classifyResponse(response *http.Response) deliveryResult {
 	case code == http.StatusBadRequest || code == http.StatusRequestEntityTooLarge || code == http.StatusUnprocessableEntity:
 		return deliveryResult{err: fmt.Errorf("%w: check that the receiver supports the configured format", failure), permanent: true}
 	}
-	return deliveryResult{err: failure, retryAfter: ParseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
+	return deliveryResult{err: failure, retryAfter: wait.ParseRetryAfter(response.Header, maxRetryAfter)}
 }
 
 // maxRetryAfter caps the delay that a server can request with Retry-After.
 const maxRetryAfter = time.Hour
-
-// ParseRetryAfter returns the delay that a Retry-After header requests, or 0.
-func ParseRetryAfter(header string, now time.Time) time.Duration {
-	delay := time.Duration(0)
-	if seconds, err := strconv.Atoi(header); err == nil {
-		delay = time.Duration(min(max(seconds, 0), int(maxRetryAfter/time.Second))) * time.Second
-	} else if at, err := http.ParseTime(header); err == nil {
-		delay = at.Sub(now)
-	}
-	return min(max(delay, 0), maxRetryAfter)
-}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/internal/paths"
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
@@ -104,10 +105,8 @@ func resolvePath(path string) string {
 // CanRead reports whether an absolute path is visible to the service. See ProtectHome= and PrivateTmp= in
 // systemd.exec(5).
 func (u *Unit) CanRead(path string) bool {
-	hiddenDirs := []string{"/root/", "/home/", "/run/user/", "/tmp/", "/var/tmp/"}
-	return !u.hidesHome || !slices.ContainsFunc(hiddenDirs, func(dir string) bool {
-		return strings.HasPrefix(path, dir) || strings.HasPrefix(resolvePath(path), dir)
-	})
+	isHidden := paths.FindHiddenDir(path) != "" || paths.FindHiddenDir(resolvePath(path)) != ""
+	return !u.hidesHome || !isHidden
 }
 
 // Enable starts the unit, now and at boot. It returns once the agent is ready.

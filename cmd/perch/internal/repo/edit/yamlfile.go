@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
+
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 // YAMLFile is a YAML file that users also edit. Encoding preserves its comments, blank lines, document markers and line endings.
@@ -59,9 +61,9 @@ func ReadYAMLFile(tree fs.FS, name string) (*YAMLFile, error) {
 	return f, err
 }
 
-// NormalizeText removes a byte order mark and the carriage returns of a Windows checkout.
+// NormalizeText decodes a file, and removes the carriage returns of a Windows checkout.
 func NormalizeText(data []byte) string {
-	return strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
+	return strings.ReplaceAll(string(textfile.Decode(data)), "\r\n", "\n")
 }
 
 func (f *YAMLFile) marshal(root *kyaml.Node) (string, error) {
@@ -96,7 +98,7 @@ func (f *YAMLFile) Encode(root *kyaml.Node) ([]byte, error) {
 	for _, comment := range findMissingComments(f.Comments, text) {
 		text += comment + "\n"
 	}
-	if bytes.Contains(f.Original, []byte("\r\n")) {
+	if bytes.Contains(textfile.Decode(f.Original), []byte("\r\n")) {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
 	return []byte(text), nil

@@ -29,14 +29,6 @@ const (
 
 const gzipMagic = "\x1f\x8b"
 
-// unsupportedFormats holds the names of other archive and compression formats by their first bytes.
-var unsupportedFormats = map[string]string{
-	"BZh91AY&SY":       "bzip2",
-	"\xfd7zXZ\x00":     "xz",
-	"\x28\xb5\x2f\xfd": "zstd",
-	"PK\x03\x04":       "zip",
-}
-
 var errArchiveTooLarge = fmt.Errorf("the archive exceeds %d MiB; it must contain only the manifest directory", maxArchiveBytes>>20)
 
 // archiveEntry is a file or directory in an archive. Only a regular file has data.
@@ -110,7 +102,9 @@ func readArchive(archive io.Reader) (map[string]archiveEntry, error) {
 			break
 		}
 		if err != nil {
-			return nil, fmt.Errorf("not a directory or a complete tar archive: %w"+hint+", which must not use a terminal (ssh -t)", err)
+			return nil, fmt.Errorf("not a directory or a complete tar archive, plain or compressed with gzip: %w; "+
+				"unpack any other format and pass the directory, or check the command that created the archive, "+
+				"which must not use a terminal (ssh -t)", err)
 		}
 		name := cleanArchivePath(header.Name)
 		switch header.Typeflag {
@@ -158,11 +152,6 @@ func readUncompressed(archive io.Reader) ([]byte, error) {
 	}
 	if len(data) > maxArchiveBytes {
 		return nil, errArchiveTooLarge
-	}
-	for magic, format := range unsupportedFormats {
-		if bytes.HasPrefix(data, []byte(magic)) {
-			return nil, fmt.Errorf("the %s format is not supported; unpack the archive, and pass the directory", format)
-		}
 	}
 	if bytes.HasPrefix(data, []byte(gzipMagic)) {
 		return decompress(bytes.NewBuffer(data))

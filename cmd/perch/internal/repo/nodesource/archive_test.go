@@ -75,7 +75,7 @@ func TestExtractArchive_RejectsBadInput(t *testing.T) {
 		`read "a.yaml" from the archive`:            complete[:515],
 		"followed by other data":                    slices.Concat(complete, complete),
 		"decompress the archive":                    append(compress(t, complete), "Connection closed."...),
-		"the xz format is not supported":            []byte("\xfd7zXZ\x00\x00\x04"),
+		"unpack any other format":                   []byte("\xfd7zXZ\x00\x00\x04"),
 		`hard link to "gone"`:                       newArchive(t, tar.Header{Name: "a.yaml", Typeflag: tar.TypeLink, Linkname: "gone"}),
 		"more than the manifest directory":          newArchive(t, tar.Header{Name: "kubernetes/admin.conf"}, tar.Header{Name: "kubernetes/manifests/a.yaml"}),
 	} {

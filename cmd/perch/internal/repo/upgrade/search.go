@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"strings"
+	"unicode/utf8"
+
+	"github.com/perch-gitops/perch/internal/textfile"
 )
 
 // reachGoals edits the workspace until it renders as the goals require. It returns a refusal if no edit reaches one of
@@ -65,7 +67,8 @@ func (w *workspace) searchEdit(ctx context.Context, all goals, g goal, isReached
 
 func explainMissingSource(tree editedTree) string {
 	for _, name := range tree.listReadFiles() {
-		if text := tree.text(name); strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
+		// Binary files are not valid UTF-8 either, but decoding leaves them as they are.
+		if data := []byte(tree.text(name)); !utf8.Valid(data) && utf8.Valid(textfile.Decode(data)) {
 			return name + " is encoded in UTF-16, and only UTF-8 files can be edited"
 		}
 	}
