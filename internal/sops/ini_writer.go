@@ -1,94 +1,83 @@
 package sops
 
-import "strings"
+import (
+	"cmp"
+	"strings"
 
-// writeINI writes a document with the same alignment and quoting as gopkg.in/ini.v1.
+	"gopkg.in/ini.v1"
+)
+
+// maxINIEntries limits the keys and comments of a section, because the library takes quadratic time to add keys. A file
+// within maxFileBytes has no room for that many encrypted values.
+const maxINIEntries = 20_000
+
+// writeINI writes a document with the library that sops uses.
 func writeINI(out *limitedBuffer, documents []*node) error {
-	for i, s := range documents[0].entries {
-		section, ok := s.value.(*node)
-		if !ok {
+	// A stored revision may repeat a key; see Digest.
+	file := ini.Empty(ini.LoadOptions{AllowNonUniqueSections: true, AllowShadows: true, AllowDuplicateShadowValues: true})
+	section := file.Section(ini.DefaultSection)
+	paddedBytes := 0
+	for i, e := range documents[0].entries {
+		content, isSection := e.value.(*node)
+		if !isSection {
 			return errUnsupportedValue
 		}
-		entries := section.entries
-		if len(entries) > 0 {
-			if c, ok := entries[0].value.(comment); ok {
-				writeINIComment(out, c.text, false)
-				entries = entries[1:]
-			}
-		}
-		if i == 0 && len(entries) == 0 {
-			continue // The default section is empty.
+		// The library pads each key to the longest of its section, and builds all text before out can limit it.
+		paddedBytes += measurePaddedKeys(content)
+		if paddedBytes > maxFileBytes || len(content.entries) > maxINIEntries {
+			return errTooLarge
 		}
 		if i > 0 {
-			out.add("[", s.key, "]\n")
+			var err error
+			if section, err = file.NewSection(e.key); err != nil {
+				return errUnsupportedValue
+			}
 		}
-		if err := writeINIEntries(out, entries); err != nil {
+		if err := fillINISection(section, content); err != nil {
 			return err
 		}
-		if i < len(documents[0].entries)-1 {
-			out.add("\n")
-		}
 	}
-	return nil
+	_, err := file.WriteTo(out)
+	return err
 }
 
-func writeINIEntries(out *limitedBuffer, entries []entry) error {
-	width := 0
-	for _, e := range entries {
-		if _, ok := e.value.(comment); !ok {
-			width = max(width, len(quoteINIKey(e.key)))
+func measurePaddedKeys(section *node) int {
+	var count, width int
+	for _, e := range section.entries {
+		if _, isComment := e.value.(comment); !isComment {
+			count++
+			width = max(width, len(e.key))
 		}
 	}
-	for i, e := range entries {
-		if _, ok := e.value.(comment); ok {
+	return count * width
+}
+
+// fillINISection adds the keys to a section. A comment belongs to the key before it, or otherwise to the section.
+func fillINISection(section *ini.Section, content *node) error {
+	target := &section.Comment
+	for _, e := range content.entries {
+		if c, isComment := e.value.(comment); isComment {
+			*target = markEmptyLines(c.text)
 			continue
-		}
-		if i+1 < len(entries) {
-			if c, ok := entries[i+1].value.(comment); ok {
-				writeINIComment(out, c.text, true)
-			}
 		}
 		text, err := formatFlatScalar(e.value)
 		if err != nil {
 			return err
 		}
-		quote := ""
-		switch {
-		case strings.ContainsAny(text, "\n`"):
-			quote = `"""`
-		case strings.ContainsAny(text, "#;"):
-			quote = "`"
-		case strings.TrimSpace(text) != text:
-			quote = `"`
+		key, err := section.NewKey(e.key, text)
+		if err != nil {
+			return errUnsupportedValue
 		}
-		key := quoteINIKey(e.key)
-		out.add(key, strings.Repeat(" ", width-len(key)), " = ", quote, text, quote, "\n")
-		// Stop early, because one long key pads every line.
-		if out.overflowed {
-			return errTooLarge
-		}
+		target = &key.Comment
 	}
 	return nil
 }
 
-func quoteINIKey(key string) string {
-	switch {
-	case strings.ContainsAny(key, "\"=:"):
-		return "`" + key + "`"
-	case strings.Contains(key, "`"):
-		return `"""` + key + `"""`
+// markEmptyLines turns the empty lines of a comment into comment lines, because the library panics on them.
+func markEmptyLines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = cmp.Or(line, ";")
 	}
-	return key
-}
-
-func writeINIComment(out *limitedBuffer, text string, trim bool) {
-	for line := range strings.SplitSeq(text, "\n") {
-		prefix := ";"
-		if line != "" && strings.ContainsRune("#;", rune(line[0])) {
-			prefix, line = line[:1], strings.TrimSpace(line[1:])
-		} else if trim {
-			line = strings.TrimSpace(line)
-		}
-		out.add(prefix, " ", line, "\n")
-	}
+	return strings.Join(lines, "\n")
 }
