@@ -147,7 +147,7 @@ func TestFleet_SlotHolderAndSlotlessNodeNeverStopTogether(t *testing.T) {
 	lab := newLab(t)
 	for _, lacksLock := range []bool{false, true} {
 		for lead := 200 * time.Millisecond; lead <= 1800*time.Millisecond; lead += 400 * time.Millisecond {
-			t.Run(fmt.Sprintf("released agent %t, lead %s", lacksLock, lead), func(t *testing.T) {
+			t.Run(fmt.Sprintf("without the lock %t, lead %s", lacksLock, lead), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w := newControlPlaneWorld(t, lab, [3]bool{1: lacksLock})
 					defer w.end()
