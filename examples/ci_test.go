@@ -86,12 +86,12 @@ func pipelines(t *testing.T, perch string) map[string]pipeline {
 	return map[string]pipeline{"GitHub": hub, "GitLab": lab}
 }
 
-// serveRelease serves version 0.11.0 with the given binary, and returns the URL that takes the place of GitHub's.
+// serveRelease serves version 0.12.0 with the given binary, and returns the URL that takes the place of GitHub's.
 func serveRelease(t *testing.T, perch string) string {
 	t.Helper()
 	root := t.TempDir()
-	testutil.In(t, root).Run("bash", "-ec", `mkdir bin v0.11.0; ln -s "$0" bin/perch; cd v0.11.0
-		tar -C .. -chf - bin | gzip -1 > perch_0.11.0_linux_amd64.tar.gz; sha256sum -- *.tar.gz > SHA256SUMS`, perch).Want(0)
+	testutil.In(t, root).Run("bash", "-ec", `mkdir bin v0.12.0; ln -s "$0" bin/perch; cd v0.12.0
+		tar -C .. -chf - bin | gzip -1 > perch_0.12.0_linux_amd64.tar.gz; sha256sum -- *.tar.gz > SHA256SUMS`, perch).Want(0)
 	server := httptest.NewServer(http.FileServer(http.Dir(root)))
 	t.Cleanup(server.Close)
 	return server.URL

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Records a release, so that `make test` fails if a later commit is incompatible with it. Everything is recorded by the
-# release's own code: the interfaces that it added, and the files of a node that it has managed.
+# release's own code: its interfaces, the keys that it stores, and the files of a node that it has managed.
 # Usage: test/pin-release.sh TAG-OR-HASH
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -14,19 +14,12 @@ fail() {
   exit 1
 }
 
-# record_interfaces writes the lines that no other release has to $work/surface.
-record_interfaces() {
-  local path file
-  mkdir "$work/all" "$work/surface"
-  (cd "$work/source" && go test ./cmd/perch -count=1 -run '^TestReleasedInterfacesStay$' -record="$work/all")
-  for path in "$work"/all/*.txt; do
-    file=$(basename "$path")
-    find "$surface" -name "$file" -exec cat {} + >"$work/known"
-    # grep exits with 1 if the release has added nothing to this file.
-    grep -vxFf "$work/known" "$path" >"$work/surface/$file" || [ $? = 1 ]
-    [ -s "$work/surface/$file" ] || rm "$work/surface/$file"
-  done
-  echo "$commit" >"$work/surface/commit"
+# record_surface writes the interfaces of the release, and the stored keys of all releases, to $work/surface.
+record_surface() {
+  mkdir -p "$work/surface/interfaces"
+  (cd "$work/source" && go test ./cmd/perch -count=1 -run '^Test(ReleasedInterfaces|StoredKeys)Stay$' -record="$work/surface")
+  [ -s "$work/surface/stored.txt" ] || fail "$release has recorded no stored keys; it is older than this script"
+  LC_ALL=C sort -u -o "$work/surface/stored.txt" "$work/surface/stored.txt" "$surface/stored.txt"
 }
 
 perch() { SUDO_USER=tester "$work/perch" --config "$work/node/agent.yaml" "$@"; }
@@ -60,9 +53,11 @@ record_node() {
 
 [[ $release =~ ^(v[0-9][0-9A-Za-z.-]*|[0-9a-f]{7,40})$ ]] || fail "$release is neither a version tag nor a commit hash"
 commit=$(git rev-parse --quiet --verify "$release^{commit}") || fail "there is no commit $release"
-if pinned=$(grep -lx "$commit" "$surface"/*/commit); then
-  fail "$release is already recorded in $(dirname "$pinned")"
+if pinned=$(grep " $commit\$" "$surface/releases.txt"); then
+  fail "$release is already recorded as ${pinned% *}"
 fi
+last=$(tail -n 1 "$surface/releases.txt")
+git merge-base --is-ancestor "${last#* }" "$commit" || fail "$release does not follow the last release, ${last% *}"
 
 umask 022
 work=$(mktemp -d)
@@ -71,15 +66,17 @@ mkdir "$work/source"
 git archive "$commit" | tar -x -C "$work/source"
 # These are the flags of the Makefile, so that the build cache is shared.
 export CGO_ENABLED=0 GOFLAGS="-trimpath -ldflags=-w -gcflags=all=-dwarf=false ${GOFLAGS:-}"
-record_interfaces
+record_surface
 echo "Managing a sample node with $release. Its last commit is invalid on purpose."
 record_node
 
 state=sync/state/testdata/format-1-$release
 mkdir "$nodes/$release"
-mv "$work/surface" "$surface/$release"
+rm -r "$surface/interfaces"
+mv "$work/surface"/* "$surface"
+echo "$release $commit" >>"$surface/releases.txt"
 mv "$work/node/state" "$state"
 mv "$work/node" "$work/history.json" "$nodes/$release"
 cp "$template/fleet.export" "$nodes/$release"
 printf 'Recorded %s. Run "make test", and commit these directories:\n' "$release"
-printf '  %s\n' "$surface/$release" "$state" "$nodes/$release"
+printf '  %s\n' "$surface" "$state" "$nodes/$release"

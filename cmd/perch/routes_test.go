@@ -31,12 +31,11 @@ func TestEveryReleasedRouteIsAnswered(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}}}
-	routes := readPins(t, "routes.txt")
+	routes := readPins(t, "interfaces/routes.txt")
 	if len(routes) < 10 {
 		t.Errorf("only %d are recorded", len(routes))
 	}
-	for _, pin := range routes {
-		route := pin.line
+	for _, route := range routes {
 		method, at, _ := strings.Cut(route, " ")
 		request, err := http.NewRequestWithContext(ctx, method, "http://perch"+strings.TrimSpace(at), strings.NewReader("{}"))
 		if err != nil {

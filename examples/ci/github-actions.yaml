@@ -7,7 +7,7 @@ on:
 permissions: {contents: read, pull-requests: write}
 env:
   # Use the version that your nodes run, so that CI applies the same checks as they do.
-  PERCH_VERSION: 0.11.0
+  PERCH_VERSION: 0.12.0
   PERCH_RELEASES: https://github.com/perch-gitops/perch/releases/download
 jobs:
   fleet:

@@ -15,7 +15,7 @@ permissions: {contents: read}
 concurrency: promote
 env:
   CLUSTERS: production # Separate the names with spaces, as in: production-eu production-us
-  PERCH_VERSION: 0.11.0
+  PERCH_VERSION: 0.12.0
   PERCH_RELEASES: https://github.com/perch-gitops/perch/releases/download
 jobs:
   select:

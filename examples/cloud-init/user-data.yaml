@@ -65,5 +65,5 @@ write_files:
     perch setup --start
 runcmd:
 # Join the node to its cluster before this command. On a worker with a proxy, replace it by the next one instead.
-- /usr/local/sbin/install-perch 0.11.0 --url https://git.example.com/fleet.git --token-file /etc/perch/token
-# - /usr/local/sbin/join-through-proxy 0.11.0 --url https://git.example.com/fleet.git --token-file /etc/perch/token --label role=worker
+- /usr/local/sbin/install-perch 0.12.0 --url https://git.example.com/fleet.git --token-file /etc/perch/token
+# - /usr/local/sbin/join-through-proxy 0.12.0 --url https://git.example.com/fleet.git --token-file /etc/perch/token --label role=worker

@@ -18,7 +18,7 @@ import (
 )
 
 // Both are of this tree: what an upgrade has to keep does not depend on what is new.
-const olderVersion, newerVersion = "v0.10.1", "v0.11.0"
+const olderVersion, newerVersion = "v0.11.1", "v0.12.0"
 
 // built is what the tests install: packages of this machine's architecture, and a program whose loop can be made to hang.
 type built struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/certtest"
 	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/node"
+	"github.com/perch-gitops/perch/test/framework/released"
 )
 
 const downgradeConfiguration = agenttest.Header + `source: {url: %q, schedule: "@every 2s", jitter: 100ms, auth: {tokenFile: /etc/perch/token, caFile: /etc/perch/ca.crt}}
@@ -22,18 +23,14 @@ health: {deadline: 90s, soak: 3s}
 certificates: {restart: true}
 `
 
-// limitedRelease and limitedReleaseVersion name the newest release that lacks a setting (state.statusDir), a warning (that
-// a Pod could not start again) and a file (the status file) of this tree. The manual's precautions are for such a release.
-const limitedRelease, limitedReleaseVersion = "80940664", "v0.8.0"
-
-// downgradeFleet has an override that limitedRelease never asks for.
+// downgradeFleet has an override, which both releases must accept.
 const downgradeFleet = `apiVersion: perch/v1alpha1
 kind: Fleet
 overlays: [{path: node, nodeNames: [perch-1]}]
 overrides: [{guard: EtcdQuorum, of: kube-system/etcd peer port 2390 -> 2380}]
 `
 
-// peerTLSEtcdPod has no peers, so it reads its key pair only when it starts.
+// peerTLSEtcdPod mounts a key pair, so the agent also stores which certificates it has loaded.
 const peerTLSEtcdPod = `apiVersion: v1
 kind: Pod
 metadata: {name: etcd, namespace: kube-system}
@@ -60,14 +57,11 @@ spec:
   - {name: pki, hostPath: {path: /etc/kubernetes/pki/etcd, type: Directory}}
 `
 
-// downgradeTest moves one node between the package of this tree and those of earlier releases.
+// downgradeTest moves one node between the package of this tree and that of the last release.
 type downgradeTest struct {
 	// holdScript and installScript are the commands of the manual.
 	holdScript    string
 	installScript string
-	etcdCA        *certtest.Pair
-	// releasedVersion is the release that the node goes back to.
-	releasedVersion string
 }
 
 func TestPackage_DowngradesToTheLastRelease(t *testing.T) {
@@ -76,32 +70,24 @@ func TestPackage_DowngradesToTheLastRelease(t *testing.T) {
 	d := &downgradeTest{
 		holdScript:    blocks[0],
 		installScript: strings.Replace(blocks[1], "./OLDER.deb", "-y --no-install-recommends /srv/released.deb", 1),
-		etcdCA:        certtest.NewCA("etcd"),
 	}
-	d.selectRelease(r, lastRelease, lastReleaseVersion)
+	copyReleasedPackages(r)
 	d.setUp(r)
 	r.scene("an idle node restarts no Pod", d.checkIdleNode)
 	r.scene("a held node stays held", d.checkHeldNode)
 	r.scene("a blocked commit stays blocked", d.checkBlockedCommit)
-	r.scene("the rpm keeps the configuration and removes the status file", d.checkRPM)
-	r.scene("an older release leaves no status file", func(r *rig) {
-		d.selectRelease(r, limitedRelease, limitedReleaseVersion)
-		d.checkIdleNode(r)
-	})
-	r.scene("a hold keeps a withheld restart from starting", d.checkWithheldRestart)
-	r.scene("a forgotten setting stops only the agent", d.checkForgottenSetting)
+	r.scene("the rpm keeps the configuration and the state", d.checkRPM)
 }
 
-// selectRelease builds the release that the following downgrades install.
-func (d *downgradeTest) selectRelease(r *rig, commit, version string) {
+// copyReleasedPackages builds the packages that a downgrade installs, and copies them to the node.
+func copyReleasedPackages(r *rig) {
 	r.Helper()
-	dist := buildRelease(r.T, commit, version)
+	dist := released.BuildPackages(r.T, released.Version)
 	for _, extension := range []string{".deb", ".rpm"} {
 		if err := copyFile(findReleasedPackage(r.T, dist, "*"+extension), r.g.At("/srv/released"+extension)); err != nil {
 			r.Fatal(err)
 		}
 	}
-	d.releasedVersion = version
 }
 
 func findReleasedPackage(t *testing.T, dist, pattern string) string {
@@ -119,7 +105,9 @@ func (d *downgradeTest) setUp(r *rig) {
 	r.write("/etc/perch/ca.crt", r.git.ca, 0o644)
 	r.write("/etc/perch/token", *r.git.token.Load(), 0o600)
 	r.write("/etc/perch/perch.yaml", fmt.Sprintf(downgradeConfiguration, r.git.url), 0o644)
-	r.write("/etc/kubernetes/pki/etcd/peer.key", d.writeCertificate(r).KeyPEM(), 0o600)
+	peer := certtest.New(certtest.Leaf("peer", "127.0.0.1"), certtest.NewCA("etcd"))
+	r.write("/etc/kubernetes/pki/etcd/peer.crt", peer.CertificatePEM(), 0o644)
+	r.write("/etc/kubernetes/pki/etcd/peer.key", peer.KeyPEM(), 0o600)
 	r.git.Write("perch.yaml", downgradeFleet)
 	r.git.Write("node/kustomization.yaml", "configMapGenerator: [{name: files, namespace: kube-system, literals: [text=hello]}]\nresources: [etcd.yaml, web.yaml]\n")
 	r.git.Write("node/etcd.yaml", peerTLSEtcdPod)
@@ -128,13 +116,6 @@ func (d *downgradeTest) setUp(r *rig) {
 	r.do("systemctl", "start", "perch")
 	r.until(3*time.Minute, "the first commit is confirmed", func() bool { return r.confirmed(r.commit) })
 	r.until(time.Minute, "only the two Pods run", func() bool { return len(r.lives()) == 2 })
-}
-
-// writeCertificate replaces etcd's certificate, but not its key.
-func (d *downgradeTest) writeCertificate(r *rig) *certtest.Pair {
-	pair := certtest.New(certtest.Leaf("peer", "127.0.0.1"), d.etcdCA)
-	r.write("/etc/kubernetes/pki/etcd/peer.crt", pair.CertificatePEM(), 0o644)
-	return pair
 }
 
 func (d *downgradeTest) checkIdleNode(r *rig) {
@@ -171,62 +152,7 @@ func (d *downgradeTest) checkBlockedCommit(r *rig) {
 	d.upgrade(r)
 }
 
-func (d *downgradeTest) checkWithheldRestart(r *rig) {
-	before := r.lives()
-	awaitRestartReason := func(reason string) {
-		r.until(4*time.Minute, "the restart waits: "+reason, func() bool {
-			var s struct {
-				LastSync struct{ Restart struct{ Reason string } }
-			}
-			d.decodeOutput(r, "status", &s)
-			return strings.Contains(s.LastSync.Restart.Reason, reason) && len(r.lives()) == len(before)
-		})
-		r.undisturbed(before)
-	}
-	renewed := d.writeCertificate(r)
-	awaitRestartReason("could not start again")
-	r.perch("status", 0, "could not start again")
-	d.run(r, d.holdScript)
-	d.downgrade(r)
-	awaitRestartReason("held")
-	r.until(time.Minute, "the older release does not promise to spare the Pod", func() bool {
-		return !strings.Contains(r.do("perch", "status"), "could not start again")
-	})
-	// To unblock the earlier commit, the older release rewrites the state without the failure. The newer one has to find it again.
-	r.perch("retry", 0)
-	d.upgrade(r)
-	r.perch("release", 0)
-	awaitRestartReason("could not start again")
-
-	// The other way to end the hold is a repair, after which the older release loads the certificate.
-	d.run(r, d.holdScript)
-	d.downgrade(r)
-	r.write("/etc/kubernetes/pki/etcd/peer.key", renewed.KeyPEM(), 0o600)
-	r.perch("release", 0)
-	r.until(4*time.Minute, "etcd has restarted", func() bool { return r.lives()["etcd"] != before["etcd"] && r.confirmed(r.commit) })
-	d.upgrade(r)
-	if output := r.do("perch", "status"); strings.Contains(output, "could not start again") {
-		r.Errorf("the failure has outlived the repair:\n%s", output)
-	}
-}
-
-func (d *downgradeTest) checkForgottenSetting(r *rig) {
-	const path = "/etc/perch/perch.yaml"
-	original := r.read(path)
-	r.write(path, original+"state: {statusDir: /var/log/perch}\n", 0o644)
-	d.switchVersion(r, d.releasedVersion, func() {
-		mark := r.mark()
-		if _, err := r.runScript(d.installScript); err == nil {
-			r.Error("the commands of the manual succeed, although the agent cannot start")
-		}
-		r.until(time.Minute, "the journal names the setting", func() bool { return strings.Contains(r.journal(mark), "state.statusDir: unknown field") })
-		r.write(path, original, 0o644)
-		d.run(r, d.installScript)
-	})
-	d.upgrade(r)
-}
-
-// checkRPM runs without systemd, so the status file is like that of a killed agent.
+// checkRPM runs without systemd.
 func (d *downgradeTest) checkRPM(r *rig) {
 	root := rpmRig{r.T, filepath.Join(r.TempDir(), "root")}
 	if err := node.UnpackDebian(r.Context(), root.root, node.Debian12); err != nil {
@@ -235,11 +161,9 @@ func (d *downgradeTest) checkRPM(r *rig) {
 	root.rpm("-i", r.built.newerRPM)
 	root.write("etc/perch/perch.yaml", r.read("/etc/perch/perch.yaml"))
 	root.write("var/lib/perch/state.json", "{}")
-	root.write("var/log/perch/status", "{}")
 	kept := root.all("etc/perch/perch.yaml", "var/lib/perch/state.json")
 	root.rpm("-U", "--oldpackage", filepath.Join(r.g.Dir, "srv/released.rpm"))
-	root.perch(d.releasedVersion)
-	root.gone("var/log/perch/status")
+	root.perch(released.Version)
 	root.rpm("-U", r.built.newerRPM)
 	root.perch(newerVersion)
 	root.same(kept, "the downgrade and the upgrade")
@@ -247,10 +171,7 @@ func (d *downgradeTest) checkRPM(r *rig) {
 
 func (d *downgradeTest) downgrade(r *rig) {
 	r.Helper()
-	d.switchVersion(r, d.releasedVersion, func() { d.run(r, d.installScript) })
-	if d.releasedVersion == limitedReleaseVersion && r.exists("/var/log/perch/status") {
-		r.Error("the status file is left, and the older release would never expire the output in it")
-	}
+	d.switchVersion(r, released.Version, func() { d.run(r, d.installScript) })
 }
 
 func (d *downgradeTest) upgrade(r *rig) {

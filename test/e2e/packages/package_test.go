@@ -18,12 +18,7 @@ func TestADebianPackage(t *testing.T) {
 // Before version 251, systemd treats a start that ExecCondition= has skipped differently.
 func TestPackage_WorksOnDebian11(t *testing.T) {
 	t.Parallel()
-	loopingDeb := findReleasedPackage(t, buildRelease(t, loopingRelease, ""), "*.deb")
-	r := newRigWithRelease(t, node.Debian11)
-	r.scene("an upgrade ends the retries of an older unit, and starts no agent", func(r *rig) {
-		checkUpgradeOfLoopingUnit(r, loopingDeb)
-	})
-	playInstallationToPurge(r)
+	playInstallationToPurge(newRigWithRelease(t, node.Debian11))
 }
 
 // A node's life with the Debian package. Each scene goes on where the one before has ended.

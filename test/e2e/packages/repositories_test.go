@@ -15,6 +15,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/internal/testing/testutil"
+	"github.com/perch-gitops/perch/test/framework/released"
 )
 
 // packageManager holds the commands and messages in which apt and dnf differ. Its name is a heading of docs/install.md.
@@ -38,7 +39,7 @@ var packageManagers = []packageManager{
 	{
 		name: "dnf", format: "rpm",
 		upgrade: "dnf upgrade --refresh",
-		hold:    "echo includepkgs=perch-" + lastReleaseVersion[1:] + " >>/etc/yum.repos.d/perch.repo",
+		hold:    "echo includepkgs=perch-" + released.Version[1:] + " >>/etc/yum.repos.d/perch.repo",
 		release: "sed -i /includepkgs/d /etc/yum.repos.d/perch.repo",
 		reindex: "mv repodata/repomd.xml.asc .; createrepo_c --quiet .; mv repomd.xml.asc repodata",
 
@@ -83,7 +84,7 @@ func newPublisher(t *testing.T) *publisher {
 	p.run(t, "VERSION="+p.nextVersion+" ARCHES="+runtime.GOARCH+` "$SOURCE/packaging/build.sh" built
 		export SOURCE_DATE_EPOCH=0
 		"$SOURCE/packaging/assemble.sh" `+p.nextVersion+` built next
-		"$SOURCE/packaging/assemble.sh" `+lastReleaseVersion+" "+buildRelease(t, lastRelease, lastReleaseVersion)+" last")
+		"$SOURCE/packaging/assemble.sh" `+released.Version+" "+released.BuildPackages(t, released.Version)+" last")
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// The files change more than once per second, which this header cannot express.
 		r.Header.Del("If-Modified-Since")
@@ -98,11 +99,11 @@ func (p *publisher) installAndUpgrade(t *testing.T, manager packageManager) {
 	o := newOverlay(t)
 	p.publish(t, p.key, "last")
 	o.run(p.readInstallCommands(t, manager))
-	o.wantVersion(lastReleaseVersion)
+	o.wantVersion(released.Version)
 
 	p.publish(t, p.key, "last next")
 	o.run(manager.hold + "; " + manager.upgrade)
-	o.wantVersion(lastReleaseVersion)
+	o.wantVersion(released.Version)
 	o.run("echo '# edited' >>/etc/perch/perch.yaml; " + manager.release + "; " + manager.upgrade)
 	o.wantVersion(p.nextVersion)
 	o.run("grep -x '# edited' /etc/perch/perch.yaml")
@@ -137,7 +138,7 @@ func (p *publisher) replaceKey(t *testing.T, manager packageManager) {
 	if output, _ := o.try(manager.upgrade); !strings.Contains(output, manager.unknownKey) {
 		t.Errorf("want %q in:\n%s", manager.unknownKey, output)
 	}
-	o.wantVersion(lastReleaseVersion)
+	o.wantVersion(released.Version)
 	o.run(install + manager.upgrade)
 	o.wantVersion(p.nextVersion)
 }
@@ -157,7 +158,7 @@ func (p *publisher) extendKey(t *testing.T, manager packageManager) {
 	}
 	p.run(t, "mv extended.asc site/perch.asc")
 	o.run(install)
-	o.wantVersion(lastReleaseVersion)
+	o.wantVersion(released.Version)
 }
 
 // runRole runs the role without `perch setup`, which needs a kubelet.
@@ -178,11 +179,11 @@ func (p *publisher) runRole(t *testing.T, manager packageManager) {
 		t.Fatal(err)
 	}
 	const playbook = "ansible-playbook -i localhost, -c local -e ansible_become=false -e @/tmp/variables.json /tmp/ansible/playbook.yaml -e perch_version="
-	o.run(playbook + lastReleaseVersion + " --check; test ! -e /usr/bin/perch")
+	o.run(playbook + released.Version + " --check; test ! -e /usr/bin/perch")
 
 	o.run("sed -i '/- name: Run perch setup/,$d' /tmp/ansible/roles/perch/tasks/main.yaml")
-	o.run(playbook + lastReleaseVersion + "; " + manager.upgrade)
-	o.wantVersion(lastReleaseVersion)
+	o.run(playbook + released.Version + "; " + manager.upgrade)
+	o.wantVersion(released.Version)
 	o.run(playbook + p.nextVersion)
 	o.wantVersion(p.nextVersion)
 	if output := o.run(playbook + p.nextVersion); !strings.Contains(output, " changed=0 ") {
@@ -195,8 +196,8 @@ func (p *publisher) omitPreReleases(t *testing.T) {
 		for file in ../next/*.{deb,rpm}; do name=${file##*/}; cp "$file" "${name/_linux/-rc.1_linux}"; done
 		sha256sum perch_* >SHA256SUMS`)
 	p.publish(t, p.key, "last candidate")
-	if got := p.run(t, "ls site/*/pool/*"); strings.Contains(got, p.nextVersion[1:]) || !strings.Contains(got, lastReleaseVersion[1:]) {
-		t.Errorf("got the packages\n%s\nwant only those of %s", got, lastReleaseVersion)
+	if got := p.run(t, "ls site/*/pool/*"); strings.Contains(got, p.nextVersion[1:]) || !strings.Contains(got, released.Version[1:]) {
+		t.Errorf("got the packages\n%s\nwant only those of %s", got, released.Version)
 	}
 }
 

@@ -2,15 +2,7 @@
 
 package packages
 
-import (
-	"fmt"
-	"time"
-
-	"github.com/perch-gitops/perch/internal/testing/agenttest"
-)
-
-// loopingRelease is 0.9.0, the last release whose unit retries a skipped start before systemd 251.
-const loopingRelease = "6225578a"
+import "time"
 
 const restartDropIn = "/etc/systemd/system/perch.service.d/restart-test.conf"
 
@@ -49,20 +41,6 @@ func checkRestarts(r *rig) {
 	r.do("systemctl", "daemon-reload")
 	r.do("systemctl", "start", "perch")
 	r.undisturbed(before)
-}
-
-// checkUpgradeOfLoopingUnit sets source.url between two retries, and leaves the machine without perch.
-func checkUpgradeOfLoopingUnit(r *rig, loopingDeb string) {
-	r.overrideService("RestartSec=1h\n") // Otherwise the older unit would start the agent itself.
-	r.install(loopingDeb)
-	r.wantProperties("perch", map[string]string{"ActiveState": "activating", "SubState": "auto-restart"})
-	r.write("/etc/perch/perch.yaml", agenttest.Header+fmt.Sprintf("source: {url: %q}\n", r.git.url), 0o644)
-
-	r.install(r.built.newerDeb)
-	r.wantProperties("perch", map[string]string{"ActiveState": "inactive", "ExecMainPID": "0", "UnitFileState": "enabled"})
-
-	r.do("rm", restartDropIn)
-	r.do("apt-get", "purge", "-q", "-y", "perch")
 }
 
 func (r *rig) overrideService(settings string) {

@@ -42,6 +42,7 @@ var versions = []struct{ described, version string }{
 	{"v0.10.0-dev.2468.g5a0ddb4b", "0.10.0~dev.2468.g5a0ddb4b"},
 	{"v0.10.0-rc.1", "0.10.0~rc.1"},
 	{"v0.10.0", "0.10.0"},
+	{"v0.11.0-dev.2589.g257af064", "0.11.0~dev.2589.g257af064"},
 	{"v1.0.0-alpha", "1.0.0~alpha"},
 	{"v1.0.0", "1.0.0"},
 }

@@ -21,7 +21,7 @@ import (
 // were made for the fixtures and protect nothing.
 var releasedBackupDirs = []string{
 	"testdata/backup-dc98d2ca", "testdata/backup-eb4a26a3", "testdata/backup-3fa302b7", "testdata/backup-bc21bfa1",
-	"testdata/backup-80940664", "testdata/backup-6225578a", "testdata/backup-5a0ddb4b",
+	"testdata/backup-80940664", "testdata/backup-6225578a", "testdata/backup-5a0ddb4b", "testdata/backup-257af064",
 }
 
 // backupNodeConfig keeps perch away from a real kubelet on the machine. The test replaces WORK and KUBELET.

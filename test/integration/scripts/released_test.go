@@ -1,8 +1,11 @@
 package scripts
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -15,12 +18,7 @@ import (
 func TestUpgrade_FromReleasedState(t *testing.T) {
 	t.Parallel()
 	bin := buildPerch(t)
-	releases, err := os.ReadDir("../../conformance/surface")
-	if err != nil || len(releases) == 0 {
-		t.Fatalf("found no releases: %v", err)
-	}
-	for _, entry := range releases {
-		release := entry.Name()
+	for _, release := range listReleases(t) {
 		state := "format-1-" + release
 		if release == "477bb69" {
 			state = "format-1"
@@ -38,6 +36,28 @@ func TestUpgrade_FromReleasedState(t *testing.T) {
 			onNodes(t, work, releasedPrelude, env)("", upgradeFromRelease)
 		})
 	}
+}
+
+// listReleases returns the names of all pinned releases. It fails unless the list and the fixtures agree, so that the loss of
+// either does not go unnoticed.
+func listReleases(t *testing.T) []string {
+	t.Helper()
+	const list = "../../conformance/surface/releases.txt"
+	text, err := os.ReadFile(list)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var releases []string
+	for line := range strings.Lines(string(text)) {
+		name, _, _ := strings.Cut(line, " ")
+		releases = append(releases, name)
+	}
+	slices.Sort(releases)
+	fixtures, err := fs.Glob(os.DirFS("testdata/released"), "*")
+	if err != nil || len(fixtures) == 0 || !slices.Equal(releases, fixtures) {
+		t.Fatalf("%s has the releases %q, but testdata/released has %q (%v)", list, releases, fixtures, err)
+	}
+	return releases
 }
 
 const releasedPrelude = `

@@ -3,7 +3,7 @@ argument_specs:
     short_description: Installs perch, and sets it up with `perch setup`.
     options:
       perch_version:
-        description: The tag of the release, such as v0.11.0.
+        description: The tag of the release, such as v0.12.0.
         type: str
         required: true
       perch_url:
