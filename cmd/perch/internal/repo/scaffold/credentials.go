@@ -107,6 +107,10 @@ var (
 // findSecret describes the first suspected secret in a file, or returns "". The description never includes the value.
 func findSecret(name string, data []byte) string {
 	text := edit.NormalizeText(data)
+	if !utf8.Valid(data) {
+		// Data that only starts like UTF-16 is garbled by decoding, so search its bytes too.
+		text += "\n" + string(data)
+	}
 	if kubeconfigCredentialPattern.MatchString(text) {
 		return name + " contains kubeconfig credentials"
 	}

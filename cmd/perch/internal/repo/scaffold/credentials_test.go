@@ -77,3 +77,22 @@ func TestMountedFiles_FailsClosed(t *testing.T) {
 		})
 	}
 }
+
+func TestFindSecret_SearchesTextThatIsNotUTF8(t *testing.T) {
+	toUTF16 := func(ascii string) string { return "\xff\xfe" + strings.Join(strings.Split(ascii, ""), "\x00") + "\x00" }
+	for sentence, test := range map[string]struct {
+		data     string
+		isSecret bool
+	}{
+		"UTF-16 with a password":    {toUTF16("password hunter2\r\n"), true},
+		"UTF-16 without a password": {toUTF16("timeout 5s\r\n"), false},
+		"UTF-8 appended to UTF-16":  {toUTF16("a\r\n") + "\npassword hunter2\n", true},
+	} {
+		t.Run(sentence, func(t *testing.T) {
+			got := findSecret("a.cfg", []byte(test.data))
+			if (got != "") != test.isSecret || strings.Contains(got, "hunter2") {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
