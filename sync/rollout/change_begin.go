@@ -73,6 +73,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		Overrides: guard.StoredOverrides(p.next.Overrides, p.next.Manifests),
 		Trigger:   p.findTrigger(r.store),
 
+		UsedOverrides:  p.listUsedOverrides(),
 		WaitingDigest:  r.findWaitingDigest(p),
 		KubeletView:    view,
 		LeaderFiles:    p.leaderFiles,

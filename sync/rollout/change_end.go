@@ -209,6 +209,7 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 		Trigger:  t.Trigger,
 		Reason:   t.Caveat,
 	}
+	record.Overrides = t.UsedOverrides
 	record.Restarts = t.Starts
 	if t.Rollback != nil {
 		record.Reason = t.Rollback.Reason

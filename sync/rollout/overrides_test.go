@@ -2,12 +2,15 @@ package rollout_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -22,7 +25,7 @@ func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 		etcd.objection = &guard.Objection{Rule: guard.TwoEtcdMembers, Of: "2 members", Reason: "both are a quorum"}
 		next := revision("c2", "etcd=etcd:3.6.2", "kube-scheduler=s:1")
 		next.ContentID = "3f2a9c1d0b7e"
-		next.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "2 members for content 3f2a9c1d0b7e"}}
+		next.Overrides = []nodeselect.Override{{Guard: "TwoEtcdMembers", Of: "2 members for content 3f2a9c1d0b7e", Reason: "At night."}}
 
 		// The agent stops after it has recorded the change, and before it writes the manifest.
 		ctx, cancel := context.WithCancel(t.Context())
@@ -37,11 +40,20 @@ func TestRollout_LimitedOverrideOutlastsARestart(t *testing.T) {
 		if outcome, err := m.Apply(ctx, next); outcome != lifecycle.Interrupted || image(m.read("etcd.yaml")) != "etcd:3.6.1" {
 			t.Fatalf("%s, %v; in place: %s", outcome, err, m.files())
 		}
+		aliased := nodeselect.Override{Guard: nodeselect.EtcdQuorum, Of: "2 members", Reason: "At night."}
+		if stored := m.Store.State().InProgress.Overrides; !slices.Contains(stored, aliased) {
+			t.Errorf("the change has %v, which the previous release would ignore", stored)
+		}
 		m.stop()
 		m.start()
 		m.useEtcd(etcd.hooks())
 		if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
 			t.Fatalf("%s, %v", outcome, err)
+		}
+		records := m.Store.State().Records
+		want := []nodeselect.Override{{Guard: "TwoEtcdMembers", Of: "2 members", Reason: "At night."}}
+		if got := records[len(records)-1].Overrides; !slices.Equal(got, want) {
+			t.Errorf("the history has %+v, want %+v", got, want)
 		}
 
 		m.write("etcd.yaml", pod("etcd", "edited:1"))
@@ -97,5 +109,28 @@ func TestRollout_GuardsEncryption(t *testing.T) {
 		m.apply(apiServerRevision(t, "c1", encrypted), lifecycle.Degraded)
 		m.judge = unhealthyWith("")
 		m.apply(apiServerRevision(t, "c2", "--v=1"), lifecycle.Confirmed)
+	})
+}
+
+func TestRollout_RecordsTheOverridesThatAChangeUses(t *testing.T) {
+	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+		next := checkedWeb(t, "c2", fakes.BehaviorFalseAlarm)
+		used := parsePrintedOverride(t, m.apply(next, lifecycle.Refused))[0]
+		used.Reason = "A false alarm."
+		next.Overrides = []nodeselect.Override{used, guard.DuplicatePod.Override("unused.yaml"), {Guard: "Rehersal", Of: "a"}}
+		m.mustApply(next, lifecycle.Confirmed)
+
+		records := m.Store.State().Records
+		if got := records[len(records)-1].Overrides; !slices.Equal(got, []nodeselect.Override{used}) {
+			t.Errorf("the history has %+v, want %+v", got, used)
+		}
+		stored := lists.Map(m.Store.Ownership().Overrides, func(o nodeselect.Override) nodeselect.Guard { return o.Guard })
+		if want := []nodeselect.Guard{"VersionSkew", "ForeignFile", "Rehersal"}; !slices.Equal(stored, want) {
+			t.Errorf("the stored names are %v, want %v", stored, want)
+		}
+		isAboutName := func(w state.Warning) bool { return strings.Contains(w.Message, `did you mean "Rehearsal"`) }
+		if warnings := m.Warnings(t.Context(), next); !slices.ContainsFunc(warnings, isAboutName) {
+			t.Errorf("warnings: %v", warnings)
+		}
 	})
 }

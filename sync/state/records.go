@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -26,6 +27,8 @@ type Record struct {
 	Blamed bool `json:"blamed,omitempty"`
 	// Downtime is the downtime of the API server, or nil if it is unknown.
 	Downtime *Downtime `json:"away,omitempty"`
+	// Overrides lists the overrides that the change has used, each under the name of its rule.
+	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	Trigger
 }
 

@@ -49,6 +49,8 @@ type Transaction struct {
 	FromStore bool `json:"kept,omitempty"`
 	// Overrides lists the guard overrides with which the change was started.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
+	// UsedOverrides is the value of Record.Overrides. It is never modified.
+	UsedOverrides []nodeselect.Override `json:"usedOverrides,omitempty"`
 	Inherited
 	// KubeletView is what the kubelet got from this node's API server before the change, and must still get afterward.
 	KubeletView *kubeapi.KubeletView `json:"kubeletView,omitempty"`

@@ -201,6 +201,7 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 			text += " (unblocked " + s.Retry.String() + ")"
 			color = terminal.NoColor
 		}
+		text += c.PointToOverride()
 		label := "Blocked"
 		if c.Suspect {
 			label = "Suspect"

@@ -45,6 +45,8 @@ type WaitResult struct {
 
 	// canReadStatus is true if `perch status NODE` can reach the node of the failure.
 	canReadStatus bool
+	// hasOverride is true if the status of that node has an override that the failure lacks.
+	hasOverride bool
 }
 
 // WaitingNode is a node that does not run the awaited commit yet.
@@ -80,6 +82,7 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 	for _, m := range f.Members {
 		if verdict.Failure != nil && verdict.Failure.Node == m.Name {
 			result.canReadStatus = f.CanReadStatus(m)
+			result.hasOverride = m.Blocked != nil && m.Blocked.Rehearsed && !m.Blocked.Replaced && m.Blocked.Time.Equal(verdict.Failure.Time)
 		}
 		if m.Overview.HasDrift && !remaining[m.Name] {
 			result.Drifted = append(result.Drifted, m.Name)
@@ -174,10 +177,14 @@ func (r *WaitResult) formatLines() []string {
 		for line := range strings.Lines(sanitize.TruncateMiddle(failure.Details, maxMessageBytes)) {
 			lines = append(lines, "  "+line)
 		}
+		advice := "run `perch status` or `perch history` on that node for details"
 		if r.canReadStatus {
-			return append(lines, fmt.Sprintf("run `perch status %s` or `perch history %[1]s` for details", failure.Node))
+			advice = fmt.Sprintf("run `perch status %s` or `perch history %[1]s` for details", failure.Node)
 		}
-		return append(lines, "run `perch status` or `perch history` on that node for details")
+		if r.hasOverride {
+			advice += "; the status has the override for a deliberate change"
+		}
+		return append(lines, advice)
 	}
 	if r.Ahead > 0 {
 		commit += " or a descendant"

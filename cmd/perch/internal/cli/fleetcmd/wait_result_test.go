@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/commitstatus"
+	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -74,4 +75,23 @@ func TestWaitResult_NamesNodesWithManualEdits(t *testing.T) {
 			t.Errorf("drifted = %q", result.Drifted)
 		}
 	})
+}
+
+func TestWaitResult_PointsToTheOverrideOfARehearsal(t *testing.T) {
+	commit := strings.Repeat("a", 40)
+	for block, want := range map[rule.Block]bool{
+		{Commit: commit, Rehearsed: true}:                 true,
+		{Commit: commit, Rehearsed: true, Replaced: true}: false,
+		{Commit: commit}: false,
+	} {
+		f := fleet.Fleet{Members: []fleet.Member{{Node: rule.Node{Name: "cp-1", Blocked: &block}}}}
+		never := func(string) bool { return false }
+		result := newWaitResult(f, fleet.JudgeCommit(f, commit, never), never)
+		if text := strings.Join(result.formatLines(), "\n"); result.Failure == nil || strings.Contains(text, "override") != want {
+			t.Errorf("%+v: got %s", block, text)
+		}
+		if clause := (fleetview.BlockedCommit{Node: "cp-1", Block: block}).PointToOverride(); strings.Contains(clause, "perch status cp-1") != want {
+			t.Errorf("%+v: the fleet's status adds %q", block, clause)
+		}
+	}
 }

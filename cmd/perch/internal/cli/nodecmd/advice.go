@@ -199,11 +199,13 @@ func (v statusView) suggestNextStep() string {
 	}
 	for _, r := range v.Rejected {
 		if v.isDesired(r) {
-			return "push a fix or a revert; if the revision was not at fault, run `perch retry " + sanitize.ShortHash(r.Digest) + "`"
+			return "push a fix or a revert; if the revision was not at fault, run `perch retry " + sanitize.ShortHash(r.Digest) + "`" +
+				v.suggestOverride(r)
 		}
 	}
 	if r := v.ActiveBackoff(v.now); r != nil {
-		return "the revision will be retried automatically; to retry now, run `perch retry " + sanitize.ShortHash(r.Digest) + "`"
+		return "the revision will be retried automatically; to retry now, run `perch retry " + sanitize.ShortHash(r.Digest) + "`" +
+			v.suggestOverride(*r)
 	}
 	if v.isWaitingFor(lifecycle.CheckPodHold) {
 		// Suggest releasing only the Pod that blocks the revision. Other operators may rely on the remaining holds.
@@ -232,6 +234,19 @@ func (v statusView) suggestNextStep() string {
 		return "remove the cause of the last error, and run `perch sync --wait`"
 	}
 	return ""
+}
+
+// suggestOverride returns a clause about the override of a rejection, or an empty string if it has none. The last error lacks the
+// override right after a rollback, and after a failed fetch.
+func (v statusView) suggestOverride(r status.Rejection) string {
+	switch {
+	case !r.HasOverride():
+		return ""
+	case v.findOverrideAdvice() != "":
+		return "; if the change is deliberate, add the override above"
+	default:
+		return "; if the change is deliberate, add the override that `perch plan` prints"
+	}
 }
 
 // findUpgradeFix returns the remedy of the first warning about an upgrade, or an empty string.

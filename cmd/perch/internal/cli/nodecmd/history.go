@@ -2,6 +2,7 @@ package nodecmd
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/api"
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -30,8 +33,9 @@ func NewHistoryCommand(o *cli.Options) *cobra.Command {
 		Use:   "history [NODE]",
 		Short: "Show the revision history of a node",
 		Long: `List the changes on this node, newest first, with their commit, author, subject,
-kind, outcome, duration and API server downtime. An asterisk marks the confirmed
-revision. "perch rollback" can restore any revision that is still retained.
+kind, outcome, duration and API server downtime, and the overrides that they used.
+An asterisk marks the confirmed revision. "perch rollback" can restore any
+revision that is still retained.
 
 This command works without a running agent or an API server. With NODE, it needs
 both, and reads that node's history like "perch status NODE".`,
@@ -98,9 +102,27 @@ func printHistory(history state.History, width int, out io.Writer) error {
 				w.Printf("%s\n", truncateMiddle("     "+detail, width))
 			}
 		}
+		for _, override := range e.Overrides {
+			printUsedOverride(w, override, width)
+		}
 	}
 	w.Printf("\n* confirmed revision; x not retained on this node\nTo restore a revision, run: perch rollback COMMIT (or DIGEST)\n")
+	if entries[0].Outcome == lifecycle.Refused {
+		w.Printf("While the refused commit is the target, perch status prints its override.\n")
+	}
 	return w.Err
+}
+
+// printUsedOverride wraps an override instead of truncating it, because its reason is what the reader looks for.
+func printUsedOverride(w *terminal.Writer, override nodeselect.Override, width int) {
+	const indent = "     "
+	text := "override " + override.String()
+	if reason := override.FormatReason(); reason != "" {
+		text += fmt.Sprintf("; reason: %q", reason)
+	}
+	for _, line := range terminal.Wrap(text, width-len(indent)) {
+		w.Printf("%s%s\n", indent, line)
+	}
 }
 
 func (e historyEntry) formatRow() []string {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/golden"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -49,6 +50,39 @@ func TestStatusView_CountsOutdatedRejections(t *testing.T) {
 				if got := strings.Contains(text.String(), part); got != (part == tt.want) {
 					t.Errorf("contains %q = %t in:\n%s", part, got, &text)
 				}
+			}
+		})
+	}
+}
+
+func TestStatusView_ShowsTheOverrideOfARejection(t *testing.T) {
+	const (
+		reason   = "Pod kube-system/web failed"
+		override = "\nto proceed, add this:\noverrides:\n- guard: Rehearsal\n  of: \"rehearsal for content 0123456789ab\""
+	)
+	for name, tt := range map[string]struct {
+		rejection       status.Rejection
+		lastError, want string
+	}{
+		"a failed rehearsal":    {status.Rejection{Rehearsed: true}, "refused: " + reason + override, "- guard: Rehearsal"},
+		"a failed fetch since":  {status.Rejection{Rehearsed: true}, "fetch failed", "the override that `perch plan` prints"},
+		"a lost endpoint":       {status.Rejection{Check: state.CheckEndpoint}, "rolled back: " + reason, "the override that `perch plan` prints"},
+		"an ordinary rollback":  {status.Rejection{}, "rolled back: " + reason, ""},
+		"many lines of refusal": {status.Rejection{}, strings.Repeat("- objection\n", 9) + override + strings.Repeat("\n- guard: A\n  of: a", 4), "- guard: Rehearsal"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node := standing(func(n *status.Node) {
+				n.LastSync = polled(lifecycle.Refused, golden.NewRevision, tt.lastError)
+				tt.rejection.Digest = golden.NewRevision.Digest
+				tt.rejection.Reason = reason
+				n.Rejected = []status.Rejection{tt.rejection}
+			})
+			var text strings.Builder
+			if err := printStatus(&text, node, golden.Now, 0); err != nil {
+				t.Fatal(err)
+			}
+			if !strings.Contains(text.String(), tt.want) || strings.Contains(text.String(), "override") != (tt.want != "") {
+				t.Errorf("want %q in:\n%s", tt.want, &text)
 			}
 		})
 	}

@@ -294,7 +294,11 @@ func (v statusView) printLastSync() {
 	// A running agent has resumed what its predecessor left, as after a boot.
 	isResumed := last.Outcome == lifecycle.Interrupted && v.AgentRunning
 	switch {
-	case isResumed, v.isShownElsewhere(last.Error):
+	case isResumed:
+	case v.isShownElsewhere(last.Error):
+		if override := v.findOverrideAdvice(); v.Wait == nil || !strings.Contains(v.Wait.Reason, override) {
+			v.PrintField("Override", override)
+		}
 	case last.Outcome != lifecycle.Held:
 		v.PrintColoredField("Last error", last.Error, v.colors.Red)
 	case !v.IsChanging():
@@ -309,6 +313,18 @@ func (v statusView) printLastSync() {
 	for _, warning := range last.Warnings {
 		v.PrintColoredField("Warning", warning.Message, v.colors.Yellow)
 	}
+}
+
+// findOverrideAdvice returns the end of the last error from the line that introduces its override, or an empty string.
+func (v statusView) findOverrideAdvice() string {
+	if v.LastSync == nil {
+		return ""
+	}
+	lines := strings.Split(v.LastSync.Error, "\n")
+	if i := slices.IndexFunc(lines, terminal.IsVerbatim); i > 0 {
+		return strings.Join(lines[i-1:], "\n")
+	}
+	return ""
 }
 
 // isShownElsewhere reports whether another field already shows the cause of the error.

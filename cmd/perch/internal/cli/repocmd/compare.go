@@ -11,6 +11,8 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
 // Comparison is the output of perch diff.
@@ -99,6 +101,8 @@ func (c Comparison) summary() string {
 	case len(c.Pods) > 0:
 		text = fmt.Sprintf("%d of %s would change. Pods to restart: %d, to start: %d, to stop: %d.",
 			c.ChangedNodes, english.Plural(c.Nodes, "node", ""), c.Restarts, c.Starts, c.Stops)
+	case len(c.Unblocked) > 0:
+		text = "Pods restart where a node has refused an earlier commit that the new overrides allow."
 	case len(c.NotCompared)+len(c.Errors) > 0:
 		text = "No Pod changes on the nodes that could be compared."
 	case !c.Unlisted.IsEmpty(), slices.Contains(c.FleetFile, "overlays"): // A selector may gain or lose unlisted nodes.
@@ -129,13 +133,25 @@ func (c Comparison) summary() string {
 	if len(c.Irreversible) > 0 {
 		text += " This change cannot be undone."
 	}
-	if len(c.Overridden) > 0 {
+	if refused := c.listRefusedCommits(); len(refused) > 0 {
+		text += " It overrides a guard, and lets the refused " + english.PluralWord(len(refused), "commit", "") + " " + abbreviateList(refused) + " through."
+	} else if len(c.Overridden) > 0 {
 		text += " It overrides a guard."
 	}
 	if n := len(c.Errors); n > 0 {
 		text += fmt.Sprintf(" %s is invalid: %s.", c.To.Name, english.Plural(n, "error", ""))
 	}
 	return text
+}
+
+// listRefusedCommits returns the abbreviated commits that the nodes have refused, and would now apply.
+func (c Comparison) listRefusedCommits() (commits []string) {
+	for _, u := range c.Unblocked {
+		if u.IsRefused && len(c.Refusals) == 0 {
+			commits = lists.AppendUnique(commits, sanitize.ShortHash(u.Commit))
+		}
+	}
+	return commits
 }
 
 // describeOverlays returns a phrase such as "overlay a" or "overlays a, b".

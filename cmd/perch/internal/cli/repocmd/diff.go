@@ -40,8 +40,11 @@ The output also lists the changes that nodes would refuse, such as an etcd downg
 them. It points out the changes that cannot be undone, the refusals that an override suppresses, the changed fields of the fleet
 file, and the expected downtime of API servers and etcd. If barriers divide the change into steps, it lists and checks them.
 
-The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes or if a node cannot be compared because REV1 is
-invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.
+If a new override lets a commit through that the nodes have refused, they are compared with the commit that they still run. The
+command searches the last 20 changes for it. If only the nodes know the refusal, as after a rehearsal, it names the last change to Pods.
+
+The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes, if a new override may let one change, or if a
+node cannot be compared because REV1 is invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.
 
 --not-above checks a promotion. The command then exits with code 4 if the change, or one of its steps, raises a binary, emulated
 or etcd version above the lowest one on another cluster's nodes at REV2. It also does so if nodes would refuse the change, or if
@@ -145,7 +148,7 @@ func (c Comparison) exitError() error {
 	switch {
 	case len(c.Errors) > 0:
 		return &cli.ExitError{Code: cli.ExitFailed}
-	case len(c.Pods)+len(c.NotCompared) > 0:
+	case len(c.Pods)+len(c.NotCompared)+len(c.Unblocked) > 0:
 		return &cli.ExitError{Code: cli.ExitChanges}
 	}
 	return nil

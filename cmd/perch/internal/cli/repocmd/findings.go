@@ -19,10 +19,12 @@ type Caveats struct {
 	Irreversible []review.Finding `json:"irreversible,omitempty"`
 	// Overridden lists the refusals that an override suppresses, and the other overrides that the change adds.
 	Overridden []review.Finding `json:"overridden,omitempty"`
+	// Unblocked lists the earlier commits that the new overrides let through, or may.
+	Unblocked []review.Unblocked `json:"unblocked,omitempty"`
 }
 
 func newCaveats(report review.Report) Caveats {
-	return Caveats{Steps: report.Steps, Irreversible: report.Irreversible, Overridden: report.Overridden}
+	return Caveats{Steps: report.Steps, Irreversible: report.Irreversible, Overridden: report.Overridden, Unblocked: report.Unblocked}
 }
 
 func (c Caveats) printFindings(w *terminal.Writer, totalNodes int) {

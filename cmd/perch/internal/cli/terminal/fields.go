@@ -55,10 +55,14 @@ func (w *FieldWriter) wrapValue(value string) []string {
 			lines = append(lines, Wrap(line, w.Width-labelWidth)...)
 		}
 	}
-	if omitted := len(lines) - maxFieldLines; omitted > 1 {
-		const half = maxFieldLines / 2
+	const half = maxFieldLines / 2
+	end := len(lines) - half
+	if i := slices.IndexFunc(lines, IsVerbatim); i >= 0 { // A part of the overrides would not lift the refusal.
+		end = min(end, i)
+	}
+	if omitted := end - half; omitted > 1 {
 		notice := fmt.Sprintf("… %d more lines: %s", omitted, w.FullOutputCommand)
-		lines = slices.Concat(lines[:half], []string{notice}, lines[len(lines)-half:])
+		lines = slices.Concat(lines[:half], []string{notice}, lines[end:])
 	}
 	return lines
 }

@@ -141,7 +141,7 @@ func (w *Watcher) emitRollbacks() {
 		}
 		revision := &Revision{r.Digest, r.Commit, r.Subject, r.Author}
 		if r.Rehearsed {
-			w.emit(Refused, r.Time, state.ReasonRehearsal, r.Reason, revision)
+			w.emit(Refused, r.Time, state.ReasonRehearsal, r.Reason+"; `perch status` on the node prints the override", revision)
 			w.rememberRefusal(reportedRefusal{state.ReasonRehearsal, r.Commit, w.syncTime()})
 			continue
 		}

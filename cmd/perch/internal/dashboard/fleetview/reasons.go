@@ -47,7 +47,8 @@ func (v *view) explainWait(m fleet.Member) string {
 		return fmt.Sprintf("commit %s was rolled back on this node at %s but may not be at fault; it will be retried after %s, or when you run `perch retry` on the node. Cause: %s",
 			sanitize.ShortHash(m.DesiredCommit), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Until.UTC().Format(time.RFC3339), m.Blocked.Reason)
 	case hasBlockedTarget(m) && m.WaitingFor != lifecycle.CheckSlot:
-		return fmt.Sprintf("commit %s %s on this node at %s: %s", sanitize.ShortHash(m.DesiredCommit), m.Blocked.Verb(), m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Reason)
+		return fmt.Sprintf("commit %s %s on this node at %s: %s%s", sanitize.ShortHash(m.DesiredCommit), m.Blocked.Verb(),
+			m.Blocked.Time.UTC().Format(time.RFC3339), m.Blocked.Reason, BlockedCommit{Node: m.Name, Block: *m.Blocked}.PointToOverride())
 	case m.WaitingFor == lifecycle.CheckSlot:
 		if err := rule.Decide(v.buildSlotRequest(m), v.ruleInput).Err; err != nil {
 			return err.Error()

@@ -36,7 +36,6 @@ var checks = []check{
 	{run: checkGuards},
 	{run: checkKeys},
 	{run: checkClusterSkew},
-	{run: checkAddedOverrides},
 	{run: checkIrreversibleSteps},
 	{run: warnAboutUnusedOverlays, isAdvice: true},
 	{run: warnAboutUnknownNames, isAdvice: true},

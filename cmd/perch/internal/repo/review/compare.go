@@ -30,6 +30,8 @@ type Report struct {
 	Refusals []Finding
 	// Overridden lists the refusals that an override suppresses, and the other overrides that the change adds.
 	Overridden []Finding
+	// Unblocked lists the earlier commits that new overrides let through, or may. Only Engine.Review finds them.
+	Unblocked []Unblocked
 	// Irreversible lists the parts of the change that a revert does not undo.
 	Irreversible []Finding
 	// Downtimes lists the downtimes that the change causes. Without an earlier revision, it lists the downtimes that a
@@ -43,6 +45,8 @@ type Report struct {
 	NotCompared []Target
 
 	transitions []transition
+	// suppressed holds the objections that an override has matched.
+	suppressed []guard.Objection
 	// changedFields is the value of Changes.FleetFile.
 	changedFields []string
 	// reassignedOverlays is a part of UnlistedChanges.Overlays.
@@ -101,6 +105,10 @@ type transition struct {
 	key string
 }
 
+func newTransition(old, next Result) transition {
+	return transition{Target: next.Target, before: old.Manifests, after: next.Manifests, key: old.Manifests.Digest() + next.Manifests.Digest()}
+}
+
 func newComparison(before, after *Fleet) *comparison {
 	c := &comparison{before: before, after: after, errByTarget: map[targetID]error{}}
 	if before == nil {
@@ -116,10 +124,8 @@ func newComparison(before, after *Fleet) *comparison {
 			c.notCompared = append(c.notCompared, next.Target)
 			continue
 		}
-		oldDigest := old.Manifests.Digest()
-		newDigest := next.Manifests.Digest()
-		if oldDigest != newDigest {
-			c.transitions = append(c.transitions, transition{Target: next.Target, before: old.Manifests, after: next.Manifests, key: oldDigest + newDigest})
+		if old.Manifests.Digest() != next.Manifests.Digest() {
+			c.transitions = append(c.transitions, newTransition(old, next))
 		}
 	}
 	return c
@@ -154,6 +160,7 @@ func (c *comparison) toReport() (Report, error) {
 		Downtimes:     c.estimateDowntimes(),
 		NotCompared:   c.notCompared,
 		transitions:   c.transitions,
+		suppressed:    c.suppressed,
 	}
 	digests := map[string]bool{}
 	for _, result := range c.after.Results {

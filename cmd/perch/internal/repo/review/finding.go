@@ -29,6 +29,8 @@ type Finding struct {
 	Message string `json:"message"`
 	// Rule is the name of the guards' rule that the finding predicts or overrides.
 	Rule string `json:"rule,omitempty"`
+	// Reason is the reason that the fleet file gives for an override.
+	Reason string `json:"reason,omitempty"`
 
 	// IsKnown is true for advice that already applies to the earlier revision; see Options.MarkKnownAdvice.
 	IsKnown bool `json:"-"`
@@ -161,5 +163,9 @@ func (f Finding) String() string {
 	if f.Revision != "" {
 		text = "at " + f.Revision + ": " + text
 	}
-	return sanitize.TruncateMiddle(text, strictyaml.MaxLineBytes)
+	text = sanitize.TruncateMiddle(text, strictyaml.MaxLineBytes)
+	if f.Reason != "" {
+		text += fmt.Sprintf("; reason: %q", f.Reason)
+	}
+	return text
 }

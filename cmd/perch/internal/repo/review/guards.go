@@ -19,27 +19,23 @@ import (
 
 // checkGuards passes each transition to the guards, as Rollout.checkGuards does on a node.
 func checkGuards(c *comparison) {
-	byChange := map[string][]guard.Objection{} // Objections are cached because many nodes have the same change.
+	cache := objectionCache{}
 	cutoffs := map[string][]guard.EtcdCutoff{}
 	peerCutoffs := map[string][]guard.PeerCutoff{}
 	for _, t := range c.transitions {
-		change := guard.Change{Before: t.before, After: t.after, KubeletVersion: t.kubeletVersion}
-		if slices.ContainsFunc(t.after, hasNodeAffinity) {
-			change.Node.Name = t.Node.Name
-		}
-		key := t.key + " " + change.KubeletVersion + " " + change.Node.Name
-		if _, isCached := byChange[key]; !isCached {
-			byChange[key] = guard.Check(change)
+		change, key := t.toGuardChange()
+		if _, isCached := cutoffs[key]; !isCached {
 			cutoffs[key] = guard.FindEtcdCutoffs(change)
 			peerCutoffs[key] = guard.FindPeerCutoffs(change)
 		}
 		for _, cutoff := range peerCutoffs[key] {
 			if !c.suppress(t.Target, cutoff.Objection) {
-				message := "a node with other etcd members would refuse this change while the member list has the old URL: " + cutoff.String()
+				message := "a node with other etcd members would refuse this change while the member list has the old URL: " +
+					describeWithOverride(cutoff.Objection)
 				c.warnings.addFor(t.Target, Finding{Message: message, Rule: cutoff.Rule.Name})
 			}
 		}
-		for _, o := range slices.Concat(byChange[key], c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
+		for _, o := range slices.Concat(cache.check(t), c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
 			switch {
 			case o.Rule.ProtectsPod && !t.IsNode():
 				// The Pod may have moved to another overlay of the same nodes.
@@ -47,7 +43,7 @@ func checkGuards(c *comparison) {
 			case c.before.hasStalledKeys && o.Rule == guard.EncryptionConfig:
 				c.warnAboutStalledKeys(t.Target, o.String())
 			case dependsOnKubeletLabels(o, t.after):
-				message := "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + o.String()
+				message := "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + describeWithOverride(o)
 				c.warnings.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name})
 			case c.hop != nil:
 				message := fmt.Sprintf("nodes would refuse the change from %s to %s, which barriers require: %s; %s", c.hop.from, c.hop.to, o, route.AdviseCancellation(c.hop.barriers...))
@@ -60,13 +56,34 @@ func checkGuards(c *comparison) {
 	}
 }
 
+// objectionCache holds the objections to transitions, because many nodes have the same change.
+type objectionCache map[string][]guard.Objection
+
+func (c objectionCache) check(t transition) []guard.Objection {
+	change, key := t.toGuardChange()
+	if _, isCached := c[key]; !isCached {
+		c[key] = guard.Check(change)
+	}
+	return c[key]
+}
+
+// toGuardChange returns the transition as the guards see it, and a key that is equal for equal changes.
+func (t transition) toGuardChange() (change guard.Change, key string) {
+	change = guard.Change{Before: t.before, After: t.after, KubeletVersion: t.kubeletVersion}
+	if slices.ContainsFunc(t.after, hasNodeAffinity) {
+		change.Node.Name = t.Node.Name
+	}
+	return change, t.key + " " + change.KubeletVersion + " " + change.Node.Name
+}
+
 // checkEtcdCutoffs returns the objections to a moved port, and warns about the other cutoffs. A host may have lost its old
 // address already, and the nodes of an overlay may get an API server from another one.
 func (c *comparison) checkEtcdCutoffs(target Target, cutoffs []guard.EtcdCutoff) (objections []guard.Objection) {
 	for _, cutoff := range cutoffs {
 		switch {
 		case cutoff.IsAddressChange() || !target.IsNode():
-			message := "a host without an API server would refuse this change while the old URL answers: " + cutoff.String()
+			message := "a host without an API server would refuse this change while the old URL answers: " +
+				describeWithOverride(cutoff.Objection)
 			c.warnings.addFor(target, Finding{Message: message, Rule: cutoff.Rule.Name})
 		case !slices.Contains(objections, cutoff.Objection):
 			objections = append(objections, cutoff.Objection)
@@ -104,12 +121,19 @@ func checkClusterSkew(c *comparison) {
 
 // suppress reports whether the fleet file overrides an objection, and records it if so.
 func (c *comparison) suppress(target Target, o guard.Objection) bool {
-	if !isOverridden(o, c.after.File.Overrides...) {
+	overrides := c.after.File.Overrides
+	i := slices.IndexFunc(overrides, func(override nodeselect.Override) bool { return isOverridden(o, override) })
+	if i < 0 {
 		return false
 	}
 	c.suppressed = lists.AppendUnique(c.suppressed, o)
-	c.overridden.addFor(target, Finding{Message: "an override suppresses this refusal: " + o.String(), Rule: o.Rule.Name})
+	message := "an override suppresses this refusal: " + o.String()
+	c.overridden.addFor(target, Finding{Message: message, Rule: o.Rule.Name, Reason: overrides[i].FormatReason()})
 	return true
+}
+
+func (c *comparison) hasSuppressedWith(override nodeselect.Override) bool {
+	return slices.ContainsFunc(c.suppressed, func(o guard.Objection) bool { return isOverridden(o, override) })
 }
 
 // checkOverrides reports the overrides that nodes would ignore, and those that would allow more than they were written for. The
@@ -142,22 +166,17 @@ func checkOverrides(c *comparison) {
 	c.addRepositoryError(strictyaml.FileError{File: nodeselect.File, Problems: problems})
 }
 
-// checkAddedOverrides reports the new overrides that no predicted objection explains, such as one that skips a rehearsal.
-func checkAddedOverrides(c *comparison) {
-	if c.before == nil || c.before.FileErr != nil {
-		return
-	}
-	for _, override := range c.after.File.Overrides {
-		isExplained := slices.ContainsFunc(c.suppressed, func(o guard.Objection) bool { return isOverridden(o, override) })
-		if !isExplained && !slices.Contains(c.before.File.Overrides, override) {
-			refusal := "a refusal"
-			if rules := guard.NameRules(override); rules != "" {
-				refusal += " by the rule " + rules
-			}
-			c.overridden.add(Finding{Message: fmt.Sprintf("the new override {guard: %s, of: %q} may suppress %s "+
-				"that depends on an earlier commit or on the state of a node", override.Guard, override.Of, refusal)})
+// reportUnblocked adds the new overrides that no objection to the reviewed change explains, such as one that skips a rehearsal.
+func (r *Report) reportUnblocked(found []Unblocked) {
+	var findings []Finding
+	for _, u := range found {
+		isExplained := slices.ContainsFunc(r.suppressed, func(o guard.Objection) bool { return isOverridden(o, u.Override) })
+		if u.IsRefused || !isExplained {
+			r.Unblocked = append(r.Unblocked, u)
+			findings = append(findings, u.toFinding())
 		}
 	}
+	r.Overridden = append(findings, r.Overridden...)
 }
 
 func checkIrreversibleSteps(c *comparison) {
@@ -177,6 +196,9 @@ func isOverridden(o guard.Objection, overrides ...nodeselect.Override) bool {
 }
 
 func describeWithOverride(o guard.Objection) string {
+	if o.Rule.IsLimited() { // Only a node computes the content ID.
+		return o.String() + "; after a refusal, `perch status NODE` prints the override"
+	}
 	return fmt.Sprintf("%s; to force it, add this override to the fleet file (%s): %s", o, nodeselect.File, o.Override())
 }
 

@@ -69,8 +69,15 @@ func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (
 	if err != nil {
 		return Report{}, err
 	}
+	var unblocked []Unblocked
+	if old != nil {
+		if old, unblocked, err = e.findUnblocked(ctx, old, next); err != nil {
+			return Report{}, err
+		}
+	}
 	report, err := e.reviewChange(ctx, old, next)
 	if err == nil && old != nil {
+		report.reportUnblocked(unblocked)
 		err = e.excuseUnpromotedChanges(ctx, old, next, &report)
 	}
 	if err == nil && e.options.Containers != nil {

@@ -181,11 +181,10 @@ func (r *commitRenderer) checkHops(old *Fleet, steps []route.Step, report *Repor
 		checkIrreversibleSteps(all)
 		from = to
 	}
-	all.before = old
-	checkAddedOverrides(all)
 	report.Warnings = append(report.Warnings[:len(report.Warnings)-report.hopWarnings], all.hopWarnings.list()...)
 	report.Refusals = append(all.refusals.list(), invalid...)
 	report.Overridden = all.overridden.list()
+	report.suppressed = all.suppressed
 	report.Irreversible = all.irreversible.list()
 	report.Warnings = append(report.Warnings, newHistoryFinding("squashing these commits would merge their steps; "+
 		"merge or rebase them, or open one pull request for each step"))

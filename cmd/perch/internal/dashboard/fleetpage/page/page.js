@@ -136,7 +136,8 @@ function listFleetNotices() {
     const time = isTime(block.time) ? ` at ${formatTime(block.time)}` : '';
     const reason = block.reason ? `: ${block.reason}` : '';
     const subject = getSubject(block.commit) ? ` (${getSubject(block.commit)})` : '';
-    notices.push([block.retried ? 'paused' : 'bad', `Commit ${abbreviateCommit(block.commit)}${subject} is ${block.suspect ? 'held back' : 'blocked'}`, `by node ${block.node}${time}${reason}${describeRetry(block)}`]);
+    const override = block.rehearsed && !block.replaced && !block.retried ? `; \`perch status ${block.node}\` prints the override` : '';
+    notices.push([block.retried ? 'paused' : 'bad', `Commit ${abbreviateCommit(block.commit)}${subject} is ${block.suspect ? 'held back' : 'blocked'}`, `by node ${block.node}${time}${reason}${override}${describeRetry(block)}`]);
   }
   for (const problem of (report.problems || []).slice(0, maxVisibleProblems)) notices.push(['problem', 'Problem:', problem]);
   return notices;

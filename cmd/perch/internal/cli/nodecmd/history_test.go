@@ -1,0 +1,24 @@
+package nodecmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/nodeselect"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+func TestPrintHistory_ShowsOverrides(t *testing.T) {
+	used := nodeselect.Override{Guard: "DuplicatePod", Of: "a.yaml", Reason: "It is\n\x1bunused."}
+	for want, record := range map[string]state.Record{
+		`override {guard: DuplicatePod, of: "a.yaml"}; reason: "It is unused."`: {Outcome: lifecycle.Confirmed, Overrides: []nodeselect.Override{used}},
+		"perch status prints its override":                                      {Outcome: lifecycle.Refused},
+	} {
+		var text strings.Builder
+		err := printHistory(state.History{Revisions: []state.HistoryEntry{{Record: record}}}, 0, &text)
+		if err != nil || !strings.Contains(text.String(), want) || strings.Count(text.String(), "override") != 1 {
+			t.Errorf("got %v, want %q in:\n%s", err, want, &text)
+		}
+	}
+}

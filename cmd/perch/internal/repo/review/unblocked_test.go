@@ -1,0 +1,108 @@
+package review
+
+import (
+	"slices"
+	"testing"
+)
+
+func (r etcdRepo) addOverride(override string) {
+	r.Edit("perch.yaml", "nodes:", "overrides: ["+override+"]\nnodes:")
+}
+
+// merge makes the commits of the branch the base of the next review.
+func (r etcdRepo) merge() { r.Git("branch", "-f", "main", "HEAD") }
+
+func TestEngine_FindsTheChangeThatAnOverrideLetsThrough(t *testing.T) {
+	const override = "{guard: EtcdPatchVersion, of: kube-system/etcd 3.5.21 -> 3.6.16, reason: Tested in staging.}"
+
+	t.Run("it compares a node with the commit before the refused one", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		refused := r.commit("3.6.15", "Upgrade etcd")
+		r.commit("3.6.16", "Patch etcd")
+		r.Write("a/pod.yaml", "invalid")
+		r.CommitAll("Break the overlay")
+		r.commit("3.6.16", "Repair the overlay")
+		r.merge()
+		r.addOverride(override)
+		report := r.review(t)
+		if u := report.Unblocked; len(u) != 1 || !u[0].IsRefused || u[0].Commit != refused || !slices.Equal(u[0].Nodes, []string{"cp-1"}) {
+			t.Errorf("unblocked = %+v, want commit %s on cp-1", u, refused)
+		}
+		if restarts := report.DescribeChanges().Restarts; restarts != 1 {
+			t.Errorf("restarts = %d, want 1", restarts)
+		}
+		expectFinding(t, report.Overridden, "lets the refused commit "+refused[:12]+" (Upgrade etcd) through")
+		expectFinding(t, report.Overridden, `reason: "Tested in staging."`)
+		expectFinding(t, report.Irreversible, "3.6")
+		expectFinding(t, report.Refusals, "")
+	})
+
+	t.Run("it does not assume that nodes have missed acceptable commits", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		r.commit("3.5.26", "Patch etcd")
+		r.commit("3.6.16", "Upgrade etcd")
+		r.merge()
+		r.addOverride(override)
+		report := r.review(t)
+		if u := report.Unblocked; len(u) != 1 || u[0].IsRefused || report.DescribeChanges().Restarts > 0 {
+			t.Errorf("unblocked = %+v, want no prediction", u)
+		}
+	})
+
+	t.Run("it names the last change to Pods if only a node knows the refusal", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		last := r.commit("3.5.22", "Patch etcd")
+		r.Write("README.md", "")
+		r.CommitAll("Add a README")
+		r.merge()
+		r.addOverride("{guard: Rehearsal, of: rehearsal for content 0123456789ab, reason: A false alarm.}")
+		report := r.review(t)
+		expectFinding(t, report.Overridden, last[:12]+` (Patch etcd), and where a node has refused it, Pod kube-system/etcd restarts; reason: "A false alarm."`)
+		if u := report.Unblocked; len(u) != 1 || u[0].IsRefused {
+			t.Errorf("unblocked = %+v, want no prediction", u)
+		}
+	})
+
+	t.Run("another name and a reason let nothing through", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		const aliased = "{guard: VersionSkew, of: kube-system/etcd 3.5.21 -> 3.6.16}"
+		r.addOverride(aliased)
+		r.commit("3.6.16", "Upgrade etcd")
+		r.merge()
+		r.Edit("perch.yaml", aliased, override)
+		report := r.review(t)
+		if len(report.Unblocked)+len(report.Overridden)+report.DescribeChanges().Restarts > 0 {
+			t.Errorf("unblocked = %+v, overridden = %v", report.Unblocked, report.Overridden)
+		}
+	})
+}
+
+func TestEngine_RejectsAnUnknownNameOnlyInTheLaterRevision(t *testing.T) {
+	const misspelled = "{guard: EtcdVersoin, of: a}"
+	r := newEtcdRepo(t)
+	r.addOverride(misspelled)
+	r.CommitAll("Add an override")
+	r.merge()
+	expectFinding(t, r.review(t).Errors, `perch.yaml line 4: overrides[0].guard: unknown guard "EtcdVersoin"; did you mean "EtcdVersion"?`)
+
+	step := r.commit("3.5.22", "Patch etcd")
+	r.Edit("perch.yaml", misspelled, "")
+	r.commit("3.6.16", "Upgrade etcd"+barrier)
+	report := r.review(t, step)
+	expectFinding(t, slices.Concat(report.Errors, report.EarlierErrors), "")
+	if len(report.Refusals) != 1 || report.Refusals[0].Rule != "EtcdPatchVersion" {
+		t.Errorf("refusals:\n%s", describeFindings(report.Refusals))
+	}
+}
+
+func TestEngine_RejectsAnOverrideWhoseValueComesBack(t *testing.T) {
+	const leftover = oneNode + "\noverrides: [{guard: TokenKey, of: kube-system/kube-apiserver without --service-account-key-file=/b}]"
+	server := func(flags string) string {
+		return "apiVersion: v1\nkind: Pod\nmetadata: {name: kube-apiserver, namespace: kube-system}\n" +
+			"spec: {containers: [{name: a, image: 'a:v1.37.2', command: [kube-apiserver, --service-account-key-file=/a" + flags + "]}]}\n"
+	}
+	for flags, want := range map[string]string{", --service-account-key-file=/b": "remove the override", ", --service-account-key-file=/c": ""} {
+		report := reviewFiles(t, Options{}, newTree(leftover, server("")), newTree(leftover, server(flags)))
+		expectFinding(t, report.Errors, want)
+	}
+}
