@@ -17,8 +17,8 @@ func driftedSite(t *testing.T) *site {
 	return s
 }
 
-func TestSync_RepairDriftAliases(t *testing.T) {
-	for flag, wantRepair := range map[string]bool{"--repair-drift": true, "--put-back": true, "--repair-drift=false": false} {
+func TestSync_RepairsDriftOnlyWithTheFlag(t *testing.T) {
+	for flag, wantRepair := range map[string]bool{"--repair-drift": true, "--repair-drift=false": false} {
 		t.Run(flag, func(t *testing.T) {
 			t.Parallel()
 			s := driftedSite(t)

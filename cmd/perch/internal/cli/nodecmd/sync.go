@@ -59,7 +59,6 @@ component, as written by "kubeadm upgrade", and all edits under "drift: report".
 Restoring the confirmed revision needs neither a rollout slot nor a maintenance
 window, but a new commit does. Guards apply as they do to a push. In particular,
 etcd is not downgraded to an earlier minor release, so push its new version first.
---put-back is an alias for --repair-drift.
 
 Exit codes:
   0  accepted; with --wait, confirmed or unchanged
@@ -124,9 +123,6 @@ func addSyncFlags(cmd *cobra.Command, alone, repairDrift *bool) {
 	flags := cmd.Flags()
 	flags.BoolVar(alone, "alone", false, "do not wait for a rollout slot or other API servers; another node may change at the same time")
 	flags.BoolVar(repairDrift, "repair-drift", false, "revert manual edits on this node, including changes to control plane versions")
-	// --put-back is the released name of --repair-drift, so it must keep working.
-	flags.BoolVar(repairDrift, "put-back", false, "alias for --repair-drift")
-	flags.Lookup("put-back").Hidden = true
 }
 
 func (SyncAccepted) printText(out io.Writer) error {
