@@ -1,8 +1,6 @@
 package rehearsal
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 
@@ -54,17 +52,5 @@ func TestRehearser_SubPathExprCreatesNoHostDirectory(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-func TestRehearser_RemovesVolumesOfEarlierRelease(t *testing.T) {
-	r, _ := newRehearser(t)
-	r.FormerVolumesDir = filepath.Join(t.TempDir(), "volumes-rehearsal")
-	if err := os.MkdirAll(filepath.Join(r.FormerVolumesDir, "secret"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	r.RemoveLeftovers()
-	if _, err := os.Stat(r.FormerVolumesDir); !os.IsNotExist(err) {
-		t.Errorf("stat the former directory: %v, want it to be removed", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 
@@ -113,14 +112,11 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// legacyTemporaryPattern matches the names of the temporary checksum files of earlier versions.
-var legacyTemporaryPattern = regexp.MustCompile(`^\.[0-9a-f]{64}\.sums[0-9]+$`)
-
 // removeTemporaryFiles removes the files and directories that a killed process was writing or removing.
 func removeTemporaryFiles(root *os.Root) error {
 	entries, err := fs.ReadDir(root.FS(), ".")
 	for _, entry := range entries {
-		if name := entry.Name(); strings.HasPrefix(name, temporaryPrefix) || legacyTemporaryPattern.MatchString(name) {
+		if name := entry.Name(); strings.HasPrefix(name, temporaryPrefix) {
 			err = errors.Join(err, root.RemoveAll(name))
 		}
 	}

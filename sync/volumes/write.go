@@ -38,8 +38,7 @@ func (d *Dir) newVolume(f configmap.Directory) (*volume, error) {
 		}
 	}
 	// Earlier versions stored mount points such as "../x" for a mountPath with "..". No container needs them, and the
-	// files of
-	// such a revision must still be written.
+	// files of such a revision must still be written.
 	f.MountPoints = slices.DeleteFunc(slices.Clone(f.MountPoints), func(name string) bool { return !isLocalPath(name) })
 	v.directories = append([]string{"."}, f.Directories()...)
 	return v, nil

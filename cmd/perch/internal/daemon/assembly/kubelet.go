@@ -89,10 +89,9 @@ func (n *Node) newPodRunner(dir *manifestdir.Dir, kubelet temppod.Node) temppod.
 		MemoryThresholds: c.Kubelet.Rules.MemoryThresholds,
 		RealVolumes:      volumes.New(c.State.Volumes, c.Secrets.Identities...),
 		// A directory inherits the SELinux label of its parent, and operators label only the volumes directory.
-		VolumesDir:       filepath.Join(c.State.Volumes, "rehearsal"),
-		FormerVolumesDir: filepath.Clean(c.State.Volumes) + "-rehearsal",
-		Identities:       c.Secrets.Identities,
-		Heartbeat:        n.heartbeat,
+		VolumesDir: filepath.Join(c.State.Volumes, "rehearsal"),
+		Identities: c.Secrets.Identities,
+		Heartbeat:  n.heartbeat,
 	}
 }
 
