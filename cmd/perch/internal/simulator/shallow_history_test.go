@@ -45,21 +45,24 @@ func (w *world) hasShallowNodes() bool { return slices.Contains(w.begin.isShallo
 
 func TestFleet_SharesStepsWithShallowNodes(t *testing.T) {
 	l := newLab(t)
-	for name, play := range map[string]func(*workflow){
-		"all nodes pass the barrier":        (*workflow).pushStepBeforeUnrelatedCommits,
-		"only one node tries a failed step": (*workflow).pushBadStepBeforeUnrelatedCommits,
+	for name, scenario := range map[string]struct {
+		groups string
+		play   func(*workflow)
+	}{
+		"all nodes pass the barrier":        {oneFirst, (*workflow).pushStepBeforeUnrelatedCommits},
+		"only one node tries a failed step": {oneGroup, (*workflow).pushBadStepBeforeUnrelatedCommits},
 	} {
 		for shallow := range 3 {
 			t.Run(fmt.Sprintf("%s if n%d is shallow", name, shallow+1), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					begin := start{nodes: 3, found: true, runs: "1", groups: oneFirst, path: "control-planes/a"}
+					begin := start{nodes: 3, found: true, runs: "1", groups: scenario.groups, path: "control-planes/a"}
 					begin.content = content{"etcd": "1", "kube-apiserver": "1", "web": "1"}
 					begin.skipsRehearsals = [3]bool{true, true, true}
 					begin.isShallow[shallow] = true
 					w := startWorkflow(t, l, begin, rand.New(rand.NewPCG(1, 3)))
 					defer w.end()
 					w.settle()
-					play(w)
+					scenario.play(w)
 					w.arrive(w.newest)
 					if broken := w.broken(); broken != "" {
 						t.Errorf("%s\n%s", broken, w.told())
@@ -99,8 +102,8 @@ func (w *workflow) pushBadStepBeforeUnrelatedCommits() {
 			tried = append(tried, n.name)
 		}
 	}
-	if !slices.Equal(tried, []string{"n1"}) {
-		w.fault("blocked: the nodes %v have tried the bad step, want only n1", tried)
+	if len(tried) != 1 {
+		w.fault("blocked: the nodes %v have tried the bad step, want one", tried)
 	}
 	w.publish(w.commit("Skip the mistake\n\nCancel-Barrier: "+barrier[:12], w.names(barrier), barrier))
 }
