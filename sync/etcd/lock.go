@@ -17,9 +17,10 @@ import (
 // other node can acquire it until that stop is observable. The lock is an etcd lease with a fixed ID, because granting
 // an ID that exists fails (server/lease/lessor.go, Grant). It is never released; it expires.
 //
-// Released agents know only the wall-clock slices, so the lock replaces those only if every member's agent is registered.
-// A registration is a lease whose ID is that of the member. No lease has keys, so etcd's key space and revision are
-// unaffected. A new leader restarts the time of all leases (lessor.go, Promote), which only delays the next holder.
+// Agents with `coordination: none` use only the wall-clock slices, so the lock replaces those only if every member's
+// agent is registered. A registration is a lease whose ID is that of the member. No lease has keys, so etcd's key space and
+// revision are unaffected. A new leader restarts the time of all leases (lessor.go, Promote), which only delays the next
+// holder.
 const (
 	lockLeaseID = 0x7065726368 // This is "perch" in ASCII. etcdctl also prints lease IDs in hexadecimal.
 

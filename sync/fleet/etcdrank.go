@@ -12,8 +12,7 @@ const AnnotationEtcdRank = "perch/etcd-rank"
 // etcdRank is the value of AnnotationEtcdRank.
 type etcdRank struct {
 	Rank int `json:"rank"`
-	// Commit is the value of AnnotationDesired at the time. A released agent does not remove the annotation after a
-	// downgrade, but the next commit makes it obsolete.
+	// Commit is the value of AnnotationDesired at the time. The rank applies only to that commit.
 	Commit string `json:"commit"`
 }
 

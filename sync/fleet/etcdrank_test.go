@@ -7,9 +7,9 @@ func TestParseEtcdRank(t *testing.T) {
 		annotation string
 		want       int
 	}{
-		"a rank for the desired commit applies":           {`{"rank":2,"commit":"new"}`, 2},
-		"a rank from before a downgrade of perch expires": {`{"rank":2,"commit":"old"}`, 0},
-		"a released agent has no rank":                    {"", 0},
+		"a rank for the desired commit applies":     {`{"rank":2,"commit":"new"}`, 2},
+		"a rank for another commit is ignored":      {`{"rank":2,"commit":"old"}`, 0},
+		"a node without the annotation has no rank": {"", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := parseEtcdRank(map[string]string{AnnotationEtcdRank: test.annotation, AnnotationDesired: "new"}); got != test.want {

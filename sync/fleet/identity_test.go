@@ -28,19 +28,19 @@ func TestConfig_IdentifiesCluster(t *testing.T) {
 		}, t.TempDir()).buildMetadata(current, nil)
 		return parseMember(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: published["labels"], Annotations: published["annotations"]}})
 	}
-	released := Member{}
+	withoutPath := Member{}
 	for name, c := range map[string]struct {
 		expected string
 		members  []Member
 		want     string
 		isWrong  bool
 	}{
-		"the expected path":          {"a", []Member{follow("a"), released}, "path a", false},
-		"another path":               {"b", []Member{follow("a"), released}, "path a", true},
+		"the expected path":          {"a", []Member{follow("a"), withoutPath}, "path a", false},
+		"another path":               {"b", []Member{follow("a"), withoutPath}, "path a", true},
 		"the root instead of a path": {"a", []Member{follow("")}, "path .", true},
 		"a path instead of the root": {".", []Member{follow("a")}, "path a", true},
 		"nodes that are moving":      {"a", []Member{follow("a"), follow("")}, "path . and a", false},
-		"only released agents":       {"a", []Member{released}, "path unknown", false},
+		"only nodes without a path":  {"a", []Member{withoutPath}, "path unknown", false},
 		"no expectation":             {"", []Member{follow("a")}, "path a", false},
 	} {
 		t.Run(name, func(t *testing.T) {

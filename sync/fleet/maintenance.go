@@ -16,7 +16,7 @@ import (
 // maintenanceMark is the value of AnnotationMaintenance.
 type maintenanceMark struct {
 	rule.OperatorAction
-	// Acquired ties the mark to one acquisition of the slot. A released agent that acquires the slot later leaves the mark in place.
+	// Acquired ties the mark to one acquisition of the slot. It does not apply to a later holder.
 	Acquired int64 `json:"acquired"`
 }
 

@@ -18,7 +18,7 @@ func TestParseSlot_IgnoresTheMaintenanceOfAnEarlierHolder(t *testing.T) {
 	if slot, _ := parseSlot(lease); slot.Maintenance == nil || slot.Maintenance.Reason != "new[31m kernel" {
 		t.Errorf("got the maintenance %+v, want its reason without control characters", slot.Maintenance)
 	}
-	// A released agent acquires the slot after an unlock, and leaves the annotation in place.
+	// The annotation has outlasted an unlock, and another node holds the slot.
 	lease.Spec.HolderIdentity = new("cp-2")
 	lease.Spec.AcquireTime.Time = lease.Spec.AcquireTime.AddDate(0, 0, 1)
 	if slot, _ := parseSlot(lease); slot.Maintenance != nil {

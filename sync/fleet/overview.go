@@ -21,7 +21,7 @@ const (
 
 // Overview is what an agent publishes only for people. No other agent bases a decision on it.
 type Overview struct {
-	// Agent repeats AnnotationAgentVersion, which shows that an older release has left this annotation outdated.
+	// Agent repeats AnnotationAgentVersion. 0.11.0 discards the annotation without it.
 	Agent string `json:"agent"`
 	// Subjects holds the subjects of the commits that the other annotations name, by abbreviated hash.
 	Subjects map[string]string `json:"subjects,omitempty"`
@@ -78,10 +78,10 @@ func listSubjects(node status.Node) map[string]string {
 	return subjects
 }
 
-// parseOverview sets the member's overview, unless the annotation is missing, malformed or outdated.
+// parseOverview sets the member's overview, unless the annotation is missing or malformed.
 func (m *Member) parseOverview(annotation string) {
 	var overview Overview
-	if json.Unmarshal([]byte(annotation), &overview) != nil || overview.Agent != m.AgentVersion {
+	if json.Unmarshal([]byte(annotation), &overview) != nil {
 		return
 	}
 	for commit, subject := range overview.Subjects {

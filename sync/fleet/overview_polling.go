@@ -7,7 +7,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// Polling lets a reader tell whether a node should have fetched a commit by now. Releases up to 0.7.0 leave it empty.
+// Polling lets a reader tell whether a node should have fetched a commit by now.
 type Polling struct {
 	// Follows is the name of a branch, or a phrase such as "tag v1".
 	Follows string `json:"follows,omitempty"`

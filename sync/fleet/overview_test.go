@@ -27,10 +27,8 @@ func TestOverview_IsSmallAndPublic(t *testing.T) {
 	if !strings.Contains(annotation, "pod-99") {
 		t.Errorf("the limit has hidden an unhealthy Pod: %s", annotation)
 	}
-	for version, isCurrent := range map[string]bool{"v0.7.0": true, "v0.6.0": false} {
-		annotations := map[string]string{AnnotationAgentVersion: version, AnnotationOverview: annotation}
-		if overview := parseMember(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}).Overview; overview.IsHeld != isCurrent {
-			t.Errorf("with the agent %s, the overview is %+v", version, overview)
-		}
+	annotations := map[string]string{AnnotationOverview: annotation}
+	if overview := parseMember(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}).Overview; !overview.IsHeld {
+		t.Errorf("the overview is %+v, want a held node", overview)
 	}
 }

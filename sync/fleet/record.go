@@ -21,7 +21,7 @@ type record struct {
 	RunningCommit string `json:"runs"`
 	// RunningSince is the time at which the node started running that commit.
 	RunningSince time.Time `json:"since"`
-	// FirstCommit is the earliest value of RunningCommit. It is empty until that changes, and older releases drop it.
+	// FirstCommit is the earliest value of RunningCommit. It is empty until that changes.
 	FirstCommit string `json:"first,omitempty"`
 
 	// RolledBack lists the rollbacks on this node, newest first.

@@ -45,7 +45,7 @@ func TestABadCommitIsRefusedLongAfterItsFixRuns(t *testing.T) {
 				refuses(t, a.Acquire(t.Context(), in(cp, bad)))
 			}
 			if c.says("b", "labels", LabelBlocked) != "" || c.says("b", "annotations", AnnotationBlocked) != "" {
-				t.Error("agents of the first release wait at each commit until this node has looked at it")
+				t.Error("the node still publishes a block, although it runs the fix")
 			}
 			newer := "4" + c3[1:]
 			goes(t, a.Acquire(t.Context(), in(cp, newer))) // node b has not looked at it

@@ -49,8 +49,7 @@ func readSlotBlocks(l *coordinationv1.Lease) []rule.NodeBlock {
 	return blocks
 }
 
-// writeSlotBlocks stores blocks in a slot. Older blocks are nested in the newest, because agents of the first release
-// read only that one.
+// writeSlotBlocks stores blocks in a slot. Older blocks are nested in the newest.
 func writeSlotBlocks(l *coordinationv1.Lease, blocks []rule.NodeBlock) {
 	if len(blocks) == 0 {
 		setAnnotation(l, AnnotationBlocked, "")

@@ -42,7 +42,7 @@ func (c *apiClient) getSnapshot(ctx context.Context, name string) (status.Snapsh
 	// The kubelet's route declares no media type, so it rejects any specific one (pkg/kubelet/server, InstallSystemLogHandler).
 	err := c.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: path, Header: http.Header{"Accept": {"*/*"}}, MaxResponseBytes: maxSnapshotBytes}, &data)
 	if apiclient.HasStatusCode(err, http.StatusNotFound) {
-		err = errors.New("its kubelet has no status file: the agent is stopped, is 0.8.0 or older, cannot write to /var/log/perch, or has another state.statusDir")
+		err = errors.New("its kubelet has no status file: the agent is stopped, cannot write to /var/log/perch, or has another state.statusDir")
 	}
 	if err != nil {
 		return status.Snapshot{}, err

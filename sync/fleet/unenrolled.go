@@ -30,6 +30,7 @@ const (
 )
 
 type unenrolledStatus struct {
+	// Agent is the version of perch. 0.11.0 needs it to show a node that was enrolled before.
 	Agent  string `json:"agent"`
 	Missed string `json:"missed,omitempty"`
 }
@@ -94,11 +95,8 @@ func (c *apiClient) listUnenrolledNodes(ctx context.Context) (nodes []Unenrolled
 	for _, item := range list.Items {
 		var mark unenrolledStatus
 		_ = json.Unmarshal([]byte(item.Annotations[AnnotationUnenrolled]), &mark)
-		// After a downgrade, an older agent that is enrolled leaves the mark in place.
-		if item.Labels[LabelGroup] == "" || item.Annotations[AnnotationAgentVersion] == mark.Agent {
-			command := apiclient.EnrollCommand(item.Name, c.Namespace)
-			nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: command, Namespace: c.Namespace})
-		}
+		command := apiclient.EnrollCommand(item.Name, c.Namespace)
+		nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: command, Namespace: c.Namespace})
 	}
 	slices.SortFunc(nodes, func(a, b UnenrolledNode) int { return rule.CompareNames(a.Name, b.Name) })
 	return nodes, err

@@ -26,7 +26,7 @@ type Warning struct {
 }
 
 type publishedWarnings struct {
-	// Agent repeats AnnotationAgentVersion, which shows that an older release has left this annotation outdated.
+	// Agent repeats AnnotationAgentVersion. 0.11.0 discards the annotation without it.
 	Agent    string    `json:"agent"`
 	Warnings []Warning `json:"warnings"`
 }
@@ -51,11 +51,10 @@ func encodeWarnings(node status.Node, agentVersion string) string {
 	return toJSON(publishedWarnings{Agent: agentVersion, Warnings: all[:min(len(all), maxWarnings)]})
 }
 
-// parseWarnings sets the member's warnings. Those about upgrades, backups and etcd take the longer text of their own annotations,
-// which are all that releases up to 0.5.0 publish.
+// parseWarnings sets the member's warnings. Those about upgrades, backups and etcd take the longer text of their own annotations.
 func (m *Member) parseWarnings(annotation string) {
 	var published publishedWarnings
-	if json.Unmarshal([]byte(annotation), &published) == nil && published.Agent == m.AgentVersion {
+	if json.Unmarshal([]byte(annotation), &published) == nil {
 		for _, warning := range published.Warnings[:min(len(published.Warnings), maxWarnings)] {
 			m.Warnings = append(m.Warnings, Warning{Kind: warning.Kind, Message: sanitize.Text(warning.Message, maxSummaryBytes)})
 		}

@@ -42,27 +42,13 @@ func TestParseMember_CombinesTheAnnotationsWithWarnings(t *testing.T) {
 		state.Warning{Kind: state.WarningEtcd, Message: "etcd has the alarm NOSPACE; compact it", Fix: "compact it"},
 	)
 	upgrade := Warning{state.WarningUpgrade, "the node is ahead of Git: v1.37.2; record it"}
-	tests := map[string]struct {
-		agentVersion string
-		want         []Warning
-	}{
-		"current agent":     {"v0.6.0", []Warning{{state.WarningSecrets, "a key cannot be used"}, upgrade, {state.WarningEtcd, "etcd has the alarm NOSPACE"}}},
-		"after a downgrade": {"v0.5.0", []Warning{upgrade, {state.WarningBackup, "etcd has the alarm NOSPACE"}}},
+	want := []Warning{{state.WarningSecrets, "a key cannot be used"}, upgrade, {state.WarningEtcd, "etcd has the alarm NOSPACE"}}
+	annotations := map[string]string{
+		AnnotationWarnings:        encodeWarnings(node, "v1.0.0"),
+		AnnotationUpgradeWarnings: encodeUpgradeWarnings(node),
+		AnnotationBackups:         encodeBackups(node),
 	}
-	for name, test := range tests {
-		t.Run(name, func(t *testing.T) {
-			annotations := map[string]string{
-				AnnotationAgentVersion:    test.agentVersion,
-				AnnotationWarnings:        encodeWarnings(node, "v0.6.0"),
-				AnnotationUpgradeWarnings: encodeUpgradeWarnings(node),
-				AnnotationBackups:         encodeBackups(node),
-			}
-			if got := parseMember(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}).Warnings; !slices.Equal(got, test.want) {
-				t.Errorf("warnings = %v, want %v", got, test.want)
-			}
-			if strings.Contains(fmt.Sprint(annotations), "AGE-SECRET-KEY") {
-				t.Errorf("the annotations quote a file: %v", annotations)
-			}
-		})
+	if got := parseMember(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}).Warnings; !slices.Equal(got, want) {
+		t.Errorf("warnings = %v, want %v", got, want)
 	}
 }

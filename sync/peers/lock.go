@@ -109,8 +109,8 @@ func (t *Tracker) register(ctx context.Context, member *corev1.Pod) {
 	_ = t.config.Etcd.Register(ctx, member, t.registration.memberID)
 }
 
-// Unregister withdraws the promise to use the restart lock. Call it before the process exits, because its successor may be
-// an older release. If that fails, the promise expires.
+// Unregister withdraws the promise to use the restart lock. Call it before the process exits, because its successor may have
+// `coordination: none`. If that fails, the promise expires.
 func (t *Tracker) Unregister() {
 	if t.registration.member == nil {
 		return

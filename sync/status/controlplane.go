@@ -11,7 +11,7 @@ import (
 // that it seldom changes on an idle node.
 type ControlPlane struct {
 	Pods []StaticPod `json:"pods,omitempty"`
-	// Components lists the control-plane programs in all of the node's Pods. Releases up to 0.9.0 omit it.
+	// Components lists the control-plane programs in all of the node's Pods.
 	Components []string `json:"components,omitempty"`
 	// Etcd is nil unless the agent has seen an etcd member on its node.
 	Etcd *EtcdMember `json:"etcd,omitempty"`

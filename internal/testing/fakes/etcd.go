@@ -201,7 +201,7 @@ func (e *Etcd) Connect(node int) func(address string) (grpc.ClientConnInterface,
 }
 
 // ConnectWithoutLeases is like Connect, but all requests for leases fail. The node's agent then neither registers nor
-// takes the restart lock, like a released agent.
+// takes the restart lock, like one with `coordination: none`.
 func (e *Etcd) ConnectWithoutLeases(node int) func(address string) (grpc.ClientConnInterface, error) {
 	return e.connect(node, false)
 }

@@ -93,8 +93,7 @@ func retryCommand(commit string) string {
 	return fmt.Sprintf("`perch retry --fleet --commit %.12s --reason …`", commit)
 }
 
-// ActiveBlocks returns the commits that have failed on a node and have not succeeded there since. After a downgrade to
-// the first release of perch, the list on the Node may be outdated.
+// ActiveBlocks returns the commits that have failed on a node and have not succeeded there since.
 func (n Node) ActiveBlocks() []Block {
 	var blocks []Block
 	if n.Blocked != nil {

@@ -11,7 +11,7 @@ import (
 func isRanked(n Node) bool { return n.EtcdRank > 0 && healthRank(n) > 0 }
 
 // orderByEtcdRank returns the names of a sorted queue, with the ranked nodes rearranged among their own positions. All
-// other nodes keep theirs, so released agents, which publish no rank, agree about when it is their turn.
+// other nodes keep theirs, because they have no rank to compare.
 func orderByEtcdRank(queue []Node) []string {
 	ranked := slices.DeleteFunc(slices.Clone(queue), func(n Node) bool { return !isRanked(n) })
 	slices.SortStableFunc(ranked, func(a, b Node) int { return cmp.Compare(a.EtcdRank, b.EtcdRank) })

@@ -23,8 +23,7 @@ type Request struct {
 	KeepPods  bool                  `json:"keepPods,omitempty"`
 }
 
-// operatorHeader carries the operator's name. It is a header rather than a Request field because older agents reject
-// unknown fields.
+// operatorHeader carries the operator's name.
 const operatorHeader = "Perch-Operator"
 
 // Response describes the effect of a command. If the client set wait=true, it also holds the result of the next sync.

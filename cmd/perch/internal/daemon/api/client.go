@@ -52,7 +52,7 @@ func NewClient(path string) *Client {
 // Sync requests an immediate sync. If wait is false, it returns a nil result once the agent has accepted the request.
 // Otherwise it returns the result of the first sync that starts after the call. Canceling ctx does not cancel the sync.
 //
-// The valid options are OptionSkipSlot and OptionRepairDrift. Older agents may not support them.
+// The valid options are OptionSkipSlot and OptionRepairDrift.
 func (c *Client) Sync(ctx context.Context, wait bool, options ...string) (*Result, error) {
 	path := "/v1/sync?"
 	for _, option := range options {

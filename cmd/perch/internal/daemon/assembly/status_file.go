@@ -24,7 +24,7 @@ const (
 )
 
 // shareStatus maintains the file for `perch status NODE`. An agent that stops deletes the file, because nothing would remove
-// old output from it afterward, and the next agent may have another setting or be an older release.
+// old output from it afterward, and the next agent may have another setting.
 func (n *Node) shareStatus(ctx context.Context, servers *sync.WaitGroup) {
 	dir := n.config.State.StatusDir
 	changed := make(chan struct{}, 1)

@@ -35,8 +35,7 @@ func mergeSubjects(members []fleet.Member) map[string]string {
 func (n Node) CannotFetch() bool { return !n.FetchFailingSince.IsZero() }
 
 func (n *Node) addOverview(m fleet.Member, now time.Time) {
-	// Releases up to 0.6.0 publish a hold only while a commit waits for it.
-	n.IsHeld = m.Overview.IsHeld || m.WaitingFor == lifecycle.CheckHold || m.WaitingFor == lifecycle.CheckPodHold
+	n.IsHeld = m.Overview.IsHeld
 	n.HasDrift = m.Overview.HasDrift
 	n.polling = m.Overview.Polling
 	n.IsAgentStopped = m.IsAgentStopped

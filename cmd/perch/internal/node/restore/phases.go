@@ -80,7 +80,7 @@ func (r *Runner) takeOverFromAgent(ctx context.Context) error {
 	var openErr error
 	err := r.Operator.Await(ctx, agentTimeout, func() error {
 		if store, openErr = state.Open(r.machine.Config.State.Dir); errors.Is(openErr, state.ErrLocked) {
-			return errors.New("the agent has not suspended itself; if it is an older release, run `systemctl stop perch`")
+			return errors.New("the agent has not suspended itself; if it is stuck, run `systemctl stop perch`")
 		}
 		return nil
 	})
