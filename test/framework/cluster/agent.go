@@ -107,6 +107,12 @@ func (a *Agent) Restart() (err error) {
 	return err
 }
 
+// SwitchProgram restarts the agent with another build of perch, as the installation of a package does.
+func (a *Agent) SwitchProgram(path string) error {
+	a.words[0] = path
+	return a.Restart()
+}
+
 // Running reports whether the agent has not ended.
 func (a *Agent) Running() bool {
 	if a.program == nil {

@@ -23,6 +23,7 @@ func fleetShards() []Shard {
 			full:  variant{nodes: maxNodes},
 			quick: &quickSize{nodes: maxNodes, tests: subtests("TestAFleet", "one_push_upgrades_all")},
 		},
+		shard("fleet-last-release", "TestFleet_WorksBesideTheLastRelease"),
 		shard("fleet-late-failures", "TestLateFailure_KeepsAControllerManagerThatCanLead", "TestLateFailure_StopsTheNextGroup"),
 		shard("fleet-rollback", "TestAFleet/all_are_told_to_go_back_at_once", "TestAFleet/the_holder_of_the_slot_is_deleted"),
 		shard("fleet-outages", "TestAFleet/a_member_of_etcd_is_down", "TestAFleet/there_is_no_API_server"),
