@@ -89,7 +89,7 @@ func refused(n *simNode) bool {
 	if err == nil && seen != nil && seen.Refusal != nil && seen.Refusal.Reason == state.ReasonSecret {
 		return true
 	}
-	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlanePod", "both use host port", "conflicts with Pod", "the registry is unavailable", "input/output error"}, says)
+	return err == nil && seen != nil && slices.ContainsFunc([]string{"LastControlPlane", "EtcdInUse", "both use host port", "conflicts with Pod", "the registry is unavailable", "input/output error"}, says)
 }
 
 // retry has an operator want what was rolled back to be tried again: all of it, or one revision.
