@@ -90,7 +90,7 @@ func (pf *preflight) checkPeers(ctx context.Context, p *plan) error {
 // the same moment. The wait before the write would suffice, but a change that has not started can still be held or replaced,
 // and takes no needless snapshot if another node goes first.
 func (pf *preflight) awaitTimeSlice(ctx context.Context, p *plan) error {
-	if p.needsSlot(pf.store) {
+	if p.needsSlot() {
 		return nil
 	}
 	if waited, err := pf.gate.AwaitTimeSlice(ctx, p.findFirstStop()); !waited {

@@ -113,7 +113,7 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 		objections = append(objections, pf.clusterChecks.FindEtcdCutoffs(ctx, p.clusterPlan(), change)...)
 		objections = append(objections, pf.clusterChecks.FindPeerCutoffs(ctx, p.clusterPlan(), change, pf.member)...)
 	}
-	if asksHost(p.kind, p.next.Origin, pf.store.Holds()) {
+	if asksHost(p.kind) {
 		objections = append(objections, guard.CheckHost(ctx, change, pf.host)...)
 	}
 	objections = slices.Concat(objections, pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))

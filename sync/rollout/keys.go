@@ -59,7 +59,7 @@ func (s *SkewChecker) listOtherAPIServers(ctx context.Context, p *plan, maxAge t
 	var others []otherAPIServer
 	unknown := otherAPIServer{name: "another API server, judged by this node's current keys,"}
 	nodes, err := p.Fleet.ReadVersions(ctx, maxAge)
-	if err != nil && p.needsSlot(s.store) {
+	if err != nil && p.needsSlot() {
 		return nil, err
 	}
 	for _, node := range nodes {

@@ -217,7 +217,7 @@ func (pf *preflight) checkNoPeerIsGone(ctx context.Context, p *plan) error {
 
 // acquireRestartSlot is like acquireSlot, but ignores whether other nodes have refused a commit.
 func (pf *preflight) acquireRestartSlot(ctx context.Context, p *plan) error {
-	if !p.needsSlot(pf.store) {
+	if !p.needsSlot() {
 		return nil
 	}
 	return p.Fleet.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange))

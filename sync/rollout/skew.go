@@ -56,7 +56,7 @@ func (s *SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.
 	if err := s.checkKeys(ctx, p, maxAge); err != nil {
 		return err
 	}
-	if !p.needsSlot(s.store) {
+	if !p.needsSlot() {
 		return nil
 	}
 	change := guard.ClusterChange{Before: s.describeVersions(p.inPlace), After: s.describeVersions(p.resultingManifests()), GroupIndex: p.next.Place.Index}
@@ -99,7 +99,7 @@ func (s *SkewChecker) checkClusterDowngrade(ctx context.Context, p *plan, maxAge
 		return nil
 	}
 	var err error
-	if change.Others, err = p.Fleet.ReadVersions(ctx, maxAge); err != nil && p.needsSlot(s.store) {
+	if change.Others, err = p.Fleet.ReadVersions(ctx, maxAge); err != nil && p.needsSlot() {
 		return newReadVersionsError(p, err)
 	}
 	// The API servers themselves cover the nodes that publish nothing, and fleets without access to the Kubernetes API.

@@ -18,8 +18,9 @@ const (
 	KindBootstrap ChangeKind = "Bootstrap"
 	// KindDriftRepair only undoes manual edits.
 	KindDriftRepair ChangeKind = "DriftRepair"
-	// KindRollback returns to a revision at an operator's request: `perch rollback`, or `perch sync --repair-drift` after a
-	// manual upgrade. An automatic rollback is a phase of the failed change and has no kind of its own.
+	// KindRollback leads to a revision at an operator's request: `perch rollback`, or `perch sync --repair-drift` after a
+	// manual upgrade. That includes the revision at which an operator holds the node, even if it comes from Git. An
+	// automatic rollback is a phase of the failed change and has no kind of its own.
 	KindRollback ChangeKind = "Rollback"
 	// KindFix replaces an unfinished change with a change to a third revision.
 	KindFix ChangeKind = "Fix"
