@@ -12,15 +12,15 @@ import (
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
-	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 )
 
-// This file selects the changes to which package clusterchecks applies. Those are only the updates that a rollback can undo, so
-// its checks never keep a remedy from a node.
+// This file applies the checks of package clusterchecks. They exempt an irreversible step, because they work through the
+// rollback, which could not undo that step.
 
 // probeCluster records in the plan what works now, and must therefore work after the change.
 func (pf *preflight) probeCluster(ctx context.Context, p *plan) error {
-	if !p.needsWorkingCluster() {
+	if p.isIrreversible {
 		return nil
 	}
 	isLockoutAllowed := slices.Contains(listOverriddenChecks(p.next), rehearsal.CheckKubeletCredential)
@@ -48,7 +48,7 @@ func (pf *preflight) checkEndpointIsBack(ctx context.Context, p *plan) error {
 }
 
 func (pf *preflight) checkAccessIsBack(ctx context.Context, p *plan) error {
-	if !p.needsWorkingCluster() {
+	if p.isIrreversible {
 		return nil
 	}
 	if err := pf.clusterChecks.CheckAccessIsBack(ctx, p.clusterPlan()); err != nil {
@@ -56,11 +56,6 @@ func (pf *preflight) checkAccessIsBack(ctx context.Context, p *plan) error {
 		return newRefusalError(lifecycle.CheckBlocked, fmt.Errorf("%w\n%s", err, advice))
 	}
 	return nil
-}
-
-func (p *plan) needsWorkingCluster() bool {
-	isReversibleUpdate := p.policy().NeedsWorkingCluster && p.next.Source == state.SourceGit && !p.isIrreversible
-	return isReversibleUpdate && !p.Caller.IsAlone()
 }
 
 func (p *plan) clusterPlan() clusterchecks.Plan {
@@ -116,5 +111,5 @@ func (c *healthChecker) watchClients(running render.Manifests) health.ClusterChe
 	if !c.checksClients() {
 		return nil
 	}
-	return c.clients.NewCheck(running, c.in.options.Caller.IsAlone)
+	return c.clients.NewCheck(running, func() bool { return safeguard.WorkingCluster.IsWaived(c.in.options.Caller.IsAlone()) })
 }

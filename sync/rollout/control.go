@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
@@ -99,9 +100,9 @@ func (pf *preflight) needsControl(ctx context.Context, p *plan) bool {
 func (pf *preflight) canRunControl(ctx context.Context, p *plan) bool {
 	isRehearsed := pf.rehearsals.isSubjectToRehearsal(p)
 	if p.restart != nil {
-		isRehearsed = p.policy().NeedsRehearsal && !pf.rehearsals.areSkipped
+		isRehearsed = !pf.rehearsals.areSkipped
 	}
-	if !isRehearsed || p.Caller.IsAlone() || len(temppod.ListControls(p.inPlace)) == 0 {
+	if !isRehearsed || !p.needs(safeguard.StartTest) || len(temppod.ListControls(p.inPlace)) == 0 {
 		return false
 	}
 	if pf.node.CheckReachable(ctx, p.inPlace) != nil && pf.checkKubelet(ctx, p) == nil {

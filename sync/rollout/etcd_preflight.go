@@ -49,9 +49,6 @@ func (pf *preflight) checkEtcdBootstrap(ctx context.Context, p *plan) error {
 // checkEtcdDataIsReadable delays a minor upgrade of etcd whose rollback could not tell whether the data has been migrated, and would
 // therefore leave a crashing member in place.
 func (pf *preflight) checkEtcdDataIsReadable(_ context.Context, p *plan) error {
-	if p.kind != state.KindUpdate || p.Caller.IsAlone() {
-		return nil
-	}
 	planned := &ledger.Change{FromManifests: p.inPlace}
 	for _, change := range p.changes {
 		if !isEtcdChange(change) || change.Old == nil || change.New == nil {
@@ -64,13 +61,8 @@ func (pf *preflight) checkEtcdDataIsReadable(_ context.Context, p *plan) error {
 	return nil
 }
 
-// checkSnapshotSpace delays an ordinary update whose snapshot could make the kubelet evict Pods just before etcd restarts. Any
-// other change may be a repair, so it needs only the space that the snapshot itself insists on.
+// checkSnapshotSpace delays a change whose snapshot could make the kubelet evict Pods just before etcd restarts.
 func (pf *preflight) checkSnapshotSpace(ctx context.Context, p *plan) error {
-	isOrdinary := p.kind == state.KindUpdate && !p.Caller.IsAlone()
-	if !isOrdinary {
-		return nil
-	}
 	for _, member := range pf.listMembersToSave(p) {
 		if err := pf.member.CheckSnapshotSpace(ctx, member); err != nil && pf.isHealthyBefore(ctx, p) {
 			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because a snapshot of Pod %s could make the kubelet evict Pods: %v; "+
@@ -86,16 +78,13 @@ func (pf *preflight) isHealthyBefore(ctx context.Context, p *plan) bool {
 	return err == nil && len(unhealthy) == 0
 }
 
-// takeSnapshots saves the data of the members that a change puts at risk, as its policy requires.
+// takeSnapshots saves the data of the members that a change puts at risk.
 func (pf *preflight) takeSnapshots(ctx context.Context, p *plan) error {
-	if p.policy().Snapshot == ledger.SnapshotNever {
-		return nil
-	}
 	for _, member := range pf.listMembersToSave(p) {
 		err := pf.etcd.TakeSnapshot(ctx, member)
 		switch {
 		case err == nil:
-		case p.policy().Snapshot == ledger.SnapshotBestEffort && ctx.Err() == nil:
+		case !p.policy().RequiresSnapshot && ctx.Err() == nil:
 			ledger.WithOrigin(pf.log, p.next.Origin).WithError(err).Warn("continuing without a snapshot, because this node is unhealthy")
 		default:
 			return newEtcdWaitError(fmt.Sprintf("revision %s is waiting because it %s and there is no snapshot of its data: %v; %s",

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/stopgate"
 )
@@ -46,8 +47,8 @@ func (ins *installer) waitToWrite(ctx context.Context, in installation, change m
 	stop := newStop(change)
 	stop.Desired = t.ToManifests.ListPods()
 	stop.Overrides = t.Overrides
-	stop.HasSlot = in.options.Fleet.HasSlots() && t.Policy().NeedsSlot
-	stop.IsAlone = in.options.Caller.IsAlone
+	stop.HasSlot = in.options.Fleet.HasSlots() && in.needs(safeguard.Slot)
+	stop.IsAlone = func() bool { return !in.needs(safeguard.Peers) }
 	stop.SaveData = func(ctx context.Context) bool { return ins.etcd.TakeMissingSnapshot(ctx, t, *change.Old) }
 	var err error
 	if t.Policy().WaitsBeforeWrite {
@@ -72,7 +73,7 @@ func (p *plan) findFirstStop() (stop stopgate.Stop) {
 		stop = newStop(p.changes[i])
 	}
 	stop.Desired = p.next.Manifests.ListPods()
-	stop.IsAlone = p.Caller.IsAlone
+	stop.IsAlone = func() bool { return !p.needs(safeguard.Peers) }
 	return stop
 }
 
@@ -96,7 +97,10 @@ func (pf *preflight) awaitTimeSlice(ctx context.Context, p *plan) error {
 	if waited, err := pf.gate.AwaitTimeSlice(ctx, p.findFirstStop()); !waited {
 		return err
 	}
-	return runChecks(ctx, p, []preflightCheck{{run: pf.checkQuorum, hasSideEffects: true}, {run: pf.checkPeers, hasSideEffects: true}})
+	return runChecks(ctx, p, []preflightCheck{
+		{row: safeguard.Quorum, run: pf.checkQuorum, hasSideEffects: true},
+		{row: safeguard.Peers, run: pf.checkPeers, hasSideEffects: true},
+	})
 }
 
 // checkQuorum delays a change to etcd while the cluster needs this node's member. That applies even to an unhealthy node,

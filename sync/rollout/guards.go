@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -106,14 +107,14 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
 	objections := pf.clusterChecks.AllowKMSRepair(ctx, p.clusterPlan(), guard.Check(change))
-	if p.isCommit() {
+	if p.needs(safeguard.EndpointAddress) {
 		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
 	}
-	if !change.IsRemedy {
+	if !change.IsRemedy && p.needs(safeguard.EtcdListeners) {
 		objections = append(objections, pf.clusterChecks.FindEtcdCutoffs(ctx, p.clusterPlan(), change)...)
 		objections = append(objections, pf.clusterChecks.FindPeerCutoffs(ctx, p.clusterPlan(), change, pf.member)...)
 	}
-	if asksHost(p.kind) {
+	if p.needs(safeguard.HostGuards) {
 		objections = append(objections, guard.CheckHost(ctx, change, pf.host)...)
 	}
 	objections = slices.Concat(objections, pf.findPortConflicts(p), pf.findStaticPodURLConflicts(ctx, p))

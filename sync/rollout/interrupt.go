@@ -31,7 +31,7 @@ const (
 // does not replace it waits.
 func (pf *preflight) rehearseInterruption(ctx context.Context, p *plan) error {
 	server := p.inPlace.Of(manifestset.FindAPIServerFile(p.inPlace))
-	isAutomatic := pf.settings.InterruptAPIServer == nil && p.policy().NeedsRehearsal && !pf.rehearsals.skipsRehearsal(p.next)
+	isAutomatic := pf.settings.InterruptAPIServer == nil && !pf.rehearsals.skipsRehearsal(p.next)
 	if !isAutomatic || server == nil || !pf.replacesOnlyEtcd(ctx, p, *server) {
 		return nil
 	}

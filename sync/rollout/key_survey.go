@@ -39,14 +39,8 @@ type keySurvey struct {
 
 // surveyKeys delays a commit that drops an encryption key until all of etcd has been read, and blocks it if an object needs the key.
 func (pf *preflight) surveyKeys(ctx context.Context, p *plan) error {
-	next := manifestset.FindAPIServer(manifestset.SelectFiles(p.set, manifestset.Files(p.writtenManifests())))
-	if next != nil && !mayDropKeys(p.next) {
-		if err := pf.checkKeysOfReplacedChange(ctx, p, *next); err != nil {
-			return err
-		}
-	}
-	isRepair := p.isTargetConfirmed || p.kind.IsRestore()
-	if next == nil || p.next.Source != state.SourceGit || isRepair || isSurveyOverridden(p.next) {
+	next := p.findWrittenAPIServer()
+	if next == nil || p.isTargetConfirmed || isSurveyOverridden(p.next) {
 		return nil
 	}
 	survey := pf.startSurvey(p, *next)
@@ -69,13 +63,22 @@ func (pf *preflight) surveyKeys(ctx context.Context, p *plan) error {
 	return nil
 }
 
+// findWrittenAPIServer returns the API server that a plan writes, or nil.
+func (p *plan) findWrittenAPIServer() *render.Manifest {
+	return manifestset.FindAPIServer(manifestset.SelectFiles(p.set, manifestset.Files(p.writtenManifests())))
+}
+
 // checkKeysOfReplacedChange refuses a fix, a revert or an operator's rollback that lacks a key with which the API server of
 // the replaced change has written. The replaced change then continues, and its rollback keeps that key.
-func (pf *preflight) checkKeysOfReplacedChange(ctx context.Context, p *plan, next render.Manifest) error {
+func (pf *preflight) checkKeysOfReplacedChange(ctx context.Context, p *plan) error {
+	next := p.findWrittenAPIServer()
+	if next == nil || mayDropKeys(p.next) {
+		return nil
+	}
 	var reason string
-	if need := pf.encryption.askEtcdBriefly(ctx, p, next); need != nil {
+	if need := pf.encryption.askEtcdBriefly(ctx, p, *next); need != nil {
 		reason = need.Error()
-	} else if p.kind == state.KindRevert && pf.dropsServedKey(p, next) { // Unlike a fix, a revert has no survey.
+	} else if p.kind == state.KindRevert && pf.dropsServedKey(p, *next) { // Unlike a fix, a revert has no survey.
 		reason = "the API server has been ready with a new key, and may have written objects with it"
 	} else {
 		return nil

@@ -29,7 +29,7 @@ func (s *SkewChecker) checkKeys(ctx context.Context, p *plan, maxAge time.Durati
 		running = manifestset.FindAPIServer(p.from.Manifests)
 	}
 	incoming := manifestset.FindAPIServer(p.rehearsalChange().Incoming)
-	if running == nil || incoming == nil || p.next.Source != state.SourceGit || p.Caller.IsAlone() {
+	if running == nil || incoming == nil {
 		return nil
 	}
 	current := s.volumes.ReadKeyring(*running)

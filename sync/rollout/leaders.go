@@ -54,9 +54,6 @@ func hasSteadyHolder(lease health.Lease) bool {
 
 // findLeaders records which of the Pods that a change restarts have a working leader now. It never objects.
 func (pf *preflight) findLeaders(ctx context.Context, p *plan) error {
-	if !p.policy().NeedsLeaders {
-		return nil
-	}
 	if p.replaces != nil { // The change that is being replaced may have taken the leader away already.
 		p.leaderFiles = slices.Clone(p.replaces.LeaderFiles)
 	}

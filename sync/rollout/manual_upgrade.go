@@ -9,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 	"github.com/perch-gitops/perch/sync/rollout/upgraderepair"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -30,7 +31,7 @@ func (pf *preflight) checkManualUpgrades(_ context.Context, p *plan) error {
 // if it specifies the installed version, or a newer version that was pushed since. An operator's request is always
 // carried out.
 func (p *plan) revertedUpgrades() []upgraderepair.Upgrade {
-	if p.next.Source != state.SourceGit || p.ForceRepair {
+	if !p.needs(safeguard.ManualUpgrade) || p.ForceRepair {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(p.manualUpgrades), func(u upgraderepair.Upgrade) bool { return u.IsKeptBy(p.next.Manifests) })
@@ -39,7 +40,7 @@ func (p *plan) revertedUpgrades() []upgraderepair.Upgrade {
 // checkRepairedPods delays a commit that matches repaired manifests until their Pods are healthy. Such a commit is confirmed
 // without a health check, after which neither kubeadm nor UndoRepair could take a broken manifest back.
 func (pf *preflight) checkRepairedPods(ctx context.Context, p *plan) error {
-	if p.next.Source != state.SourceGit || p.replaces != nil || len(p.changes) > 0 {
+	if p.replaces != nil || len(p.changes) > 0 {
 		return nil
 	}
 	var repaired render.Manifests

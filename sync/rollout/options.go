@@ -64,8 +64,8 @@ func (NoFleet) FindRegression(context.Context) (string, error) { return "", nil 
 type Caller interface {
 	// CheckCurrent returns an error if a revision was superseded while it was waiting.
 	CheckCurrent(ctx context.Context, next state.Revision) error
-	// IsAlone reports whether an operator has requested that the node not wait for its peers. The help of `perch sync` lists
-	// all that this waives. The result can change in the middle of a change.
+	// IsAlone reports whether an operator has requested that the node not wait for its peers. Package safeguard declares
+	// which checks this waives. The result can change in the middle of a change.
 	IsAlone() bool
 	// CheckWhileBlocked is called while the change blocks. It checks the stand-ins and the Pods that are starting if that is
 	// due, and returns the time of the next check, or zero if there are none.

@@ -52,7 +52,7 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, leaveDrift b
 	preview.VolumeDrift = r.volumes.PreviewDrift(o.LeaveDrift)
 	preview.Outcome, preview.Err = r.checkReplaceable(next, o)
 	for _, check := range r.preflight.preflightChecks() {
-		if check.hasSideEffects {
+		if check.hasSideEffects || !p.needs(check.row) {
 			continue
 		}
 		err := check.run(ctx, p)

@@ -67,9 +67,6 @@ func (r *Rollout) InstalledPods() (installed render.Manifests, editedFiles []str
 // checkNoRegression delays an update that cannot be undone while a Pod has been failing since an earlier one, on any node.
 // Any other change goes ahead, because it may be the fix.
 func (pf *preflight) checkNoRegression(ctx context.Context, p *plan) error {
-	if p.kind != state.KindUpdate || p.Caller.IsAlone() {
-		return nil
-	}
 	before := p.inPlace
 	if p.encryptingAPIServer != nil {
 		before = manifestset.Union(render.Manifests{*p.encryptingAPIServer}, before)

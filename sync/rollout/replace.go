@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -21,7 +22,7 @@ func (r *Rollout) checkReplaceable(next state.Revision, o Options) (lifecycle.Ou
 	if change == nil {
 		return "", nil
 	}
-	if wasWaitingBefore(next, *change) && !o.Caller.IsAlone() {
+	if wasWaitingBefore(next, *change) && !safeguard.WaitingCommit.IsWaived(o.Caller.IsAlone()) {
 		if change.IsActive() {
 			return lifecycle.Failed, fmt.Errorf("commit %s waits until the change to revision %s has finished", next.ShortCommit(), change.To.Short())
 		}

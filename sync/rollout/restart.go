@@ -102,42 +102,10 @@ type restartPlan struct {
 	hasDrift    bool
 }
 
-// restartChecks returns the preflight checks of a restart. The guards do not apply, because no manifest changes.
-func (pf *preflight) restartChecks(p *plan) []preflightCheck {
-	return slices.Concat(
-		[]preflightCheck{{run: pf.checkPlan}, {run: pf.checkRestartable}},
-		pf.operatorChecks(),
-		[]preflightCheck{
-			{run: pf.checkKubelet, hasSideEffects: true},
-			{run: pf.checkSecrets},
-			{run: pf.ensureRestartImages, hasSideEffects: true},
-			{run: pf.retryControl, hasSideEffects: true},
-			{run: pf.checkQuorum, hasSideEffects: true},
-			{run: pf.checkPeers, hasSideEffects: true},
-			{run: pf.rehearseRestart, hasSideEffects: true},
-			{run: pf.warnBeforeStop, hasSideEffects: true},
-			{run: pf.checkNodeStartsPods, hasSideEffects: true},
-			{run: pf.rehearseInterruption, hasSideEffects: true},
-			{run: pf.findLeaders, hasSideEffects: true},
-			{run: pf.awaitTimeSlice, hasSideEffects: true},
-		},
-		pf.restartSlotChecks(p),
-		[]preflightCheck{{run: pf.recheckDirectory, hasSideEffects: true}},
-	)
-}
-
-// restartSlotChecks returns the checks that give a restart its turn.
-func (pf *preflight) restartSlotChecks(p *plan) []preflightCheck {
-	if p.replaces != nil { // A node whose restart has failed keeps its slot, and may be the reason why none is available.
-		return nil
-	}
-	return []preflightCheck{{run: pf.checkNoPeerIsGone, hasSideEffects: true}, {run: pf.acquireRestartSlot, hasSideEffects: true}}
-}
-
 // rehearseRestart removes the working Pods that could not start again from a restart. It takes the slot first, because a result
 // from before a long wait would prove little.
 func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
-	if !p.policy().NeedsRehearsal || pf.rehearsals.areSkipped || p.Caller.IsAlone() {
+	if pf.rehearsals.areSkipped {
 		return nil
 	}
 	p.downServers = pf.findDownServers(ctx, p)
@@ -204,7 +172,7 @@ func (pf *preflight) checkRestartable(_ context.Context, p *plan) error {
 // checkNoPeerIsGone keeps a failed restart from spreading, even among nodes without rollout slots. Unlike a commit, a
 // restart cannot be the fix for another node, so it does not stop waiting for a peer.
 func (pf *preflight) checkNoPeerIsGone(ctx context.Context, p *plan) error {
-	if p.Caller.IsAlone() || !slices.ContainsFunc(p.changes, isAPIServerStop) {
+	if !slices.ContainsFunc(p.changes, isAPIServerStop) {
 		return nil
 	}
 	gone, err := pf.gate.ListGonePeers(ctx, p.next.Manifests.ListPods())
@@ -217,7 +185,7 @@ func (pf *preflight) checkNoPeerIsGone(ctx context.Context, p *plan) error {
 
 // acquireRestartSlot is like acquireSlot, but ignores whether other nodes have refused a commit.
 func (pf *preflight) acquireRestartSlot(ctx context.Context, p *plan) error {
-	if !p.needsSlot() {
+	if !p.Fleet.HasSlots() {
 		return nil
 	}
 	return p.Fleet.AcquireSlot(ctx, p.next, slices.ContainsFunc(p.changes, isEtcdChange))

@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/stopgate"
 	"github.com/perch-gitops/perch/sync/volumes"
@@ -37,26 +38,21 @@ type SkewChecker struct {
 	checkedAt time.Time
 }
 
-// checkClusterSkew delays a change to a minor version that would worsen the skew with other nodes. It comes before the
-// request for a slot, so that a waiting node does not hold up the nodes that it is waiting for.
-func (s *SkewChecker) checkClusterSkew(ctx context.Context, p *plan) error {
-	return s.checkSkewWithin(ctx, p, skewRetryInterval)
+// listChecks returns the checks against the other nodes, which use what those have published at most maxAge ago.
+func (s *SkewChecker) listChecks(maxAge time.Duration) []preflightCheck {
+	withMaxAge := func(check func(context.Context, *plan, time.Duration) error) func(context.Context, *plan) error {
+		return func(ctx context.Context, p *plan) error { return check(ctx, p, maxAge) }
+	}
+	return []preflightCheck{
+		{row: safeguard.ClusterDowngrade, run: withMaxAge(s.checkClusterDowngrade), hasSideEffects: true},
+		{row: safeguard.KeyOrder, run: withMaxAge(s.checkKeys), hasSideEffects: true},
+		{row: safeguard.ClusterSkew, run: withMaxAge(s.checkClusterSkew), hasSideEffects: true},
+	}
 }
 
-// recheckClusterSkew repeats the check with current data once the node holds a slot. If two nodes have acquired slots
-// concurrently, at least one of them sees the other's desired versions.
-func (s *SkewChecker) recheckClusterSkew(ctx context.Context, p *plan) error {
-	return s.checkSkewWithin(ctx, p, 0)
-}
-
-func (s *SkewChecker) checkSkewWithin(ctx context.Context, p *plan, maxAge time.Duration) error {
-	if err := s.checkClusterDowngrade(ctx, p, maxAge); err != nil {
-		return err
-	}
-	if err := s.checkKeys(ctx, p, maxAge); err != nil {
-		return err
-	}
-	if !p.needsSlot() {
+// checkClusterSkew delays a change to a minor version that would worsen the skew with other nodes.
+func (s *SkewChecker) checkClusterSkew(ctx context.Context, p *plan, maxAge time.Duration) error {
+	if !p.Fleet.HasSlots() {
 		return nil
 	}
 	change := guard.ClusterChange{Before: s.describeVersions(p.inPlace), After: s.describeVersions(p.resultingManifests()), GroupIndex: p.next.Place.Index}

@@ -55,7 +55,7 @@ func (r *Rollout) podWarnings(ctx context.Context) (warnings []state.Warning) {
 // warnBeforeStop does not leave the warnings about a Pod's images and host paths to the next periodic check, which would
 // come after the Pod has been stopped.
 func (pf *preflight) warnBeforeStop(ctx context.Context, p *plan) error {
-	if pods := p.listReplacedPods(); p.policy().NeedsRehearsal && len(pods) > 0 {
+	if pods := p.listReplacedPods(); len(pods) > 0 {
 		pf.images.CheckNow(ctx, pods)
 		p.Caller.WarnBeforeStop(ctx)
 	}

@@ -9,10 +9,9 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// checkWindow delays a change until a maintenance window is open, if its policy requires one.
+// checkWindow delays a change until a maintenance window is open.
 func (pf *preflight) checkWindow(_ context.Context, p *plan) error {
-	needsWindow := p.policy().NeedsWindow && !p.next.IgnoresWindows
-	if _, isOpen := p.next.Windows.OpenUntil(time.Now()); isOpen || !needsWindow {
+	if _, isOpen := p.next.Windows.OpenUntil(time.Now()); isOpen || p.next.IgnoresWindows {
 		return nil
 	}
 	opensAt := p.next.Windows.NextOpening(time.Now())

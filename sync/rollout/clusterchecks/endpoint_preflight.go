@@ -162,7 +162,7 @@ func (c *Checker) checkEndpointResult(p Plan, err error) error {
 // findEndpointLoss returns the rollback of a commit that backs off because the endpoint was lost, or nil.
 func (c *Checker) findEndpointLoss(p Plan) *state.Rejection {
 	deferral := c.store.State().Deferred.Find(p.Next.Digest)
-	if deferral == nil || deferral.Check != state.CheckEndpoint || p.Next.Source != state.SourceGit {
+	if deferral == nil || deferral.Check != state.CheckEndpoint {
 		return nil
 	}
 	return deferral

@@ -21,7 +21,7 @@ func (e *Protector) TakeSnapshot(ctx context.Context, member render.Manifest) (e
 // TakeMissingSnapshot takes a snapshot of a member that was down when the change began. It reports whether it made an
 // attempt.
 func (e *Protector) TakeMissingSnapshot(ctx context.Context, t *ledger.Change, member render.Manifest) bool {
-	if t.Policy().Snapshot != ledger.SnapshotRequired || e.member.LastSnapshotTime(member).After(t.Started.Add(-maxSnapshotAge)) {
+	if !t.Policy().RequiresSnapshot || e.member.LastSnapshotTime(member).After(t.Started.Add(-maxSnapshotAge)) {
 		return false
 	}
 	if err := e.TakeSnapshot(ctx, member); err != nil && ctx.Err() == nil {

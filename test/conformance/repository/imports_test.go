@@ -45,6 +45,7 @@ var floor = map[string]int{
 	"sync/rollout/mounts":                    5,
 	"sync/rollout/edits":                     4,
 	"sync/rollout/ledger":                    4,
+	"sync/rollout/safeguard":                 3,
 	"sync/rollout/manifestset":               3,
 	"sync/rollout/podyaml":                   2,
 	"sync/rehearsal":                         5,

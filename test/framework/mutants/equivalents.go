@@ -1,34 +1,31 @@
 package main
 
 const (
-	policy     = "sync/rollout/ledger PolicyFor: "
-	sameEnds   = "Both ends of such a change are the same revision, so it has no new Pod, and nothing to return to."
-	noOldPods  = "A bootstrap replaces no Pod; with one, the change would be an update."
-	notChecked = "The checks of a restart do not include the step that reads this value."
+	policy    = "sync/rollout/ledger PolicyFor: "
+	check     = "sync/rollout/safeguard read: "
+	sameEnds  = "Both ends of such a change are the same revision, so it has no new Pod, and nothing to return to."
+	noOldPods = "A bootstrap replaces no Pod; with one, the change would be an update."
 )
 
 // equivalents maps the name of each mutant that cannot change the behavior to the reason. These mutants run too, and must survive.
 var equivalents = map[string]string{
-	policy + "Bootstrap.NeedsBaseline is false":       noOldPods,
-	policy + "Bootstrap.NeedsLeaders is true":         noOldPods,
-	policy + "DriftRepair.NeedsRehearsal is true":     sameEnds,
-	policy + "DriftRepair.canRollBack is true":        sameEnds,
-	policy + "Revert.NeedsRehearsal is true":          sameEnds,
-	policy + "Revert.canRollBack is true":             sameEnds,
-	policy + "Restart.canRollBack is true":            sameEnds,
-	policy + "Restart.Snapshot is SnapshotBestEffort": notChecked,
-	policy + "Restart.NeedsWorkingCluster is true":    notChecked,
+	policy + "Bootstrap.NeedsBaseline is false": noOldPods,
+	policy + "DriftRepair.canRollBack is true":  sameEnds,
+	policy + "Revert.canRollBack is true":       sameEnds,
+	policy + "Restart.canRollBack is true":      sameEnds,
 
-	"sync/rollout rehearseRestart: !p.policy().NeedsRehearsal is false": "Only a restart gets here, and the cell of its policy has a mutant of its own.",
-	"sync/rollout omitUnhealthyPods: len(pods) == 0 is false":           "The health of no Pods omits none, so the condition only saves a request.",
+	check + "Leaders applies to bootstrap":     noOldPods,
+	check + "Snapshot exempts bootstrap":       noOldPods,
+	check + "Rehearsal applies to driftRepair": sameEnds,
+	check + "Rehearsal applies to revert":      sameEnds,
+
+	"sync/rollout omitUnhealthyPods: len(pods) == 0 is false": "The health of no Pods omits none, so the condition only saves a request.",
 
 	"sync/rollout excuse: time.Since(w.lackedQuorumAt) > period is true": "Another sample can only confirm an outage that is already known.",
 	"sync/rollout checkNoPeerIsGone: err != nil is false":                "After an error, no peer is listed, or the context has ended, which runChecks reports.",
 
 	"sync/rollout markDegraded: t.Rollback.Obstacle == state.ObstacleSpace is true": "Only IsPostponed reads AwaitsSpace, " +
 		"and any other obstacle of a rollback that has only waited sets another field that it reads.",
-	"sync/rollout canRunControl: p.policy().NeedsRehearsal is true": "Only a restart gets here, " +
-		"and the cell of its policy has a mutant of its own.",
 	"sync/rollout listReplacedPods: change.Action != manifestdir.Add is true": "Only the addition of a split change has " +
 		"an old Pod, which its removal lists too. A restart splits no change, and for a commit a duplicate has no effect.",
 	"sync/rollout listBrokenPods: len(pods) > 0 is true": "Without Pods none is broken, " +

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"go/ast"
 	"go/token"
@@ -28,6 +27,8 @@ type finder struct {
 	nameCounts map[string]int
 	// policies holds the rows of the policy table.
 	policies []ast.Expr
+	// checks holds the rows of the table of checks.
+	checks []*ast.CompositeLit
 
 	// file and declaration are the place of the search.
 	file        *sourceFile
@@ -58,6 +59,11 @@ func (f *finder) searchFunction(function *ast.FuncDecl) {
 		if lookup, isLookup := node.(*ast.IndexExpr); isLookup && f.file.quote(lookup.X) == "policies" {
 			for _, row := range f.policies {
 				f.findPolicyCells(lookup, row.(*ast.KeyValueExpr))
+			}
+		}
+		if lookup, isLookup := node.(*ast.StarExpr); isLookup && f.isCheckLookup(function, lookup) {
+			for _, row := range f.checks {
+				f.findCheckCells(lookup, row)
 			}
 		}
 		if isListed {
@@ -181,9 +187,14 @@ func (f *finder) forceCondition(condition ast.Expr, values ...bool) {
 	}
 }
 
-// searchTable finds the rules for a rollout slot, and remembers the policy table, which precedes its lookup.
+// searchTable finds the rules for a rollout slot, and remembers the rows of the other tables, which precede their lookups.
 func (f *finder) searchTable(table *ast.ValueSpec) {
 	f.declaration = table.Names[0].Name
+	if f.file.Name.Name == "safeguard" && len(table.Values) == 1 {
+		if call, isCall := table.Values[0].(*ast.CallExpr); isCall && f.file.quote(call.Fun) == "define" {
+			f.checks = append(f.checks, call.Args[0].(*ast.CompositeLit))
+		}
+	}
 	switch f.file.Name.Name + "." + f.declaration {
 	case "ledger.policies":
 		f.policies = table.Values[0].(*ast.CompositeLit).Elts
@@ -206,16 +217,9 @@ func (f *finder) findPolicyCells(lookup *ast.IndexExpr, row *ast.KeyValueExpr) {
 		cells[f.file.quote(cell.Key)] = f.file.quote(cell.Value)
 	}
 	for _, field := range f.listFields("ledger", "Policy") {
-		values := []string{"false", "true"}
-		if field == "Snapshot" {
-			values = []string{"SnapshotNever", "SnapshotBestEffort", "SnapshotRequired"}
-		}
-		for _, value := range values {
-			if value != cmp.Or(cells[field], values[0]) {
-				edit := fmt.Sprintf("func(p *Policy) { if %s == %s { p.%s = %s } }", f.file.quote(lookup.Index), kind, field, value)
-				f.add(lookup, fmt.Sprintf("%s.%s is %s", strings.TrimPrefix(kind, "state.Kind"), field, value), "Edit", edit)
-			}
-		}
+		value := fmt.Sprint(cells[field] != "true")
+		edit := fmt.Sprintf("func(p *Policy) { if %s == %s { p.%s = %s } }", f.file.quote(lookup.Index), kind, field, value)
+		f.add(lookup, fmt.Sprintf("%s.%s is %s", strings.TrimPrefix(kind, "state.Kind"), field, value), "Edit", edit)
 	}
 }
 

@@ -17,10 +17,13 @@ func (t *target) listTestedDirs() []string {
 	return t.testedBy
 }
 
+// earlyChecks lists the rows of package safeguard that apply before a change has a kind, so that only their waivers are read.
+var earlyChecks = []string{"Barrier", "WaitingCommit"}
+
 var targets = []target{
 	{dir: "sync/rollout", conditions: []string{
 		// Slots
-		"classifyChange", "needsSlot", "isHeldAtTarget", "checkPause", "checkNotBlockedByFleet", "recheckFleet", "wasWaitingBefore",
+		"classifyChange", "needsSlot", "isHeldAtTarget", "checkPause", "checkNotBlockedByFleet", "skipIfApproved", "wasWaitingBefore",
 		"restartSlotChecks", "checkNoPeerIsGone", "awaitTimeSlice", "isAwaitingCluster",
 		// Votes
 		"waitToWrite", "waitToStopMember", "awaitsThirdVoter", "checkPostponedHolds",
@@ -46,7 +49,7 @@ var targets = []target{
 		// Full disks
 		"checkSpaceToStart", "explainFailedWrites",
 		// Checks that ask the node
-		"asksHost", "checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
+		"checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
 		// Members without data
 		"FindBootstrappingMember",
 		// Admission and the endpoint
@@ -56,6 +59,7 @@ var targets = []target{
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},
+	{dir: "sync/rollout/safeguard", testedBy: []string{"sync/rollout", "sync/agent"}, conditions: []string{"AppliesTo", "IsWaived"}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
 		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn", "FindPeerCutoffs", "isUsedByPeers", "MovesAPIServer",
