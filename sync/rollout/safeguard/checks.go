@@ -197,9 +197,10 @@ var (
 		Kinds:   allKinds,
 	})
 	FleetBlock = define(Check{
-		Name:    "FleetBlock",
-		Summary: "the refusal of a fix that another node has blocked",
-		Kinds:   replacements,
+		Name:          "FleetBlock",
+		Summary:       "the refusal of a fix that another node has blocked",
+		Kinds:         replacements,
+		IsWaivedAlone: true,
 	})
 	ClusterDowngrade = define(Check{
 		Name:    "ClusterDowngrade",
@@ -214,9 +215,10 @@ var (
 		IsWaivedAlone: true,
 	})
 	ClusterSkew = define(Check{
-		Name:    "ClusterSkew",
-		Summary: "the version skew with other nodes",
-		Kinds:   ordinaryCommits,
+		Name:          "ClusterSkew",
+		Summary:       "the version skew with other nodes",
+		Kinds:         ordinaryCommits,
+		IsWaivedAlone: true,
 	})
 	Regression = define(Check{
 		Name:          "Regression",
@@ -258,9 +260,10 @@ var (
 var (
 	// A bootstrap takes no slot, because it may be starting the API server that grants them.
 	Slot = define(Check{
-		Name:    "Slot",
-		Summary: "the rollout slot, and with it the order of the groups, pauses, and blocks by other nodes",
-		Kinds:   kinds{update, restart},
+		Name:          "Slot",
+		Summary:       "the rollout slot, and with it the order of the groups, pauses, and blocks by other nodes",
+		Kinds:         kinds{update, restart},
+		IsWaivedAlone: true,
 	})
 	// A fix is not rehearsed, because its node is already unhealthy.
 	Rehearsal = define(Check{
