@@ -13,7 +13,6 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -57,8 +56,7 @@ type circumstance struct {
 var circumstances = []circumstance{
 	{"ordinary", func(*probedNode) {}},
 	{"held at the target", func(n *probedNode) { n.hold(holdAt(n.next)) }},
-	{"alone", func(n *probedNode) { n.IsAlone, n.hasNoFleet = alwaysAlone, true }},
-	{"alone during the sync", func(n *probedNode) { n.IsAlone = alwaysAlone }},
+	{"alone", func(n *probedNode) { n.IsAlone = alwaysAlone }},
 }
 
 func TestPreflight_AppliesEachCheckToItsChanges(t *testing.T) {
@@ -100,7 +98,7 @@ func TestPreflight_AppliesEachCheckToItsChanges(t *testing.T) {
 }
 
 func writeApplicability(table *strings.Builder, c circumstance, names []string) {
-	fmt.Fprintln(table, strings.TrimRight(fmt.Sprintf("  %-23s%s", c.name+":", strings.Join(names, " ")), " "))
+	fmt.Fprintln(table, strings.TrimRight(fmt.Sprintf("  %-20s%s", c.name+":", strings.Join(names, " ")), " "))
 }
 
 // runProbe attempts one change on a new node, and reports whether the probe's check has acted on it.
@@ -135,9 +133,6 @@ func (n *probedNode) attempt(isRestart bool) (err error) {
 	}
 	options := n.options()
 	options.Caller = probedCaller{Caller: options.Caller, node: n}
-	if n.hasNoFleet {
-		options.Fleet = rollout.NoFleet{}
-	}
 	switch {
 	case isRestart:
 		n.restart.Windows = n.next.Windows

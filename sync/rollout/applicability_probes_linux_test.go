@@ -192,9 +192,8 @@ type probedNode struct {
 	member  *member
 	runtime fakes.HostFileKubelet
 
-	next       state.Revision
-	restart    rollout.Restart
-	hasNoFleet bool
+	next    state.Revision
+	restart rollout.Restart
 	// onBegin is called once a change has passed its checks. The other two are called by the checks.
 	onBegin, onWarning, onServerProbe func()
 
