@@ -110,7 +110,7 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	if p.needs(safeguard.EndpointAddress) {
 		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
 	}
-	if !change.IsRemedy && p.needs(safeguard.EtcdListeners) {
+	if p.needs(safeguard.EtcdListeners) {
 		objections = append(objections, pf.clusterChecks.FindEtcdCutoffs(ctx, p.clusterPlan(), change)...)
 		objections = append(objections, pf.clusterChecks.FindPeerCutoffs(ctx, p.clusterPlan(), change, pf.member)...)
 	}
@@ -134,12 +134,10 @@ func (pf *preflight) describeChange(p *plan) guard.Change {
 		ReadFile:       newFileReader(pf.store, pf.volumeDir),
 		Node:           pf.settings.KubeletConfig,
 		IsDriftRepair:  p.kind == state.KindDriftRepair || p.isPutBack(),
-		IsRemedy:       !p.isCommit() || p.replaces != nil || p.isHeldAtTarget(pf.store),
+		IsRemedy:       !p.needs(safeguard.CommitGuards),
 		RevertsUpgrade: p.ForceRepair,
 	}
 }
-
-func (p *plan) isCommit() bool { return p.next.Source == state.SourceGit && !p.kind.IsRestore() }
 
 // findPortConflicts returns an objection for each new host port conflict with a Pod outside the revision. Rendering has
 // already checked the revision's Pods against each other.

@@ -50,7 +50,7 @@ func (p *plan) listUsedOverrides() (used []nodeselect.Override) {
 	}
 	// These overrides take effect without an objection.
 	var skips []nodeselect.Override
-	if p.isCommit() {
+	if p.next.Source == state.SourceGit && !p.kind.IsRestore() {
 		id := p.next.ContentID
 		skips = append(skips, guard.Rehearsal.OverrideFor(id), guard.AgentAccess.OverrideFor(id), guard.ControlPlaneEndpoint.Override())
 		for _, check := range listOverriddenChecks(p.next) {

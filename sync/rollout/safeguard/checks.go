@@ -23,6 +23,8 @@ var (
 	// ordinaryCommits holds the kind of a new commit on a node that works. Any other commit may be a repair. During a
 	// bootstrap, paths, servers and the cluster itself may appear only after the first Pods.
 	ordinaryCommits = kinds{update}
+	// newCommits adds the first commit of a node.
+	newCommits = kinds{update, bootstrap}
 	// plannedChanges holds the kinds that can wait, because nothing is broken.
 	plannedChanges = kinds{update, restart}
 	// replacements holds the kinds that replace an unfinished change.
@@ -107,6 +109,11 @@ var (
 		Summary: "the guards that compare manifests",
 		Kinds:   allButRestart,
 	})
+	CommitGuards = define(Check{
+		Name:    "CommitGuards",
+		Summary: "the guards against removing a client of the API server, and against flags that no rehearsal tests",
+		Kinds:   newCommits,
+	})
 	EndpointAddress = define(Check{
 		Name:         "EndpointAddress",
 		Summary:      "the guard against dropping the address of the control-plane endpoint",
@@ -114,10 +121,9 @@ var (
 		IsOnlyForGit: true,
 	})
 	EtcdListeners = define(Check{
-		Name:         "EtcdListeners",
-		Summary:      "the guards against dropping an address at which clients or peers reach etcd",
-		Kinds:        kinds{update, bootstrap, rollback},
-		IsOnlyForGit: true,
+		Name:    "EtcdListeners",
+		Summary: "the guards against dropping an address at which clients or peers reach etcd",
+		Kinds:   ordinaryCommits,
 	})
 	HostGuards = define(Check{
 		Name:    "HostGuards",
