@@ -25,6 +25,8 @@ var (
 	ordinaryCommits = kinds{update}
 	// newCommits adds the first commit of a node.
 	newCommits = kinds{update, bootstrap}
+	// commitsAndFixes adds the commit that replaces an unfinished change.
+	commitsAndFixes = kinds{update, bootstrap, fix}
 	// plannedChanges holds the kinds that can wait, because nothing is broken.
 	plannedChanges = kinds{update, restart}
 	// replacements holds the kinds that replace an unfinished change.
@@ -117,7 +119,7 @@ var (
 	EndpointAddress = define(Check{
 		Name:         "EndpointAddress",
 		Summary:      "the guard against dropping the address of the control-plane endpoint",
-		Kinds:        kinds{update, bootstrap, rollback, fix},
+		Kinds:        commitsAndFixes,
 		IsOnlyForGit: true,
 	})
 	EtcdListeners = define(Check{
