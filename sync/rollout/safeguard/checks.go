@@ -215,6 +215,8 @@ var (
 		Summary: "the guard against a downgrade that another API server rules out",
 		Kinds:   allButRestart,
 	})
+	// The two checks of keys also apply to a rollback from Git. `perch rollback` adds the newer keys to a stored revision,
+	// but nothing adds them to a commit.
 	KeyOrder = define(Check{
 		Name:          "KeyOrder",
 		Summary:       "the order in which encryption and signing keys reach the API servers",
