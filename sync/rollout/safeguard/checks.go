@@ -27,6 +27,8 @@ var (
 	newCommits = kinds{update, bootstrap}
 	// commitsAndFixes adds the commit that replaces an unfinished change.
 	commitsAndFixes = kinds{update, bootstrap, fix}
+	// otherRevisions holds the kinds that end at another revision than they start from.
+	otherRevisions = kinds{update, bootstrap, rollback, fix}
 	// plannedChanges holds the kinds that can wait, because nothing is broken.
 	plannedChanges = kinds{update, restart}
 	// replacements holds the kinds that replace an unfinished change.
@@ -241,10 +243,11 @@ var (
 		Summary: "the refusal to drop an encryption key with which an unfinished change has written",
 		Kinds:   replacements,
 	})
+	// Unlike KeyOrder, this check is not waived, because a lost key is lost data, also on a node that is alone.
 	KeySurvey = define(Check{
 		Name:         "KeySurvey",
 		Summary:      "the search of etcd for objects that need a dropped encryption key",
-		Kinds:        kinds{update, bootstrap, rollback, fix},
+		Kinds:        otherRevisions,
 		IsOnlyForGit: true,
 	})
 	Quorum = define(Check{
