@@ -278,12 +278,13 @@ var (
 		Kinds:         kinds{update, restart},
 		IsWaivedAlone: true,
 	})
-	// A fix is not rehearsed, because its node is already unhealthy.
+	// A fix is not rehearsed, because its node is already unhealthy. A rehearsal needs no other node, so --alone keeps it.
 	Rehearsal = define(Check{
 		Name:    "Rehearsal",
 		Summary: "the rehearsal of the new Pods",
 		Kinds:   kinds{update},
 	})
+	// A restart has no commit that could carry an override, so --alone is the way past its rehearsal.
 	RestartRehearsal = define(Check{
 		Name:          "RestartRehearsal",
 		Summary:       "the rehearsal of the Pods that a restart may end",
