@@ -296,7 +296,8 @@ var (
 		Summary: "the check that a controller manager or scheduler can still lead after the change",
 		Kinds:   kinds{update, fix, restart},
 	})
-	// Only an update has these checks, so that they never keep a remedy from a node.
+	// Only an update has these checks, so that they never keep a remedy from a node. They work through the rollback, so
+	// their function also exempts an irreversible step, which only the manifests show.
 	WorkingCluster = define(Check{
 		Name:          "WorkingCluster",
 		Summary:       "the checks of the control-plane endpoint, of admission and of the agent's own access after the change",
