@@ -32,7 +32,7 @@ func (m slowMachine) ObserveStart(context.Context, render.Manifest, string) kube
 	}
 }
 
-func TestRehearser_GivesAControlTimeForEachStage(t *testing.T) {
+func TestRehearser_GivesAStartTestTimeForEachStage(t *testing.T) {
 	const never = time.Hour
 	for name, tt := range map[string]struct {
 		delays  startDelays
@@ -56,12 +56,12 @@ func TestRehearser_GivesAControlTimeForEachStage(t *testing.T) {
 				m.running = []string{versionContainer}
 				started := time.Now()
 				r.Node = slowMachine{machine: m, createdAt: started, delays: tt.delays}
-				got, err := r.RunControl(t.Context(), render.Manifests{parse(t, unstartedYAML)}, "")
+				got, err := r.RunStartTest(t.Context(), render.Manifests{parse(t, unstartedYAML)}, "")
 				if err != nil || got.HasRun != tt.wantRun {
-					t.Errorf("RunControl() = %+v, %v; want HasRun = %t", got, err, tt.wantRun)
+					t.Errorf("RunStartTest() = %+v, %v; want HasRun = %t", got, err, tt.wantRun)
 				}
 				if took := time.Since(started); (took - tt.want).Abs() > 2*time.Second {
-					t.Errorf("the control took %s of virtual time, want %s", took, tt.want)
+					t.Errorf("the start test took %s of virtual time, want %s", took, tt.want)
 				}
 			})
 		})
@@ -117,11 +117,11 @@ func TestRehearser_ReadsResourcesFromAContainerThatExists(t *testing.T) {
 	if result := run(t, r, scheduler)[0]; result.Verdict != temppod.Passed {
 		t.Fatalf("result = %+v, want a pass", result)
 	}
-	control, err := r.NewControl(scheduler, true)
+	startTest, err := r.NewStartTest(scheduler, true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.started["control"] = control.Manifest.Pod
+	m.started["start test"] = startTest.Manifest.Pod
 	for name, pod := range m.started {
 		if got := readSource(pod); got != versionContainer {
 			t.Errorf("Pod %s reads from %q, want %q", name, got, versionContainer)

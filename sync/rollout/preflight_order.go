@@ -87,7 +87,7 @@ func (pf *preflight) checksBeforeSlot() []preflightCheck {
 		[]preflightCheck{
 			{row: safeguard.SecondEtcdCluster, run: pf.checkEtcdBootstrap, hasSideEffects: true},
 			{row: safeguard.Images, run: pf.pullImages, hasSideEffects: true},
-			{row: safeguard.StartTest, run: pf.retryControl, hasSideEffects: true},
+			{row: safeguard.StartTest, run: pf.retryStartTest, hasSideEffects: true},
 			{row: safeguard.FleetBlock, run: pf.checkNotBlockedByFleet, hasSideEffects: true},
 		},
 		pf.skew.listChecks(skewRetryInterval),
@@ -173,7 +173,7 @@ func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 			{row: safeguard.Kubelet, run: pf.checkKubelet, hasSideEffects: true},
 			{row: safeguard.Secrets, run: pf.checkSecrets},
 			{row: safeguard.Images, run: pf.ensureRestartImages, hasSideEffects: true},
-			{row: safeguard.StartTest, run: pf.retryControl, hasSideEffects: true},
+			{row: safeguard.StartTest, run: pf.retryStartTest, hasSideEffects: true},
 			{row: safeguard.Quorum, run: pf.checkQuorum, hasSideEffects: true},
 			{row: safeguard.Peers, run: pf.checkPeers, hasSideEffects: true},
 			{row: safeguard.RestartRehearsal, run: pf.rehearseRestart, hasSideEffects: true},

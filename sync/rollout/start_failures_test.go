@@ -169,7 +169,7 @@ func TestRestart_RehearsesTheInstalledPods(t *testing.T) {
 		for range 2 {
 			_ = h.restartPods(rollout.Restart{Trigger: state.Trigger{Kind: state.TriggerRestart}}, lifecycle.Confirmed)
 			h.wantReplaced("web")
-			h.wantRehearsals(2) // The second one is the control.
+			h.wantRehearsals(2) // The second one is the start test.
 		}
 	})
 	runOnBrokenHost(t, "a restart alone proceeds, and ends the failure", func(h *brokenHost) {

@@ -48,7 +48,7 @@ type FailedStart struct {
 	LeavesHostNetwork bool
 }
 
-// ImplicatesManifest reports whether the manifest is at fault, provided that the failure recurs and a control runs.
+// ImplicatesManifest reports whether the manifest is at fault, provided that the failure recurs and a start test runs.
 func (f *FailedStart) ImplicatesManifest() bool {
 	return f != nil && (f.Obstacle == ManifestError || (f.Obstacle == NoSandbox && f.LeavesHostNetwork))
 }
@@ -108,7 +108,7 @@ func (r *Runner) observeStart(ctx context.Context, pod *Pod, exits map[string]ku
 	failure := pod.describeFailedStart()
 	// The kubelet repeats a pull, and an attempt that has failed on a busy node.
 	isFinal := w.progress.IsRejected || (slices.Contains(failureReasons, w.progress.Reason) && !w.isNodeBusy())
-	if failure == nil || !(isFinal || (pod.isControl && w.progress.LacksImage)) {
+	if failure == nil || !(isFinal || (pod.isStartTest && w.progress.LacksImage)) {
 		return Result{}, false
 	}
 	return pod.NewResult(Inconclusive, step.Program+" did not start: "+failure.Reason), true
@@ -127,9 +127,9 @@ func (w *startWatch) record(progress kubelet.StartProgress) {
 
 func (w *startWatch) isNodeBusy() bool { return busyNodePattern.MatchString(w.progress.Message) }
 
-// waitPatiently gives the sandbox of a Pod, and then its container, as much time as those of a control.
+// waitPatiently gives the sandbox of a Pod, and then its container, as much time as those of a start test.
 func (r *Runner) waitPatiently(pod *Pod) {
-	pod.start.patience = r.controlTimeout()
+	pod.start.patience = r.startTestTimeout()
 	pod.Object.Spec.ActiveDeadlineSeconds = new(int64((2*pod.start.patience + podDeadline) / time.Second))
 }
 

@@ -39,7 +39,7 @@ secretGenerator: [{name: token, files: [token.sops.yaml]}]
 `
 
 // wayBackNode has the kubelet, the runtime, the manifests and perch's state on one small ext4 disk. It runs etcd, which
-// provides the control, and the Pods store and web, of which the latter needs everything that a Pod can need.
+// provides the start test, and the Pods store and web, of which the latter needs everything that a Pod can need.
 type wayBackNode struct {
 	disk, volumes, hostFile string
 	goodCommit              string

@@ -30,7 +30,7 @@ var equivalents = map[string]string{
 		"an old Pod, which its removal lists too. A restart splits no change, and for a commit a duplicate has no effect.",
 	"sync/rollout listBrokenPods: len(pods) > 0 is true": "Without Pods none is broken, " +
 		"so the condition only saves a request.",
-	"sync/rollout checkRestartedPodsStart: len(pods) == 0 is false": "Without Pods no control runs, " +
+	"sync/rollout checkRestartedPodsStart: len(pods) == 0 is false": "Without Pods no start test runs, " +
 		"so the condition only saves requests.",
 	"sync/rollout beginCheck: !w.isLimited is false": "A server that a check includes without a budget gets none later " +
 		"in that change, so the condition only saves requests.",

@@ -36,9 +36,9 @@ var targets = []target{
 		"endangers", "isAPIDown", "findDownServers", "recordRepairs",
 		// Kubelets that are starting
 		"canAwaitKubelet",
-		// Controls
-		"checkNodeStartsPods", "retryControl", "findControlFailure", "needsControl", "canRunControl", "listReplacedPods", "listBrokenPods",
-		"runControl", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart", "omitFromAutomaticRestart",
+		// Start tests
+		"checkNodeStartsPods", "retryStartTest", "findStartTestFailure", "needsStartTest", "canRunStartTest", "listReplacedPods", "listBrokenPods",
+		"runStartTest", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart", "omitFromAutomaticRestart",
 		// The start of the only API server
 		"newStartBudget", "writesOnlyWithOnePlugin", "isSpentBy", "selectPrerequisites", "beginCheck", "sampleStart", "spend",
 		"arePrerequisitesHealthy",
@@ -94,12 +94,12 @@ var targets = []target{
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
 	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun"}},
 	{dir: "sync/rehearsal", conditions: []string{
-		"judgeAdmission", "isBackendRefusal", "judgeControl", "listWorkingClients",
+		"judgeAdmission", "isBackendRefusal", "judgeStartTest", "listWorkingClients",
 		"judgeAuthorizers", "probeAuthorizers", "readAsOrdinaryUser",
 	}},
 	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
 		"findClientPanic", "ImplicatesManifest", "classifyError", "needsMoreTime", "leavesHostNetwork", "mayDifferInStart", "needsMountPoint",
-		"CanBeControl",
+		"HasStartTest",
 	}},
 	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},

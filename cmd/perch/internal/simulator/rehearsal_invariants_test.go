@@ -70,24 +70,24 @@ func (r observedRehearser) StartInstalled(ctx context.Context, pods, installed r
 	return results, err
 }
 
-func (r observedRehearser) RunControl(ctx context.Context, installed render.Manifests, suspect string) (rehearsal.Control, error) {
+func (r observedRehearser) RunStartTest(ctx context.Context, installed render.Manifests, suspect string) (rehearsal.StartTest, error) {
 	r.node.mutex.Lock()
 	p := r.node.process
 	r.node.mutex.Unlock()
 	if p == nil {
-		return r.Rehearser.RunControl(ctx, installed, suspect)
+		return r.Rehearser.RunStartTest(ctx, installed, suspect)
 	}
 	if p.skipsRehearsals {
-		r.node.world.fault("rehearsal turn: node %s runs a control although health.rehearse is false", r.node.name)
+		r.node.world.fault("rehearsal turn: node %s runs a start test although health.rehearse is false", r.node.name)
 	}
 	previous := p.rehearsal
 	p.rehearsal = rehearsalRun{started: time.Now(), installed: installed}
-	control, err := r.Rehearser.RunControl(ctx, installed, suspect)
-	// A commit gets no verdict if the control is interrupted or never runs.
-	previous.isComplete = previous.isComplete && err == nil && control.Failure == ""
+	startTest, err := r.Rehearser.RunStartTest(ctx, installed, suspect)
+	// A commit gets no verdict if the start test is interrupted or never runs.
+	previous.isComplete = previous.isComplete && err == nil && startTest.Failure == ""
 	previous.started = cmp.Or(previous.started, p.rehearsal.started)
 	p.rehearsal = previous
-	return control, err
+	return startTest, err
 }
 
 // isPermanentEntry reports whether a name is neither hidden nor that of a temporary Pod's manifest.

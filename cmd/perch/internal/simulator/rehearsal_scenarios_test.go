@@ -86,7 +86,7 @@ func TestFleet_StopsANodeThatRehearsesWhileAnotherRefuses(t *testing.T) {
 		w.arrive(w.newest)
 		time.Sleep(time.Minute)
 		slow := w.nodes[1]
-		slow.kubelet.SandboxDelay = 40 * time.Second // This outlasts the rehearsal, but not the control.
+		slow.kubelet.SandboxDelay = 40 * time.Second // This outlasts the rehearsal, but not the start test.
 		w.pushAndSync(content{"etcd": "1", "kube-apiserver": "7:file:bad"}, w.nodes...)
 		time.Sleep(5 * time.Minute)
 

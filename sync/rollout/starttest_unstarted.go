@@ -11,8 +11,8 @@ import (
 
 // This file tells whether the node or the manifest is at fault for a container that never ran in its rehearsal.
 
-// judgeUnstarted returns the final results of a commit's rehearsal. It delays the commit if the control does not run
-// either. If the control runs, a Pod that has failed for its manifest gets a second attempt, and then fails.
+// judgeUnstarted returns the final results of a commit's rehearsal. It delays the commit if the start test does not run
+// either. If the start test runs, a Pod that has failed for its manifest gets a second attempt, and then fails.
 func (pf *preflight) judgeUnstarted(ctx context.Context, p *plan, results rehearsal.Results) (rehearsal.Results, error) {
 	p.noteStarts(results)
 	isUnstarted := func(result rehearsal.Result) bool { return result.FailedStart != nil }
@@ -20,14 +20,14 @@ func (pf *preflight) judgeUnstarted(ctx context.Context, p *plan, results rehear
 		return results, nil
 	}
 	suspects := listSuspects(results)
-	if len(suspects) == 0 || !pf.canRunControl(ctx, p) {
+	if len(suspects) == 0 || !pf.canRunStartTest(ctx, p) {
 		return results, pf.checkNodeStartsPods(ctx, p)
 	}
 	for _, broken := range pf.listBrokenPods(ctx, p, selectPods(p.inPlace, suspects)) {
 		suspects = slices.DeleteFunc(suspects, func(pod string) bool { return pod == broken.String() })
 	}
 	for _, suspect := range suspects {
-		if hasRun, err := pf.runControl(ctx, p, suspect); err != nil || !hasRun {
+		if hasRun, err := pf.runStartTest(ctx, p, suspect); err != nil || !hasRun {
 			return results, err
 		}
 	}
@@ -57,7 +57,7 @@ func selectPods(set render.Manifests, pods []string) render.Manifests {
 	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return !slices.Contains(pods, m.String()) })
 }
 
-// rehearseAgain repeats a rehearsal after the controls of the suspects have run, and fails a suspect that still does
+// rehearseAgain repeats a rehearsal after the start tests of the suspects have run, and fails a suspect that still does
 // not start. Without suspects, the first results stand.
 func (rs *rehearsals) rehearseAgain(
 	ctx context.Context, change rehearsal.Change, first rehearsal.Results, suspects []string,
@@ -80,7 +80,7 @@ func (rs *rehearsals) rehearseAgain(
 	return results, err
 }
 
-// checkRestartedPodsStart runs the control of each Pod that a restart replaces, unless that Pod has started in the
+// checkRestartedPodsStart runs the start test of each Pod that a restart replaces, unless that Pod has started in the
 // rehearsal with the given results.
 func (pf *preflight) checkRestartedPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
 	p.noteStarts(results)
@@ -90,15 +90,15 @@ func (pf *preflight) checkRestartedPodsStart(ctx context.Context, p *plan, resul
 			suspects = append(suspects, result.Pod)
 		}
 	}
-	pods := selectPods(temppod.ListControls(p.listReplacedPods()), suspects)
-	if len(pods) == 0 || !pf.canRunControl(ctx, p) {
+	pods := selectPods(temppod.ListStartTestPods(p.listReplacedPods()), suspects)
+	if len(pods) == 0 || !pf.canRunStartTest(ctx, p) {
 		return nil
 	}
 	hasAnotherStarted := p.hasTriedStart
 	for _, m := range pods {
-		hasRun, err := pf.runControl(ctx, p, m.String())
+		hasRun, err := pf.runStartTest(ctx, p, m.String())
 		hasAnotherStarted = hasAnotherStarted || hasRun
-		failure := pf.findControlFailure(p)
+		failure := pf.findStartTestFailure(p)
 		isOnlyThisPod := hasAnotherStarted && failure != nil && failure.Pod == m.String()
 		if err != nil && (!isOnlyThisPod || !p.omitFromAutomaticRestart(m.String())) {
 			return err
@@ -107,7 +107,7 @@ func (pf *preflight) checkRestartedPodsStart(ctx context.Context, p *plan, resul
 	return nil
 }
 
-// previewUnstarted is like judgeUnstarted, but records nothing. It adds the failure of a control to the message.
+// previewUnstarted is like judgeUnstarted, but records nothing. It adds the failure of a start test to the message.
 func (rs *rehearsals) previewUnstarted(ctx context.Context, change rehearsal.Change, results rehearsal.Results) (rehearsal.Results, error) {
 	if results.Failure() != nil {
 		return results, nil
@@ -117,11 +117,11 @@ func (rs *rehearsals) previewUnstarted(ctx context.Context, change rehearsal.Cha
 		if result.FailedStart == nil {
 			continue
 		}
-		control, err := rs.rehearser.RunControl(ctx, change.Installed, result.Pod)
-		if control.Failure != "" {
-			results[i].Message += "; a current container does not start either: " + control.Failure
+		startTest, err := rs.rehearser.RunStartTest(ctx, change.Installed, result.Pod)
+		if startTest.Failure != "" {
+			results[i].Message += "; a current container does not start either: " + startTest.Failure
 		}
-		if err != nil || !control.HasRun {
+		if err != nil || !startTest.HasRun {
 			return results, err
 		}
 		if result.FailedStart.ImplicatesManifest() {

@@ -166,7 +166,7 @@ func (m *stagedMachine) ObserveStart(_ context.Context, manifest render.Manifest
 	return m.stages[len(m.pods)-1]
 }
 
-func TestRehearser_RunControl(t *testing.T) {
+func TestRehearser_RunStartTest(t *testing.T) {
 	const scheduler = "kube-system/kube-scheduler"
 	type stages = []kubelet.StartProgress
 	createError := waitingFor("CreateContainerError", "no such profile")
@@ -178,23 +178,23 @@ func TestRehearser_RunControl(t *testing.T) {
 		stages  stages
 		setUp   func(*machine)
 		// want has a part of the failure.
-		want     Control
+		want     StartTest
 		wantPods int
 	}{
-		"a container runs":            {want: Control{HasRun: true}, wantPods: 1},
-		"no sandbox":                  {stages: stages{noSandbox}, want: Control{Failure: "no sandbox"}, wantPods: 1},
-		"a full disk":                 {stages: stages{fullDisk}, want: Control{Failure: "no space"}, wantPods: 1},
-		"an error of one manifest":    {stages: stages{createError}, want: Control{HasRun: true}, wantPods: 2},
-		"a missing image":             {stages: stages{noImage}, want: Control{HasRun: true}, wantPods: 2},
+		"a container runs":            {want: StartTest{HasRun: true}, wantPods: 1},
+		"no sandbox":                  {stages: stages{noSandbox}, want: StartTest{Failure: "no sandbox"}, wantPods: 1},
+		"a full disk":                 {stages: stages{fullDisk}, want: StartTest{Failure: "no space"}, wantPods: 1},
+		"an error of one manifest":    {stages: stages{createError}, want: StartTest{HasRun: true}, wantPods: 2},
+		"a missing image":             {stages: stages{noImage}, want: StartTest{HasRun: true}, wantPods: 2},
 		"errors of all manifests":     {stages: stages{createError, createError}, wantPods: 2},
 		"an error that is not shown":  {stages: stages{noContainer}, wantPods: 1},
 		"a full node":                 {setUp: func(m *machine) { m.pods = 110 }},
-		"a kubelet that is not there": {setUp: func(m *machine) { m.unreachable = errors.New("refused") }, want: Control{Failure: "refused"}},
+		"a kubelet that is not there": {setUp: func(m *machine) { m.unreachable = errors.New("refused") }, want: StartTest{Failure: "refused"}},
 
-		"a suspect runs":               {suspect: scheduler, want: Control{HasRun: true}, wantPods: 1},
-		"a suspect has an error":       {suspect: scheduler, stages: stages{createError}, want: Control{Failure: "profile", Pod: scheduler}, wantPods: 1},
-		"a suspect gets no container":  {suspect: scheduler, stages: stages{noContainer}, want: Control{Failure: "no container", Pod: scheduler}, wantPods: 1},
-		"a suspect has lost its image": {suspect: scheduler, stages: stages{noImage}, want: Control{HasRun: true}, wantPods: 2},
+		"a suspect runs":               {suspect: scheduler, want: StartTest{HasRun: true}, wantPods: 1},
+		"a suspect has an error":       {suspect: scheduler, stages: stages{createError}, want: StartTest{Failure: "profile", Pod: scheduler}, wantPods: 1},
+		"a suspect gets no container":  {suspect: scheduler, stages: stages{noContainer}, want: StartTest{Failure: "no container", Pod: scheduler}, wantPods: 1},
+		"a suspect has lost its image": {suspect: scheduler, stages: stages{noImage}, want: StartTest{HasRun: true}, wantPods: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -205,13 +205,13 @@ func TestRehearser_RunControl(t *testing.T) {
 				}
 				m := &stagedMachine{machine: plain, stages: tt.stages}
 				r.Node = m
-				// etcd does not use the host's network here, so it has no control.
+				// etcd does not use the host's network here, so it has no start test.
 				installed := render.Manifests{parse(t, etcdYAML), parse(t, apiServerYAML), parse(t, unstartedYAML)}
-				got, err := r.RunControl(t.Context(), installed, tt.suspect)
+				got, err := r.RunStartTest(t.Context(), installed, tt.suspect)
 				isExpected := got.HasRun == tt.want.HasRun && got.Pod == tt.want.Pod &&
 					(got.Failure == "") == (tt.want.Failure == "") && strings.Contains(got.Failure, tt.want.Failure)
 				if err != nil || !isExpected || len(m.pods) != tt.wantPods {
-					t.Fatalf("RunControl() = %+v, %v after %d Pods; want %+v after %d", got, err, len(m.pods), tt.want, tt.wantPods)
+					t.Fatalf("RunStartTest() = %+v, %v after %d Pods; want %+v after %d", got, err, len(m.pods), tt.want, tt.wantPods)
 				}
 				wantNoFiles(t, r)
 				for i, pod := range m.pods {
@@ -219,7 +219,7 @@ func TestRehearser_RunControl(t *testing.T) {
 					isFaithful := len(container.VolumeMounts) > 0 && len(container.Command) > 2
 					isHarmless := len(pod.Spec.Containers) == 1 && container.Command[1] == "--version" && container.ImagePullPolicy == corev1.PullNever
 					if !isHarmless || !pod.Spec.HostNetwork || isFaithful != (i == 0 && tt.suspect != "") {
-						t.Errorf("control %d is %+v", i, pod.Spec)
+						t.Errorf("start test %d is %+v", i, pod.Spec)
 					}
 				}
 			})
@@ -227,15 +227,15 @@ func TestRehearser_RunControl(t *testing.T) {
 	}
 }
 
-func TestCanBeControl(t *testing.T) {
+func TestHasStartTest(t *testing.T) {
 	for name, edits := range map[string][]string{
 		"the Pod network":   {"hostNetwork: true", "hostNetwork: false"},
 		"an init container": {"  containers:", "  initContainers: [{name: init, image: init}]\n  containers:"},
 		"a script":          {"[kube-scheduler, --v=2]", "[sh, -c, 'kube-scheduler --v=2']"},
 		"another program":   {"kube-scheduler", "haproxy"},
 	} {
-		if temppod.CanBeControl(parse(t, unstartedYAML, edits...)) {
-			t.Errorf("a Pod with %s has a control", name)
+		if temppod.HasStartTest(parse(t, unstartedYAML, edits...)) {
+			t.Errorf("a Pod with %s has a start test", name)
 		}
 	}
 }

@@ -21,21 +21,21 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 )
 
-// disturbedRehearser calls before and after around each control.
+// disturbedRehearser calls before and after around each start test.
 type disturbedRehearser struct {
 	*rehearsal.Rehearser
 	before, after func()
 }
 
-func (r disturbedRehearser) RunControl(
+func (r disturbedRehearser) RunStartTest(
 	ctx context.Context, installed render.Manifests, suspect string,
-) (rehearsal.Control, error) {
+) (rehearsal.StartTest, error) {
 	r.before()
 	defer r.after()
-	return r.Rehearser.RunControl(ctx, installed, suspect)
+	return r.Rehearser.RunStartTest(ctx, installed, suspect)
 }
 
-func (n *controlNode) disturbControls(before, after func()) {
+func (n *startTestNode) disturbStartTests(before, after func()) {
 	n.Rehearser = disturbedRehearser{n.rehearser, before, after}
 	n.rebuild()
 }
@@ -47,8 +47,8 @@ func (unreadyHost) Get(context.Context, string) (int, error) {
 	return http.StatusInternalServerError, nil
 }
 
-func TestRollout_RunsNoNeedlessControl(t *testing.T) {
-	runOnControlNode(t, "another Pod has failed its rehearsal", func(n *controlNode) {
+func TestRollout_RunsNoNeedlessStartTest(t *testing.T) {
+	runOnStartTestNode(t, "another Pod has failed its rehearsal", func(n *startTestNode) {
 		n.breakInstalledContainers()
 		n.runtime.PodNetworkDelay = 5 * time.Second // The scheduler's error comes first.
 		next := n.commit("c2",
@@ -57,7 +57,7 @@ func TestRollout_RunsNoNeedlessControl(t *testing.T) {
 		n.mustApply(next, lifecycle.Refused, "rejected its arguments")
 		n.wantTemporaryPods(2)
 	})
-	runOnControlNode(t, "a container has run in an inconclusive rehearsal", func(n *controlNode) {
+	runOnStartTestNode(t, "a container has run in an inconclusive rehearsal", func(n *startTestNode) {
 		n.rehearser.EtcdImage = "etcd:3.6.11"
 		n.rehearser.Host = unreadyHost{n.runtime}
 		n.mustApply(n.commit("c2", podEdit{name: "kube-apiserver"}), lifecycle.Confirmed)
@@ -66,17 +66,17 @@ func TestRollout_RunsNoNeedlessControl(t *testing.T) {
 			n.t.Errorf("rehearsal = %+v, want an inconclusive one", last)
 		}
 	})
-	runOnControlNode(t, "a control has just ended the wait", func(n *controlNode) {
+	runOnStartTestNode(t, "a start test has just ended the wait", func(n *startTestNode) {
 		next := n.commit("c2", podEdit{name: schedulerName})
 		n.runtime.WithholdSandboxes(time.Hour)
 		n.mustApply(next, lifecycle.Held)
 		time.Sleep(time.Hour)
 		n.runtime.TakeTemporaryPods()
-		n.runtime.SandboxDelay = 40 * time.Second // This suffices for a control, but not for a rehearsal.
+		n.runtime.SandboxDelay = 40 * time.Second // This suffices for a start test, but not for a rehearsal.
 		n.mustApply(next, lifecycle.Confirmed)
 		n.wantTemporaryPods(2)
 	})
-	runOnControlNode(t, "a node without a control does not wait for the lock of another process", func(n *controlNode) {
+	runOnStartTestNode(t, "a node without a start test does not wait for the lock of another process", func(n *startTestNode) {
 		moved := n.commit("c2",
 			podEdit{name: "kube-apiserver", usesPodNetwork: true}, podEdit{name: schedulerName, usesPodNetwork: true})
 		moved.Overrides = []nodeselect.Override{guard.Rehearsal.OverrideFor(moved.ContentID)}
@@ -90,23 +90,23 @@ func TestRollout_RunsNoNeedlessControl(t *testing.T) {
 }
 
 func TestRollout_WarnsIfItProceedsWithoutEvidence(t *testing.T) {
-	for name, isFull := range map[string]bool{"no control has room": true, "a control runs": false} {
-		runOnControlNode(t, name, func(n *controlNode) {
+	for name, isFull := range map[string]bool{"no start test has room": true, "a start test runs": false} {
+		runOnStartTestNode(t, name, func(n *startTestNode) {
 			var log bytes.Buffer
 			n.Log.(*logrus.Logger).SetOutput(&log)
 			if isFull {
 				n.runtime.Impair(fakes.Full, time.Hour)
 			}
 			n.mustApply(n.commit("c2", podEdit{name: balancerName}), lifecycle.Confirmed)
-			if hasWarned := strings.Contains(log.String(), "no control could show"); hasWarned != isFull {
+			if hasWarned := strings.Contains(log.String(), "no start test could show"); hasWarned != isFull {
 				n.t.Errorf("the log has the warning = %t, want %t:\n%s", hasWarned, isFull, &log)
 			}
 		})
 	}
 }
 
-func TestRollout_RunsTheControlLastIfTheRehearsalHadNoPod(t *testing.T) {
-	runOnControlNode(t, "the runtime fails after the rehearsal", func(n *controlNode) {
+func TestRollout_RunsTheStartTestLastIfTheRehearsalHadNoPod(t *testing.T) {
+	runOnStartTestNode(t, "the runtime fails after the rehearsal", func(n *startTestNode) {
 		n.runtime.Impair(fakes.Full, time.Hour)
 		options := rollout.Standalone()
 		options.Caller = warnedCaller{onWarning: func() {
@@ -118,22 +118,22 @@ func TestRollout_RunsTheControlLastIfTheRehearsalHadNoPod(t *testing.T) {
 	})
 }
 
-func TestRollout_BlamesNoManifestAfterADisturbedControl(t *testing.T) {
-	runOnControlNode(t, "the node is full only during the control", func(n *controlNode) {
-		n.disturbControls(
+func TestRollout_BlamesNoManifestAfterADisturbedStartTest(t *testing.T) {
+	runOnStartTestNode(t, "the node is full only during the start test", func(n *startTestNode) {
+		n.disturbStartTests(
 			func() { n.runtime.Impair(fakes.Full, time.Hour) },
 			func() { n.runtime.Impair(fakes.Full, 0) })
 		n.mustApply(n.commit("c2", podEdit{name: schedulerName, behavior: fakes.BehaviorBadContainer}), lifecycle.Confirmed)
 		n.wantTemporaryPods(1)
 	})
-	runOnControlNode(t, "the result of the control cannot be saved", func(n *controlNode) {
+	runOnStartTestNode(t, "the result of the start test cannot be saved", func(n *startTestNode) {
 		n.runtime.WithholdSandboxes(time.Hour)
 		n.mustApply(n.commit("c2", podEdit{name: balancerName}), lifecycle.Held)
 		time.Sleep(time.Hour)
 		n.runtime.TakeTemporaryPods()
 		moved := filepath.Join(n.t.TempDir(), "state")
-		n.disturbControls(func() {}, func() { requireNoError(n.t, os.Rename(n.state, moved)) })
-		// A commit that only adds a Pod does not repeat the failed control before its rehearsal.
+		n.disturbStartTests(func() {}, func() { requireNoError(n.t, os.Rename(n.state, moved)) })
+		// A commit that only adds a Pod does not repeat the failed start test before its rehearsal.
 		next := n.commit("c3", podEdit{name: "kube-controller-manager", behavior: fakes.BehaviorBadContainer})
 		n.mustApply(next, lifecycle.Failed, "no such file or directory")
 		n.wantTemporaryPods(2)

@@ -23,9 +23,9 @@ func (initializingKubelet) CheckReachable(context.Context, render.Manifests) err
 	return health.ErrKubeletInitializing
 }
 
-func TestRollout_NeedsNoControlOnAKubeletThatAnOverrideAccepts(t *testing.T) {
+func TestRollout_NeedsNoStartTestOnAKubeletThatAnOverrideAccepts(t *testing.T) {
 	for _, pod := range []string{balancerName, "kube-apiserver"} {
-		runOnControlNode(t, "the commit changes "+pod, func(n *controlNode) {
+		runOnStartTestNode(t, "the commit changes "+pod, func(n *startTestNode) {
 			n.rehearser.Node = initializingKubelet{pollingKubelet{n.runtime}}
 			n.answers = func(context.Context) error { return health.ErrKubeletInitializing }
 			next := n.commit("c2", podEdit{name: pod})
@@ -35,31 +35,31 @@ func TestRollout_NeedsNoControlOnAKubeletThatAnOverrideAccepts(t *testing.T) {
 	}
 }
 
-func TestRestart_OmitsAPodWhoseControlFails(t *testing.T) {
+func TestRestart_OmitsAPodWhoseStartTestFails(t *testing.T) {
 	renewal := rollout.Restart{
 		Pods:    []string{"kube-system/" + schedulerName, "kube-system/" + balancerName},
 		Trigger: state.Trigger{Kind: state.TriggerCertificates},
 	}
 	all := renewal
 	all.Pods = append([]string{"kube-system/kube-apiserver"}, renewal.Pods...)
-	breakScheduler := func(n *controlNode) {
+	breakScheduler := func(n *startTestNode) {
 		n.runtime.CannotCreate = func(c corev1.Container) bool { return slices.Contains(c.Command, schedulerName) }
 	}
-	runOnControlNode(t, "at once if another Pod has started", func(n *controlNode) {
+	runOnStartTestNode(t, "at once if another Pod has started", func(n *startTestNode) {
 		breakScheduler(n)
 		_ = n.restartPods(all, lifecycle.Confirmed)
 		n.wantReplaced(balancerName) // The scheduler would exit without its API server.
 	})
-	runOnControlNode(t, "otherwise once the node has started a container", func(n *controlNode) {
+	runOnStartTestNode(t, "otherwise once the node has started a container", func(n *startTestNode) {
 		breakScheduler(n)
 		_ = n.restartPods(renewal, lifecycle.Held)
-		time.Sleep(controlPause)
+		time.Sleep(startTestPause)
 		_ = n.restartPods(renewal, lifecycle.Confirmed)
 		n.wantReplaced(balancerName)
 	})
-	runOnControlNode(t, "unless the failure concerns the whole node", func(n *controlNode) {
-		// Another process takes the lock after the control of the API server.
-		n.disturbControls(func() {}, sync.OnceFunc(func() {
+	runOnStartTestNode(t, "unless the failure concerns the whole node", func(n *startTestNode) {
+		// Another process takes the lock after the start test of the API server.
+		n.disturbStartTests(func() {}, sync.OnceFunc(func() {
 			lock, err := n.Dir.LockRehearsal()
 			requireNoError(n.t, err)
 			n.t.Cleanup(func() { n.rehearser.Release(lock) })
@@ -68,19 +68,19 @@ func TestRestart_OmitsAPodWhoseControlFails(t *testing.T) {
 	})
 	for name, test := range map[string]struct {
 		restart rollout.Restart
-		prepare func(*controlNode)
+		prepare func(*startTestNode)
 	}{
 		"unless it is the only one": {rollout.Restart{Pods: renewal.Pods[:1], Trigger: renewal.Trigger}, breakScheduler},
 		"unless an operator has asked for it": {
 			rollout.Restart{Pods: all.Pods, Trigger: state.Trigger{Kind: state.TriggerRestart}}, breakScheduler,
 		},
-		"unless no Pod starts": {all, func(n *controlNode) { n.runtime.WithholdSandboxes(time.Hour) }},
+		"unless no Pod starts": {all, func(n *startTestNode) { n.runtime.WithholdSandboxes(time.Hour) }},
 	} {
-		runOnControlNode(t, name, func(n *controlNode) {
+		runOnStartTestNode(t, name, func(n *startTestNode) {
 			test.prepare(n)
 			for range 3 {
 				n.wantWait(n.restartPods(test.restart, lifecycle.Held), "could not start")
-				time.Sleep(controlPause)
+				time.Sleep(startTestPause)
 			}
 		})
 	}

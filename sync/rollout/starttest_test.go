@@ -28,12 +28,12 @@ import (
 const (
 	schedulerName = "kube-scheduler"
 	balancerName  = "haproxy"
-	// controlPause is the time between two attempts of a control.
-	controlPause = 2 * time.Minute
+	// startTestPause is the time between two attempts of a start test.
+	startTestPause = 2 * time.Minute
 )
 
-// controlNode has an API server, a scheduler and a load balancer without a rehearsal, all on the host's network.
-type controlNode struct {
+// startTestNode has an API server, a scheduler and a load balancer without a rehearsal, all on the host's network.
+type startTestNode struct {
 	*restartMachine
 	runtime   *fakes.Kubelet
 	rehearser *rehearsal.Rehearser
@@ -45,10 +45,10 @@ type podEdit struct {
 	usesPodNetwork bool
 }
 
-func runOnControlNode(t *testing.T, name string, test func(*controlNode)) {
+func runOnStartTestNode(t *testing.T, name string, test func(*startTestNode)) {
 	t.Helper()
 	runInBubble(t, name, func(t *testing.T) {
-		n := &controlNode{restartMachine: &restartMachine{machine: newMachine(t)}}
+		n := &startTestNode{restartMachine: &restartMachine{machine: newMachine(t)}}
 		n.runtime = fakes.NewKubelet(n.dir)
 		n.rehearser = &rehearsal.Rehearser{Runner: temppod.Runner{
 			Dir: n.Dir, Node: pollingKubelet{n.runtime}, Host: n.runtime, Log: n.Log, MaxPods: fakes.MaxPods,
@@ -64,7 +64,7 @@ func runOnControlNode(t *testing.T, name string, test func(*controlNode)) {
 }
 
 // commit returns the confirmed revision with new versions of some Pods.
-func (n *controlNode) commit(hash string, edits ...podEdit) state.Revision {
+func (n *startTestNode) commit(hash string, edits ...podEdit) state.Revision {
 	next := revision(hash)
 	for _, edit := range edits {
 		manifest, err := render.Parse(edit.name+".yaml", fmt.Appendf(nil, `apiVersion: v1
@@ -89,16 +89,16 @@ spec:
 	return next
 }
 
-func (n *controlNode) wantTemporaryPods(want int) {
+func (n *startTestNode) wantTemporaryPods(want int) {
 	n.t.Helper()
 	rehearsingMachine{n.machine, n.runtime}.requireRehearsals(want)
 }
 
 // wantWait checks that an error is the wait for the runtime, and that no Pod was replaced.
-func (n *controlNode) wantWait(err error, text string) {
+func (n *startTestNode) wantWait(err error, text string) {
 	n.t.Helper()
 	wait, isWait := errors.AsType[*rollout.PreflightError](err)
-	if !isWait || wait.Check != lifecycle.CheckRuntime || wait.Refusal != nil || time.Until(wait.RetryAt) > controlPause {
+	if !isWait || wait.Check != lifecycle.CheckRuntime || wait.Refusal != nil || time.Until(wait.RetryAt) > startTestPause {
 		n.t.Fatalf("got %+v, want the wait for the runtime", err)
 	}
 	wantErrorText(n.t, err, text)
@@ -106,7 +106,7 @@ func (n *controlNode) wantWait(err error, text string) {
 	n.wantReplaced()
 }
 
-func (n *controlNode) markFailing(file string) {
+func (n *startTestNode) markFailing(file string) {
 	failing := []state.FailingPod{{File: file, Digest: n.read(file).Digest}}
 	if err := n.Store.SaveLastSync(state.LastSync{Pods: state.PodHealth{Failing: failing}}); err != nil {
 		n.t.Fatal(err)
@@ -114,7 +114,7 @@ func (n *controlNode) markFailing(file string) {
 }
 
 // breakInstalledContainers keeps the copies of the containers of commit c1 from being created.
-func (n *controlNode) breakInstalledContainers() {
+func (n *startTestNode) breakInstalledContainers() {
 	n.runtime.CannotCreate = func(c corev1.Container) bool {
 		return slices.Contains(c.Env, corev1.EnvVar{Name: "COMMIT", Value: "c1"})
 	}
@@ -133,7 +133,7 @@ var replacements = map[string]replacement{
 	"a restart of another Pod":     {pod: balancerName, isRestart: true},
 }
 
-func (r replacement) attempt(n *controlNode, want lifecycle.Outcome) error {
+func (r replacement) attempt(n *startTestNode, want lifecycle.Outcome) error {
 	n.t.Helper()
 	if r.isRestart {
 		return n.restartPods(rollout.Restart{Pods: []string{"kube-system/" + r.pod}}, want)
@@ -144,14 +144,14 @@ func (r replacement) attempt(n *controlNode, want lifecycle.Outcome) error {
 func TestRollout_WaitsUntilTheNodeStartsAContainer(t *testing.T) {
 	const noSandbox = "has created no sandbox"
 	for kind, r := range replacements {
-		runOnControlNode(t, kind+" waits without a slot, and continues by itself", func(n *controlNode) {
+		runOnStartTestNode(t, kind+" waits without a slot, and continues by itself", func(n *startTestNode) {
 			n.runtime.WithholdSandboxes(time.Hour)
 			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
 			n.runtime.TakeTemporaryPods()
 			fleet := n.among()
 			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
 			n.wantTemporaryPods(0)
-			time.Sleep(controlPause)
+			time.Sleep(startTestPause)
 			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
 			n.wantTemporaryPods(1)
 			fleet.were(n.t, "")
@@ -169,7 +169,7 @@ func TestRollout_WaitsUntilTheNodeStartsAContainer(t *testing.T) {
 			_ = r.attempt(n, lifecycle.Confirmed)
 			n.wantReplaced(r.pod)
 		})
-		runOnControlNode(t, kind+" tries again at once on request", func(n *controlNode) {
+		runOnStartTestNode(t, kind+" tries again at once on request", func(n *startTestNode) {
 			n.runtime.WithholdSandboxes(time.Hour)
 			_ = r.attempt(n, lifecycle.Held)
 			n.runtime.WithholdSandboxes(0)
@@ -178,14 +178,14 @@ func TestRollout_WaitsUntilTheNodeStartsAContainer(t *testing.T) {
 			}
 			_ = r.attempt(n, lifecycle.Confirmed)
 		})
-		runOnControlNode(t, kind+" does not give a Pod up for an unready moment", func(n *controlNode) {
+		runOnStartTestNode(t, kind+" does not give a Pod up for an unready moment", func(n *startTestNode) {
 			n.runtime.WithholdSandboxes(time.Hour)
 			_ = r.attempt(n, lifecycle.Held)
-			time.Sleep(controlPause)
+			time.Sleep(startTestPause)
 			n.reportUnhealthy("kube-apiserver.yaml", r.pod+".yaml")
 			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
 		})
-		runOnControlNode(t, kind+" is refused for a kubelet that stops meanwhile", func(n *controlNode) {
+		runOnStartTestNode(t, kind+" is refused for a kubelet that stops meanwhile", func(n *startTestNode) {
 			n.AcquireSlot = func(context.Context, state.Revision, bool) error {
 				n.runtime.Shutdown()
 				n.answers = func(context.Context) error { return errors.New("connection refused") }
@@ -196,28 +196,28 @@ func TestRollout_WaitsUntilTheNodeStartsAContainer(t *testing.T) {
 	}
 }
 
-func TestRollout_ProceedsWithoutAControl(t *testing.T) {
+func TestRollout_ProceedsWithoutAStartTest(t *testing.T) {
 	for kind, r := range replacements {
-		for name, exempt := range map[string]func(*controlNode){
-			"it is alone":                 func(n *controlNode) { n.IsAlone = alwaysAlone },
-			"rehearsals are off":          func(n *controlNode) { n.SkipRehearsals = true; n.rebuild() },
-			"the Pod is unhealthy":        func(n *controlNode) { n.reportUnhealthy(r.pod + ".yaml") },
-			"the API server is unhealthy": func(n *controlNode) { n.reportUnhealthy("kube-apiserver.yaml") },
-			"the node is full":            func(n *controlNode) { n.runtime.Impair(fakes.Full, time.Hour) },
-			"it has waited, and is now alone": func(n *controlNode) {
+		for name, exempt := range map[string]func(*startTestNode){
+			"it is alone":                 func(n *startTestNode) { n.IsAlone = alwaysAlone },
+			"rehearsals are off":          func(n *startTestNode) { n.SkipRehearsals = true; n.rebuild() },
+			"the Pod is unhealthy":        func(n *startTestNode) { n.reportUnhealthy(r.pod + ".yaml") },
+			"the API server is unhealthy": func(n *startTestNode) { n.reportUnhealthy("kube-apiserver.yaml") },
+			"the node is full":            func(n *startTestNode) { n.runtime.Impair(fakes.Full, time.Hour) },
+			"it has waited, and is now alone": func(n *startTestNode) {
 				_ = r.attempt(n, lifecycle.Held)
 				n.IsAlone = alwaysAlone
 			},
-			"it has waited, and the Pod has begun to fail": func(n *controlNode) {
+			"it has waited, and the Pod has begun to fail": func(n *startTestNode) {
 				_ = r.attempt(n, lifecycle.Held)
 				n.markFailing(r.pod + ".yaml")
 			},
-			"it has waited, and the API server has begun to fail": func(n *controlNode) {
+			"it has waited, and the API server has begun to fail": func(n *startTestNode) {
 				_ = r.attempt(n, lifecycle.Held)
 				n.markFailing("kube-apiserver.yaml")
 			},
 		} {
-			runOnControlNode(t, kind+" proceeds if "+name, func(n *controlNode) {
+			runOnStartTestNode(t, kind+" proceeds if "+name, func(n *startTestNode) {
 				n.runtime.WithholdSandboxes(time.Hour)
 				exempt(n)
 				_ = r.attempt(n, lifecycle.Confirmed)
@@ -227,30 +227,30 @@ func TestRollout_ProceedsWithoutAControl(t *testing.T) {
 			})
 		}
 	}
-	for name, change := range map[string]func(*controlNode){
-		"a commit with the printed override": func(n *controlNode) {
+	for name, change := range map[string]func(*startTestNode){
+		"a commit with the printed override": func(n *startTestNode) {
 			next := n.commit("c2", podEdit{name: balancerName})
 			next.Overrides = parsePrintedOverride(n.t, n.apply(next, lifecycle.Held))
 			n.mustApply(next, lifecycle.Confirmed)
 		},
-		"a commit that only adds a Pod": func(n *controlNode) {
+		"a commit that only adds a Pod": func(n *startTestNode) {
 			n.mustApply(n.commit("c2", podEdit{name: "web"}), lifecycle.Confirmed)
 		},
-		"a commit that only removes a Pod": func(n *controlNode) {
+		"a commit that only removes a Pod": func(n *startTestNode) {
 			next := n.commit("c2")
 			next.Manifests = manifestset.WithoutFiles(next.Manifests, []string{balancerName + ".yaml"})
 			next.Digest = next.Manifests.Digest()
 			n.mustApply(next, lifecycle.Confirmed)
 		},
-		"a drift repair": func(n *controlNode) {
+		"a drift repair": func(n *startTestNode) {
 			n.write(balancerName+".yaml", pod(balancerName, "edited"))
 			n.mustApply(n.confirmed, lifecycle.Confirmed)
 		},
-		"a fix": func(n *controlNode) {
+		"a fix": func(n *startTestNode) {
 			n.interruptAt(withPods(n.commit("c2"), "web=web:1"), "web:1")
 			n.mustApply(n.commit("c3", podEdit{name: schedulerName}), lifecycle.Confirmed)
 		},
-		"a node without a control plane on the host's network": func(n *controlNode) {
+		"a node without a control plane on the host's network": func(n *startTestNode) {
 			moved := n.commit("c2", podEdit{name: "kube-apiserver", usesPodNetwork: true}, podEdit{name: schedulerName, usesPodNetwork: true})
 			moved.Overrides = []nodeselect.Override{guard.Rehearsal.OverrideFor(moved.ContentID)}
 			n.mustApply(moved, lifecycle.Confirmed)
@@ -259,7 +259,7 @@ func TestRollout_ProceedsWithoutAControl(t *testing.T) {
 			n.wantTemporaryPods(0)
 		},
 	} {
-		runOnControlNode(t, name, func(n *controlNode) {
+		runOnStartTestNode(t, name, func(n *startTestNode) {
 			n.runtime.WithholdSandboxes(time.Hour)
 			change(n)
 		})
@@ -268,27 +268,27 @@ func TestRollout_ProceedsWithoutAControl(t *testing.T) {
 
 func TestRollout_FinishesChangesOnANodeThatStartsContainers(t *testing.T) {
 	for kind, r := range replacements {
-		runOnControlNode(t, kind+" needs at most one control", func(n *controlNode) {
+		runOnStartTestNode(t, kind+" needs at most one start test", func(n *startTestNode) {
 			_ = r.attempt(n, lifecycle.Confirmed)
 			n.wantTemporaryPods(1)
 		})
-		runOnControlNode(t, kind+" outlasts a kubelet that reads late and is slow", func(n *controlNode) {
+		runOnStartTestNode(t, kind+" outlasts a kubelet that reads late and is slow", func(n *startTestNode) {
 			n.runtime.Impair(fakes.Slow, time.Hour)
 			n.runtime.SandboxDelay = 55 * time.Second
 			_ = r.attempt(n, lifecycle.Confirmed)
 		})
-		runOnControlNode(t, kind+" gets more time with a longer health deadline", func(n *controlNode) {
+		runOnStartTestNode(t, kind+" gets more time with a longer health deadline", func(n *startTestNode) {
 			n.runtime.SandboxDelay = 3 * time.Minute
 			n.rehearser.HealthDeadline = 20 * time.Minute
 			_ = r.attempt(n, lifecycle.Confirmed)
 		})
 	}
-	runOnControlNode(t, "a restart needs no control after its rehearsal", func(n *controlNode) {
+	runOnStartTestNode(t, "a restart needs no start test after its rehearsal", func(n *startTestNode) {
 		n.rehearser.EtcdImage = "etcd:3.6.11"
 		_ = n.restartPods(renewalOfServer, lifecycle.Confirmed)
 		n.wantTemporaryPods(1)
 	})
-	runOnControlNode(t, "an error of the borrowed manifest does not count", func(n *controlNode) {
+	runOnStartTestNode(t, "an error of the borrowed manifest does not count", func(n *startTestNode) {
 		n.runtime.CannotCreate = func(corev1.Container) bool { return true }
 		_ = replacement{pod: balancerName}.attempt(n, lifecycle.Confirmed)
 	})
@@ -296,7 +296,7 @@ func TestRollout_FinishesChangesOnANodeThatStartsContainers(t *testing.T) {
 
 func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 	badScheduler := podEdit{name: schedulerName, behavior: fakes.BehaviorBadContainer}
-	runOnControlNode(t, "an error counts twice, and at once", func(n *controlNode) {
+	runOnStartTestNode(t, "an error counts twice, and at once", func(n *startTestNode) {
 		next, started := n.commit("c2", badScheduler), time.Now()
 		n.mustApply(next, lifecycle.Refused, fakes.CreateErrorMessage)
 		n.wantTemporaryPods(3)
@@ -305,7 +305,7 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 			n.t.Errorf("the refusal took %s of virtual time", took)
 		}
 	})
-	runOnControlNode(t, "a preview has the same verdict", func(n *controlNode) {
+	runOnStartTestNode(t, "a preview has the same verdict", func(n *startTestNode) {
 		results, err := n.Rehearse(n.t.Context(), n.commit("c2", badScheduler))
 		if failure := results.Failure(); err != nil || failure == nil || !strings.Contains(failure.Message, fakes.CreateErrorMessage) {
 			n.t.Errorf("Rehearse() = %+v, %v", results, err)
@@ -316,7 +316,7 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 			n.t.Errorf("with a broken current Pod, Rehearse() = %+v, %v", results, err)
 		}
 	})
-	runOnControlNode(t, "an error that does not recur leaves the verdict to the second attempt", func(n *controlNode) {
+	runOnStartTestNode(t, "an error that does not recur leaves the verdict to the second attempt", func(n *startTestNode) {
 		for behavior, want := range map[string]lifecycle.Outcome{"": lifecycle.Confirmed, fakes.BehaviorBadFlag: lifecycle.Refused} {
 			end := time.Now().Add(1100 * time.Millisecond)
 			n.runtime.CannotCreate = func(corev1.Container) bool { return time.Now().Before(end) }
@@ -324,7 +324,7 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 			n.wantTemporaryPods(3)
 		}
 	})
-	runOnControlNode(t, "an error that only the second attempt has is inconclusive", func(n *controlNode) {
+	runOnStartTestNode(t, "an error that only the second attempt has is inconclusive", func(n *startTestNode) {
 		start := time.Now()
 		n.runtime.CannotCreate = func(c corev1.Container) bool {
 			isNew := slices.Contains(c.Env, corev1.EnvVar{Name: "COMMIT", Value: "c2"})
@@ -333,12 +333,12 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 		}
 		n.mustApply(n.commit("c2", podEdit{name: schedulerName}, podEdit{name: "kube-apiserver"}), lifecycle.Confirmed)
 	})
-	runOnControlNode(t, "the commit waits if the current container has the error too, but its fix does not", func(n *controlNode) {
+	runOnStartTestNode(t, "the commit waits if the current container has the error too, but its fix does not", func(n *startTestNode) {
 		n.breakInstalledContainers()
 		next := n.commit("c2", badScheduler)
 		n.wantWait(n.apply(next, lifecycle.Held), "a copy of the running Pod kube-system/kube-scheduler")
 		n.wantWait(replacement{pod: schedulerName, isRestart: true}.attempt(n, lifecycle.Held), fakes.CreateErrorMessage)
-		time.Sleep(controlPause)
+		time.Sleep(startTestPause)
 		fleet := n.among()
 		n.wantWait(replacement{pod: schedulerName, isRestart: true}.attempt(n, lifecycle.Held), fakes.CreateErrorMessage)
 		n.wantWait(n.apply(next, lifecycle.Held), fakes.CreateErrorMessage)
@@ -346,20 +346,20 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 		n.wantFate(next, fateFree)
 		n.mustApply(n.commit("c3", podEdit{name: schedulerName}), lifecycle.Confirmed)
 	})
-	runOnControlNode(t, "a restart waits only for a Pod whose own container has an error", func(n *controlNode) {
+	runOnStartTestNode(t, "a restart waits only for a Pod whose own container has an error", func(n *startTestNode) {
 		n.breakInstalledContainers()
 		n.wantWait(replacement{pod: schedulerName, isRestart: true}.attempt(n, lifecycle.Held), fakes.CreateErrorMessage)
 		_ = replacement{pod: balancerName, isRestart: true}.attempt(n, lifecycle.Confirmed)
 	})
-	for name, exempt := range map[string]func(*controlNode){
-		"it is alone":                 func(n *controlNode) { n.IsAlone = alwaysAlone },
-		"the Pod is unhealthy":        func(n *controlNode) { n.reportUnhealthy(schedulerName + ".yaml") },
-		"the API server is unhealthy": func(n *controlNode) { n.reportUnhealthy("kube-apiserver.yaml") },
-		"the node fills up before the control": func(n *controlNode) {
+	for name, exempt := range map[string]func(*startTestNode){
+		"it is alone":                 func(n *startTestNode) { n.IsAlone = alwaysAlone },
+		"the Pod is unhealthy":        func(n *startTestNode) { n.reportUnhealthy(schedulerName + ".yaml") },
+		"the API server is unhealthy": func(n *startTestNode) { n.reportUnhealthy("kube-apiserver.yaml") },
+		"the node fills up before the start test": func(n *startTestNode) {
 			time.AfterFunc(500*time.Millisecond, func() { n.runtime.Impair(fakes.Full, time.Hour) })
 		},
 	} {
-		runOnControlNode(t, "an error is inconclusive if "+name, func(n *controlNode) {
+		runOnStartTestNode(t, "an error is inconclusive if "+name, func(n *startTestNode) {
 			exempt(n)
 			n.mustApply(n.commit("c2", badScheduler), lifecycle.Confirmed)
 			n.wantTemporaryPods(1)
@@ -369,7 +369,7 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 
 func TestRollout_RefusesSilenceOnlyOutsideTheHostNetwork(t *testing.T) {
 	leaves := podEdit{name: schedulerName, usesPodNetwork: true}
-	runOnControlNode(t, "a Pod that twice gets no sandbox there is refused, until the override", func(n *controlNode) {
+	runOnStartTestNode(t, "a Pod that twice gets no sandbox there is refused, until the override", func(n *startTestNode) {
 		n.runtime.PodNetworkDelay = time.Hour
 		next := n.commit("c2", leaves)
 		err := n.apply(next, lifecycle.Refused)
@@ -380,20 +380,20 @@ func TestRollout_RefusesSilenceOnlyOutsideTheHostNetwork(t *testing.T) {
 		n.confirmed = next
 		n.mustApply(n.commit("c3", leaves), lifecycle.Confirmed) // The Pod has left already.
 	})
-	runOnControlNode(t, "a slow Pod network gets as much time as the control", func(n *controlNode) {
+	runOnStartTestNode(t, "a slow Pod network gets as much time as the start test", func(n *startTestNode) {
 		n.runtime.PodNetworkDelay = 55 * time.Second
 		n.mustApply(n.commit("c2", leaves), lifecycle.Confirmed)
 	})
-	runOnControlNode(t, "the commit waits if the control gets no sandbox either", func(n *controlNode) {
+	runOnStartTestNode(t, "the commit waits if the start test gets no sandbox either", func(n *startTestNode) {
 		n.runtime.WithholdSandboxes(time.Hour)
 		n.wantWait(n.apply(n.commit("c2", leaves), lifecycle.Held), "no sandbox")
 	})
-	runOnControlNode(t, "silence on the host's network is inconclusive", func(n *controlNode) {
+	runOnStartTestNode(t, "silence on the host's network is inconclusive", func(n *startTestNode) {
 		n.runtime.SandboxDelay = 40 * time.Second
 		n.mustApply(n.commit("c2", podEdit{name: schedulerName}), lifecycle.Confirmed)
 		n.wantTemporaryPods(2)
 	})
-	runOnControlNode(t, "a commit is rehearsed after its wait", func(n *controlNode) {
+	runOnStartTestNode(t, "a commit is rehearsed after its wait", func(n *startTestNode) {
 		n.runtime.WithholdSandboxes(time.Hour)
 		next := n.commit("c2", podEdit{name: schedulerName, behavior: fakes.BehaviorBadFlag})
 		n.mustApply(next, lifecycle.Held)

@@ -19,38 +19,38 @@ import (
 
 // This file keeps a commit or a restart from replacing a working Pod on a node that has not just started a container.
 // Running Pods do not prove that: they outlive the loss of the pause image, for example, and no rollback would bring
-// one back. If no rehearsal has provided the evidence, a control does; see temppod.NewControl.
+// one back. If no rehearsal has provided the evidence, a start test does; see temppod.NewStartTest.
 
 const (
-	// controlRetryInterval is the pause after a control that never ran, in which the agent does its other work.
-	controlRetryInterval = 2 * time.Minute
-	// controlWarningDuration outlasts that pause and the next attempt, so the warning stays while a change waits.
-	controlWarningDuration = 15 * time.Minute
+	// startTestRetryInterval is the pause after a start test that never ran, in which the agent does its other work.
+	startTestRetryInterval = 2 * time.Minute
+	// startTestWarningDuration outlasts that pause and the next attempt, so the warning stays while a change waits.
+	startTestWarningDuration = 15 * time.Minute
 )
 
 // checkNodeStartsPods delays a change, without blame, until a container has started on this node.
 func (pf *preflight) checkNodeStartsPods(ctx context.Context, p *plan) error {
-	if p.hasTriedStart || !pf.needsControl(ctx, p) {
+	if p.hasTriedStart || !pf.needsStartTest(ctx, p) {
 		return nil
 	}
-	_, err := pf.runControl(ctx, p, "")
+	_, err := pf.runStartTest(ctx, p, "")
 	return err
 }
 
-// retryControl repeats a control that never ran. It comes before the slot, so that the wait holds up no other node.
-func (pf *preflight) retryControl(ctx context.Context, p *plan) error {
-	failure := pf.findControlFailure(p)
-	if failure == nil || !pf.needsControl(ctx, p) {
+// retryStartTest repeats a start test that never ran. It comes before the slot, so that the wait holds up no other node.
+func (pf *preflight) retryStartTest(ctx context.Context, p *plan) error {
+	failure := pf.findStartTestFailure(p)
+	if failure == nil || !pf.needsStartTest(ctx, p) {
 		return nil
 	}
-	if time.Since(failure.Time).Abs() < controlRetryInterval {
-		return newControlError(p, *failure)
+	if time.Since(failure.Time).Abs() < startTestRetryInterval {
+		return newStartTestError(p, *failure)
 	}
 	suspect := failure.Pod
 	if p.omitFromAutomaticRestart(suspect) {
 		suspect = "" // The other Pods need to know whether the node is at fault.
 	}
-	_, err := pf.runControl(ctx, p, suspect)
+	_, err := pf.runStartTest(ctx, p, suspect)
 	return err
 }
 
@@ -72,9 +72,9 @@ func (p *plan) omitFromAutomaticRestart(pod string) bool {
 	return true
 }
 
-// findControlFailure returns the stored failure if it applies to a plan. That of one Pod does not delay another commit,
+// findStartTestFailure returns the stored failure if it applies to a plan. That of one Pod does not delay another commit,
 // which may remove the cause.
-func (pf *preflight) findControlFailure(p *plan) *state.ControlFailure {
+func (pf *preflight) findStartTestFailure(p *plan) *state.ControlFailure {
 	failure := pf.store.State().ControlFailure
 	if failure == nil || failure.Pod == "" {
 		return failure
@@ -86,27 +86,27 @@ func (pf *preflight) findControlFailure(p *plan) *state.ControlFailure {
 	return nil
 }
 
-// needsControl reports whether a change replaces a working Pod, and has no reason to do so without evidence.
-func (pf *preflight) needsControl(ctx context.Context, p *plan) bool {
-	if !pf.canRunControl(ctx, p) {
+// needsStartTest reports whether a change replaces a working Pod, and has no reason to do so without evidence.
+func (pf *preflight) needsStartTest(ctx context.Context, p *plan) bool {
+	if !pf.canRunStartTest(ctx, p) {
 		return false
 	}
 	replaced := p.listReplacedPods()
 	return len(pf.listBrokenPods(ctx, p, replaced)) < len(replaced)
 }
 
-// canRunControl reports whether a change may wait for a control. The kubelet sends the mirror Pod before it starts a Pod
-// (pkg/kubelet, SyncPod), so an unhealthy API server may delay the control, and the change may be its repair.
-func (pf *preflight) canRunControl(ctx context.Context, p *plan) bool {
+// canRunStartTest reports whether a change may wait for a start test. The kubelet sends the mirror Pod before it starts a Pod
+// (pkg/kubelet, SyncPod), so an unhealthy API server may delay the start test, and the change may be its repair.
+func (pf *preflight) canRunStartTest(ctx context.Context, p *plan) bool {
 	isRehearsed := pf.rehearsals.isSubjectToRehearsal(p)
 	if p.restart != nil {
 		isRehearsed = !pf.rehearsals.areSkipped
 	}
-	if !isRehearsed || !p.needs(safeguard.StartTest) || len(temppod.ListControls(p.inPlace)) == 0 {
+	if !isRehearsed || !p.needs(safeguard.StartTest) || len(temppod.ListStartTestPods(p.inPlace)) == 0 {
 		return false
 	}
 	if pf.node.CheckReachable(ctx, p.inPlace) != nil && pf.checkKubelet(ctx, p) == nil {
-		return false // An override has accepted this kubelet, on which no control could run.
+		return false // An override has accepted this kubelet, on which no start test could run.
 	}
 	server := manifestset.SelectFiles(p.inPlace, []string{manifestset.FindAPIServerFile(p.inPlace)})
 	return len(pf.listBrokenPods(ctx, p, server)) == 0
@@ -125,11 +125,11 @@ func (p *plan) listReplacedPods() (pods render.Manifests) {
 	return pods
 }
 
-// listBrokenPods returns the Pods that are unhealthy. Once a control has failed, a Pod must have been failing for a
+// listBrokenPods returns the Pods that are unhealthy. Once a start test has failed, a Pod must have been failing for a
 // while, because an unready moment is bound to occur during a long wait.
 func (pf *preflight) listBrokenPods(ctx context.Context, p *plan, pods render.Manifests) render.Manifests {
 	var unhealthy map[string]string
-	if len(pods) > 0 && !pf.findControlFailure(p).IsNewerThan(controlWarningDuration) {
+	if len(pods) > 0 && !pf.findStartTestFailure(p).IsNewerThan(startTestWarningDuration) {
 		unhealthy, _ = pf.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
 	}
 	return slices.DeleteFunc(slices.Clone(pods), func(m render.Manifest) bool {
@@ -137,26 +137,26 @@ func (pf *preflight) listBrokenPods(ctx context.Context, p *plan, pods render.Ma
 	})
 }
 
-// runControl reports whether a control has run. If it never did, runControl stores that, and returns the wait.
-func (pf *preflight) runControl(ctx context.Context, p *plan, suspect string) (hasRun bool, err error) {
+// runStartTest reports whether a start test has run. If it never did, runStartTest stores that, and returns the wait.
+func (pf *preflight) runStartTest(ctx context.Context, p *plan, suspect string) (hasRun bool, err error) {
 	pf.waiter.ReportProgress("checking that this node can start a container")
-	var control rehearsal.Control
-	pf.waiter.RunBlocking(ctx, func() { control, err = pf.rehearsals.rehearser.RunControl(ctx, p.inPlace, suspect) })
+	var startTest rehearsal.StartTest
+	pf.waiter.RunBlocking(ctx, func() { startTest, err = pf.rehearsals.rehearser.RunStartTest(ctx, p.inPlace, suspect) })
 	if err != nil {
 		return false, err
 	}
 	p.hasTriedStart = true
 	stored := pf.store.State()
-	if control.Failure == "" {
-		if !control.HasRun {
-			pf.log.Warn("continuing, although no control could show that this node can start a container")
+	if startTest.Failure == "" {
+		if !startTest.HasRun {
+			pf.log.Warn("continuing, although no start test could show that this node can start a container")
 		}
-		return control.HasRun, pf.forgetControlFailure(p)
+		return startTest.HasRun, pf.forgetStartTestFailure(p)
 	}
 	if err := pf.checkKubelet(ctx, p); err != nil { // A kubelet that has stopped has a better explanation.
 		return false, err
 	}
-	failure := state.ControlFailure{Pod: control.Pod, Reason: control.Failure, Time: time.Now().UTC()}
+	failure := state.ControlFailure{Pod: startTest.Pod, Reason: startTest.Failure, Time: time.Now().UTC()}
 	if p.restart == nil {
 		failure.WaitingDigest = p.next.Digest
 	} else if previous := stored.ControlFailure; previous != nil {
@@ -166,12 +166,12 @@ func (pf *preflight) runControl(ctx context.Context, p *plan, suspect string) (h
 	if err := pf.store.Save(stored); err != nil { // A full disk may be the cause of both.
 		pf.log.WithError(err).Error("failed to record that no container has started")
 	}
-	return false, newControlError(p, failure)
+	return false, newStartTestError(p, failure)
 }
 
-// forgetControlFailure removes the stored failure that a plan has just disproved.
-func (pf *preflight) forgetControlFailure(p *plan) error {
-	if pf.findControlFailure(p) == nil {
+// forgetStartTestFailure removes the stored failure that a plan has just disproved.
+func (pf *preflight) forgetStartTestFailure(p *plan) error {
+	if pf.findStartTestFailure(p) == nil {
 		return nil
 	}
 	stored := pf.store.State()
@@ -179,7 +179,7 @@ func (pf *preflight) forgetControlFailure(p *plan) error {
 	return pf.store.Save(stored)
 }
 
-func newControlError(p *plan, failure state.ControlFailure) error {
+func newStartTestError(p *plan, failure state.ControlFailure) error {
 	reason := fmt.Sprintf("the restart is waiting because %s\n%s; to restart anyway, run `perch restart --alone`",
 		failure, lifecycle.RuntimeAdvice)
 	if p.restart == nil {
@@ -188,26 +188,26 @@ func newControlError(p *plan, failure state.ControlFailure) error {
 		reason = fmt.Sprintf("revision %s of commit %s is waiting because %s; nothing was changed\n%s\n%s",
 			p.next.Short(), p.next.ShortCommit(), failure, lifecycle.RuntimeAdvice, override)
 	}
-	wait := state.Wait{Check: lifecycle.CheckRuntime, Reason: reason, RetryAt: failure.Time.Add(controlRetryInterval)}
+	wait := state.Wait{Check: lifecycle.CheckRuntime, Reason: reason, RetryAt: failure.Time.Add(startTestRetryInterval)}
 	return &PreflightError{Wait: wait}
 }
 
-// retryControlAtOnce makes a failed control due.
-func (r *Rollout) retryControlAtOnce() error {
+// retryStartTestAtOnce makes a failed start test due.
+func (r *Rollout) retryStartTestAtOnce() error {
 	stored := r.store.State()
-	if !stored.ControlFailure.IsNewerThan(controlRetryInterval) {
+	if !stored.ControlFailure.IsNewerThan(startTestRetryInterval) {
 		return nil
 	}
 	failure := *stored.ControlFailure
-	failure.Time = time.Now().UTC().Add(-controlRetryInterval)
+	failure.Time = time.Now().UTC().Add(-startTestRetryInterval)
 	stored.ControlFailure = &failure
 	return r.store.Save(stored)
 }
 
-// controlWarnings reports a control that has recently failed. The reason is left out, because it names a temporary Pod.
-func (r *Rollout) controlWarnings() []state.Warning {
+// startTestWarnings reports a start test that has recently failed. The reason is left out, because it names a temporary Pod.
+func (r *Rollout) startTestWarnings() []state.Warning {
 	failure := r.store.State().ControlFailure
-	if !failure.IsNewerThan(controlWarningDuration) {
+	if !failure.IsNewerThan(startTestWarningDuration) {
 		return nil
 	}
 	return state.NewWarnings(state.WarningRehearsal, lifecycle.Advice{Problem: failure.Summary(), Fix: lifecycle.RuntimeAdvice})
