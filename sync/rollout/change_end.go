@@ -31,7 +31,7 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 	stored.InProgress = nil
 	stored.Evidence = r.node.Evidence()
 	stored.Unblock(t.To.Digest)
-	stored.ControlFailure = nil // The next change finds it again if it still applies.
+	stored.Delays = stored.Delays.Replace(state.DelayStartTest, nil) // The next change finds it again if it still applies.
 	if t.Endpoint != nil {
 		stored.UncheckedEndpoint = ""
 		if t.Endpoint.IsOnLoopbackInterface() {

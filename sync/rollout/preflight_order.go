@@ -74,8 +74,7 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{row: safeguard.BootstrapSetting, run: pf.checkEtcdBootstrapAllowed},
 			{row: safeguard.HostFiles, run: pf.checkHostFiles},
 			{row: safeguard.Connections, run: pf.checkConnections},
-			{row: safeguard.Backends, run: pf.checkAdmissionBackend},
-			{row: safeguard.Backends, run: pf.checkAuthorizers},
+			{row: safeguard.Backends, run: pf.rehearsals.checkBackends},
 		},
 	)
 }

@@ -43,7 +43,7 @@ func (pf *preflight) retryStartTest(ctx context.Context, p *plan) error {
 	if failure == nil || !pf.needsStartTest(ctx, p) {
 		return nil
 	}
-	if time.Since(failure.Time).Abs() < startTestRetryInterval {
+	if failure.IsPending() {
 		return newStartTestError(p, *failure)
 	}
 	suspect := failure.Pod
@@ -74,13 +74,13 @@ func (p *plan) omitFromAutomaticRestart(pod string) bool {
 
 // findStartTestFailure returns the stored failure if it applies to a plan. That of one Pod does not delay another commit,
 // which may remove the cause.
-func (pf *preflight) findStartTestFailure(p *plan) *state.ControlFailure {
-	failure := pf.store.State().ControlFailure
+func (pf *preflight) findStartTestFailure(p *plan) *state.Delay {
+	failure := pf.store.State().Delays.Find(state.DelayStartTest)
 	if failure == nil || failure.Pod == "" {
 		return failure
 	}
 	stopsPod := slices.ContainsFunc(p.listReplacedPods(), func(m render.Manifest) bool { return m.String() == failure.Pod })
-	if stopsPod && (p.restart != nil || failure.WaitingDigest == p.next.Digest) {
+	if stopsPod && (p.restart != nil || failure.Digest == p.next.Digest) {
 		return failure
 	}
 	return nil
@@ -146,7 +146,6 @@ func (pf *preflight) runStartTest(ctx context.Context, p *plan, suspect string) 
 		return false, err
 	}
 	p.hasTriedStart = true
-	stored := pf.store.State()
 	if startTest.Failure == "" {
 		if !startTest.HasRun {
 			pf.log.Warn("continuing, although no start test could show that this node can start a container")
@@ -156,17 +155,17 @@ func (pf *preflight) runStartTest(ctx context.Context, p *plan, suspect string) 
 	if err := pf.checkKubelet(ctx, p); err != nil { // A kubelet that has stopped has a better explanation.
 		return false, err
 	}
-	failure := state.ControlFailure{Pod: startTest.Pod, Reason: startTest.Failure, Time: time.Now().UTC()}
+	failure := state.NewDelay(state.DelayStartTest, startTest.Failure, startTestRetryInterval)
+	failure.Pod = startTest.Pod
 	if p.restart == nil {
-		failure.WaitingDigest = p.next.Digest
-	} else if previous := stored.ControlFailure; previous != nil {
-		failure.WaitingDigest = previous.WaitingDigest
+		failure.Digest = p.next.Digest
+	} else if previous := pf.store.State().Delays.Find(state.DelayStartTest); previous != nil {
+		failure.Digest = previous.Digest
 	}
-	stored.ControlFailure = &failure
-	if err := pf.store.Save(stored); err != nil { // A full disk may be the cause of both.
+	if err := pf.store.SaveDelay(state.DelayStartTest, failure); err != nil { // A full disk may be the cause of both.
 		pf.log.WithError(err).Error("failed to record that no container has started")
 	}
-	return false, newStartTestError(p, failure)
+	return false, newStartTestError(p, *failure)
 }
 
 // forgetStartTestFailure removes the stored failure that a plan has just disproved.
@@ -174,41 +173,36 @@ func (pf *preflight) forgetStartTestFailure(p *plan) error {
 	if pf.findStartTestFailure(p) == nil {
 		return nil
 	}
-	stored := pf.store.State()
-	stored.ControlFailure = nil
-	return pf.store.Save(stored)
+	return pf.store.SaveDelay(state.DelayStartTest, nil)
 }
 
-func newStartTestError(p *plan, failure state.ControlFailure) error {
+func newStartTestError(p *plan, failure state.Delay) error {
+	cause := describeFailedStartTest(failure) + ": " + failure.Reason
 	reason := fmt.Sprintf("the restart is waiting because %s\n%s; to restart anyway, run `perch restart --alone`",
-		failure, lifecycle.RuntimeAdvice)
+		cause, lifecycle.RuntimeAdvice)
 	if p.restart == nil {
 		override := formatOverrideAdvice("not even a rollback may bring a stopped Pod back; to proceed anyway",
 			guard.Rehearsal.OverrideFor(p.next.ContentID))
 		reason = fmt.Sprintf("revision %s of commit %s is waiting because %s; nothing was changed\n%s\n%s",
-			p.next.Short(), p.next.ShortCommit(), failure, lifecycle.RuntimeAdvice, override)
+			p.next.Short(), p.next.ShortCommit(), cause, lifecycle.RuntimeAdvice, override)
 	}
-	wait := state.Wait{Check: lifecycle.CheckRuntime, Reason: reason, RetryAt: failure.Time.Add(startTestRetryInterval)}
+	wait := state.Wait{Check: lifecycle.CheckRuntime, Reason: reason, RetryAt: failure.RetryAt}
 	return &PreflightError{Wait: wait}
 }
 
-// retryStartTestAtOnce makes a failed start test due.
-func (r *Rollout) retryStartTestAtOnce() error {
-	stored := r.store.State()
-	if !stored.ControlFailure.IsNewerThan(startTestRetryInterval) {
-		return nil
+// describeFailedStartTest describes a failure without its reason.
+func describeFailedStartTest(failure state.Delay) string {
+	if failure.Pod == "" {
+		return "this node could not start a temporary Pod"
 	}
-	failure := *stored.ControlFailure
-	failure.Time = time.Now().UTC().Add(-startTestRetryInterval)
-	stored.ControlFailure = &failure
-	return r.store.Save(stored)
+	return "this node could not start a copy of the running Pod " + failure.Pod
 }
 
 // startTestWarnings reports a start test that has recently failed. The reason is left out, because it names a temporary Pod.
 func (r *Rollout) startTestWarnings() []state.Warning {
-	failure := r.store.State().ControlFailure
+	failure := r.store.State().Delays.Find(state.DelayStartTest)
 	if !failure.IsNewerThan(startTestWarningDuration) {
 		return nil
 	}
-	return state.NewWarnings(state.WarningRehearsal, lifecycle.Advice{Problem: failure.Summary(), Fix: lifecycle.RuntimeAdvice})
+	return state.NewWarnings(state.WarningRehearsal, lifecycle.Advice{Problem: describeFailedStartTest(*failure), Fix: lifecycle.RuntimeAdvice})
 }

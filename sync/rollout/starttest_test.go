@@ -162,7 +162,7 @@ func TestRollout_WaitsUntilTheNodeStartsAContainer(t *testing.T) {
 			time.Sleep(time.Hour)
 			fleet.answer = notNow
 			_ = r.attempt(n, lifecycle.Held)
-			if stored := n.Store.State(); stored.ControlFailure != nil || len(stored.Rejected)+len(stored.Deferred) > 0 {
+			if stored := n.Store.State(); len(stored.Delays)+len(stored.Rejected)+len(stored.Deferred) > 0 {
 				n.t.Errorf("state = %+v, want neither a failure nor a blame", stored)
 			}
 			fleet.answer = nil
@@ -221,7 +221,7 @@ func TestRollout_ProceedsWithoutAStartTest(t *testing.T) {
 				n.runtime.WithholdSandboxes(time.Hour)
 				exempt(n)
 				_ = r.attempt(n, lifecycle.Confirmed)
-				if failure := n.Store.State().ControlFailure; failure != nil {
+				if failure := n.Store.State().Delays.Find(state.DelayStartTest); failure != nil {
 					n.t.Errorf("the confirmed change has left the failure %v", failure)
 				}
 			})

@@ -52,10 +52,10 @@ var targets = []target{
 		"checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
 		// Members without data
 		"FindBootstrappingMember",
-		// Admission and the endpoint
-		"checkAdmissionBackend", "findBackendRefusal", "updateBackendRefusal", "allowsEndpointLoss", "omitClientsOfMovedServer",
-		// Lockouts
-		"checkAuthorizers", "findAuthorizerFailure", "updateAuthorizerFailure", "awaitNextRehearsal", "checkAccessIsBack",
+		// Backends that are down
+		"checkBackends", "findDelay", "renewDelay", "findAuthorizerFailure",
+		// The endpoint and lockouts
+		"checkAccessIsBack", "allowsEndpointLoss", "omitClientsOfMovedServer",
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},
@@ -67,7 +67,10 @@ var targets = []target{
 		"resolveAfterFailure",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
-	{dir: "sync/state", conditions: []string{"SaveNewChange", "HasStarted", "CancelRestart", "Retried", "IsRepaired"}},
+	{dir: "sync/state", conditions: []string{
+		"SaveNewChange", "HasStarted", "CancelRestart", "Retried", "IsRepaired",
+		"IsPending", "ClearDelays", "saveDelays", "deriveDelays", "copyDelays",
+	}},
 	{dir: "sync/certificates", conditions: []string{"hasChangedCA", "isOutsideTrust"}},
 	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
 		"CheckCluster", "isOverriddenBy", "checkUnrehearsedFlags", "checkLoopbackEtcd", "FindPeerCutoffs", "Drops",

@@ -87,6 +87,9 @@ func retryLocally(n control.Node, digestPrefix string) (done control.CommandResu
 		return done, err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+	if err := store.ClearDelays(); err != nil {
+		return done, err
+	}
 	stored := store.State()
 	stored.StartFailures = stored.StartFailures.Retried()
 	for _, digest := range done.Retried {
