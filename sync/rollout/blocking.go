@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/rollout/standins"
+	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/sync/stopgate"
 )
 
@@ -108,6 +109,9 @@ func (w *waiter) runMaintenance(ctx context.Context) time.Time {
 
 // ReportProgress describes the current step for display.
 func (w *waiter) ReportProgress(step string) { w.progress.ReportStep(step) }
+
+// ReportActivity describes the current step to the whole fleet.
+func (w *waiter) ReportActivity(activity status.Activity) { w.progress.ReportActivity(activity) }
 
 // Sleep calls wait.Sleep as a blocking step.
 func (w *waiter) Sleep(ctx context.Context, duration time.Duration) {

@@ -41,20 +41,21 @@ func (pf *preflight) rehearseInterruption(ctx context.Context, p *plan) error {
 	if !canRestart || loadsNewFiles || !manifestset.Contains(p.from.Manifests, *server) {
 		return nil
 	}
-	if _, hasFailed := pf.store.State().StartFailures.Find(*server); hasFailed { // The earlier checks have dealt with that.
+	if _, hasFailed := p.starts.failures.Find(*server); hasFailed { // The earlier checks have dealt with that.
 		return nil
 	}
 	var waitingDigest string
 	if p.restart == nil && p.isBystander(*server) {
 		waitingDigest = p.next.Digest
 	}
-	if p.serverStart == nil {
-		if _, err := pf.rehearseInstalled(ctx, p, render.Manifests{*server}, waitingDigest); err != nil {
+	if p.starts.serverStart == nil {
+		_, err := pf.starts.rehearseInstalled(ctx, p, render.Manifests{*server}, waitingDigest)
+		if err := pf.starts.storeVerdict(p, err); err != nil {
 			return err
 		}
 	}
-	p.rehearsedStart = *p.serverStart
-	return pf.checkHostFiles(ctx, p)
+	p.rehearsedStart = *p.starts.serverStart
+	return pf.starts.checkHostFiles(ctx, p)
 }
 
 // replacesOnlyEtcd reports whether a plan replaces the only member of an API server, rather than update it in place.

@@ -137,7 +137,7 @@ func New(d Dependencies, s Settings) *Rollout {
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks, member: d.Etcd,
 		storage: d.Storage, encryption: encryption, volumeDir: d.Volumes, updater: r.updater, host: d.Host,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
-		rehearsals: r.rehearsals, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
+		rehearsals: r.rehearsals, kubelet: r.starts.kubelet, starts: r.starts, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
 	}
 	r.installer = &installer{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks,
@@ -171,6 +171,11 @@ func (r *Rollout) buildComponents(d Dependencies, s Settings) {
 	r.skew = &SkewChecker{kubelet: s.KubeletConfig, cluster: d.Cluster, store: d.Store, ledger: r.ledger, volumes: d.Volumes}
 	_, cannotRehearse := d.Rehearser.(NoRehearser)
 	r.rehearsals = &rehearsals{rehearser: d.Rehearser, node: d.Node, store: d.Store, log: d.Log, areSkipped: s.SkipRehearsals || cannotRehearse}
+	r.starts = &startTester{
+		rehearsals: r.rehearsals, node: d.Node, store: d.Store, log: d.Log, waiter: r.waiter,
+		kubelet:          &kubeletChecker{node: d.Node, store: d.Store, waits: map[string]time.Time{}},
+		alwaysInterrupts: s.InterruptAPIServer != nil && *s.InterruptAPIServer,
+	}
 }
 
 // Dir returns the manifest directory.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -12,8 +13,10 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 // Preview describes the effect that Apply would have.
@@ -61,7 +64,7 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, leaveDrift b
 		case errors.As(err, &objection):
 			preview.Objections = append(preview.Objections, objection)
 			if preview.Outcome == "" {
-				preview.Outcome = objection.outcome()
+				preview.Outcome = objection.Outcome()
 				preview.Err = objection
 			}
 			if p.err != nil && errors.Is(objection, p.err) { // The remaining checks need a complete plan.
@@ -75,6 +78,49 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, leaveDrift b
 		case err != nil:
 			return preview, err
 		}
+	}
+	return preview, nil
+}
+
+// RehearsalPreview describes what the rehearsal of a revision and its start tests would find.
+type RehearsalPreview struct {
+	Results rehearsal.Results
+	// Objection is the wait for a Pod that could not start again, or the refusal for a kubelet that has stopped. It may be nil.
+	Objection *PreflightError
+}
+
+// Rehearse pulls the images of a revision and rehearses it, regardless of holds, maintenance windows and other nodes. It
+// records nothing. A change that Apply would not rehearse is tested like an update, but gets no objection.
+func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (preview RehearsalPreview, err error) {
+	p := r.planner.planChange(next, Standalone())
+	if p.err != nil {
+		return preview, p.err
+	}
+	isSubject := r.rehearsals.isSubjectToRehearsal(p)
+	p.kind = state.KindUpdate
+	tester := *r.starts
+	tester.waiter = previewWaiter{}
+	tester.rehearsals = new(*r.rehearsals)
+	tester.rehearsals.areSkipped = false
+
+	change := p.rehearsalChange()
+	tested := slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !temppod.HasTest(m) })
+	if err := r.node.Pull(ctx, tested); err != nil {
+		return preview, err
+	}
+	preview.Results, err = r.rehearsals.runRehearsal(ctx, change)
+	if err == nil && len(tested) > 0 {
+		preview.Results, err = tester.judgeRehearsal(ctx, p, preview.Results)
+	}
+	if err == nil && isSubject && preview.Results.Failure() == nil {
+		err = tester.checkNodeStartsPods(ctx, p)
+	}
+	objection, isObjection := errors.AsType[*PreflightError](err)
+	if !isObjection {
+		return preview, err
+	}
+	if isSubject {
+		preview.Objection = objection
 	}
 	return preview, nil
 }

@@ -196,7 +196,8 @@ func TestRollout_BlamesOnlyBadArgumentsIfTheCurrentPodIsUnhealthy(t *testing.T) 
 		m.mustApply(withScheduler(checkedWeb(t, "c2", ""), ""), lifecycle.Confirmed)
 		m.unhealthyImages("web:c2", "kube-scheduler:c2")
 
-		results, err := m.Rehearse(t.Context(), withScheduler(checkedWeb(t, "c3", fakes.BehaviorBadFile), ""))
+		preview, err := m.Rehearse(t.Context(), withScheduler(checkedWeb(t, "c3", fakes.BehaviorBadFile), ""))
+		results := preview.Results
 		if err != nil || len(results) != 2 || results[0].Verdict != temppod.Inconclusive || results[1].Verdict != temppod.Passed {
 			t.Errorf("Rehearse() = %+v, %v; want an inconclusive check command and a passed scheduler", results, err)
 		}
@@ -212,7 +213,8 @@ func TestRollout_RehearsesOnDemandWithoutRecording(t *testing.T) {
 				m.rebuild()
 				m.holdNode()
 				before := readTree(t, m.state)
-				results, err := m.Rehearse(t.Context(), opensIn(t, 5, checkedWeb(t, "c2", behavior)))
+				preview, err := m.Rehearse(t.Context(), opensIn(t, 5, checkedWeb(t, "c2", behavior)))
+				results := preview.Results
 				if err != nil || len(results) != 1 || results[0].Verdict != want {
 					t.Errorf("Rehearse() = %+v, %v; want %s", results, err, want)
 				}

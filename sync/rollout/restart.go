@@ -50,7 +50,7 @@ func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (life
 		t, err = r.beginChange(ctx, p)
 	}
 	if preflightErr, ok := errors.AsType[*PreflightError](err); ok {
-		return preflightErr.outcome(), err
+		return preflightErr.Outcome(), err
 	}
 	if err != nil {
 		return lifecycle.Failed, err
@@ -108,30 +108,30 @@ func (pf *preflight) rehearseRestart(ctx context.Context, p *plan) error {
 	if pf.rehearsals.areSkipped {
 		return nil
 	}
-	p.downServers = pf.findDownServers(ctx, p)
+	p.starts.downServers = pf.starts.findDownServers(ctx, p)
 	if p.restart.trigger.Kind != state.TriggerRestart { // An operator may have repaired a file that perch does not watch.
-		if err := p.omitFromRestart(pf.listRecentFailures(pf.listProtectedPods(p))); err != nil {
+		if err := p.omitFromRestart(listRecentFailures(p.starts.failures, pf.starts.listProtectedPods(p))); err != nil {
 			return err
 		}
 	}
 	if err := runChecks(ctx, p, pf.restartSlotChecks(p)); err != nil {
 		return err
 	}
-	pods := pf.omitUnhealthyPods(ctx, pf.listProtectedPods(p))
+	pods := pf.starts.omitUnhealthyPods(ctx, p, pf.starts.listProtectedPods(p))
 	if len(pods) == 0 {
 		return nil
 	}
-	results, err := pf.rehearseInstalled(ctx, p, pods, "")
+	results, err := pf.starts.rehearseInstalled(ctx, p, pods, "")
 	if err != nil {
 		return err
 	}
-	if err := p.omitFromRestart(pf.store.State().StartFailures.Select(pods)); err != nil {
+	if err := p.omitFromRestart(p.starts.failures.Select(pods)); err != nil {
 		return err
 	}
-	if err := pf.checkRestartedPodsStart(ctx, p, results); err != nil {
+	if err := pf.starts.checkRestartedPodsStart(ctx, p, results); err != nil {
 		return err
 	}
-	return pf.checkKubelet(ctx, p) // A kubelet that has stopped makes every rehearsal inconclusive.
+	return pf.kubelet.checkKubelet(ctx, p) // A kubelet that has stopped makes every rehearsal inconclusive.
 }
 
 // omitFromRestart removes the Pods that have failed from a restart, along with those whose stop would end them. It delays the

@@ -29,18 +29,18 @@ const (
 )
 
 // checkNodeStartsPods delays a change, without blame, until a container has started on this node.
-func (pf *preflight) checkNodeStartsPods(ctx context.Context, p *plan) error {
-	if p.hasTriedStart || !pf.needsStartTest(ctx, p) {
+func (t *startTester) checkNodeStartsPods(ctx context.Context, p *plan) error {
+	if p.starts.hasTried || !t.needsStartTest(ctx, p) {
 		return nil
 	}
-	_, err := pf.runStartTest(ctx, p, "")
+	_, err := t.runStartTest(ctx, p, "")
 	return err
 }
 
 // retryStartTest repeats a start test that never ran. It comes before the slot, so that the wait holds up no other node.
-func (pf *preflight) retryStartTest(ctx context.Context, p *plan) error {
-	failure := pf.findStartTestFailure(p)
-	if failure == nil || !pf.needsStartTest(ctx, p) {
+func (t *startTester) retryStartTest(ctx context.Context, p *plan) error {
+	failure := p.findStartTestFailure()
+	if failure == nil || !t.needsStartTest(ctx, p) {
 		return nil
 	}
 	if failure.IsPending() {
@@ -50,7 +50,7 @@ func (pf *preflight) retryStartTest(ctx context.Context, p *plan) error {
 	if p.omitFromAutomaticRestart(suspect) {
 		suspect = "" // The other Pods need to know whether the node is at fault.
 	}
-	_, err := pf.runStartTest(ctx, p, suspect)
+	_, err := t.runStartTest(ctx, p, suspect)
 	return err
 }
 
@@ -72,10 +72,10 @@ func (p *plan) omitFromAutomaticRestart(pod string) bool {
 	return true
 }
 
-// findStartTestFailure returns the stored failure if it applies to a plan. That of one Pod does not delay another commit,
+// findStartTestFailure returns the last failure if it applies to a plan. That of one Pod does not delay another commit,
 // which may remove the cause.
-func (pf *preflight) findStartTestFailure(p *plan) *state.Delay {
-	failure := pf.store.State().Delays.Find(state.DelayStartTest)
+func (p *plan) findStartTestFailure() *state.Delay {
+	failure := p.starts.delay
 	if failure == nil || failure.Pod == "" {
 		return failure
 	}
@@ -87,29 +87,29 @@ func (pf *preflight) findStartTestFailure(p *plan) *state.Delay {
 }
 
 // needsStartTest reports whether a change replaces a working Pod, and has no reason to do so without evidence.
-func (pf *preflight) needsStartTest(ctx context.Context, p *plan) bool {
-	if !pf.canRunStartTest(ctx, p) {
+func (t *startTester) needsStartTest(ctx context.Context, p *plan) bool {
+	if !t.canRunStartTest(ctx, p) {
 		return false
 	}
 	replaced := p.listReplacedPods()
-	return len(pf.listBrokenPods(ctx, p, replaced)) < len(replaced)
+	return len(t.listBrokenPods(ctx, p, replaced)) < len(replaced)
 }
 
 // canRunStartTest reports whether a change may wait for a start test. The kubelet sends the mirror Pod before it starts a Pod
 // (pkg/kubelet, SyncPod), so an unhealthy API server may delay the start test, and the change may be its repair.
-func (pf *preflight) canRunStartTest(ctx context.Context, p *plan) bool {
-	isRehearsed := pf.rehearsals.isSubjectToRehearsal(p)
+func (t *startTester) canRunStartTest(ctx context.Context, p *plan) bool {
+	isRehearsed := t.rehearsals.isSubjectToRehearsal(p)
 	if p.restart != nil {
-		isRehearsed = !pf.rehearsals.areSkipped
+		isRehearsed = !t.rehearsals.areSkipped
 	}
 	if !isRehearsed || !p.needs(safeguard.StartTest) || len(temppod.ListStartTestPods(p.inPlace)) == 0 {
 		return false
 	}
-	if pf.node.CheckReachable(ctx, p.inPlace) != nil && pf.checkKubelet(ctx, p) == nil {
+	if t.node.CheckReachable(ctx, p.inPlace) != nil && t.kubelet.checkKubelet(ctx, p) == nil {
 		return false // An override has accepted this kubelet, on which no start test could run.
 	}
 	server := manifestset.SelectFiles(p.inPlace, []string{manifestset.FindAPIServerFile(p.inPlace)})
-	return len(pf.listBrokenPods(ctx, p, server)) == 0
+	return len(t.listBrokenPods(ctx, p, server)) == 0
 }
 
 // listReplacedPods returns the installed Pods that a plan stops, unless it starts none.
@@ -127,53 +127,47 @@ func (p *plan) listReplacedPods() (pods render.Manifests) {
 
 // listBrokenPods returns the Pods that are unhealthy. Once a start test has failed, a Pod must have been failing for a
 // while, because an unready moment is bound to occur during a long wait.
-func (pf *preflight) listBrokenPods(ctx context.Context, p *plan, pods render.Manifests) render.Manifests {
+func (t *startTester) listBrokenPods(ctx context.Context, p *plan, pods render.Manifests) render.Manifests {
 	var unhealthy map[string]string
-	if len(pods) > 0 && !pf.findStartTestFailure(p).IsNewerThan(startTestWarningDuration) {
-		unhealthy, _ = pf.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
+	if len(pods) > 0 && !p.findStartTestFailure().IsNewerThan(startTestWarningDuration) {
+		unhealthy, _ = t.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
 	}
 	return slices.DeleteFunc(slices.Clone(pods), func(m render.Manifest) bool {
-		return unhealthy[m.File] == "" && !pf.isFailing(m)
+		return unhealthy[m.File] == "" && !t.isFailing(m)
 	})
 }
 
-// runStartTest reports whether a start test has run. If it never did, runStartTest stores that, and returns the wait.
-func (pf *preflight) runStartTest(ctx context.Context, p *plan, suspect string) (hasRun bool, err error) {
-	pf.waiter.ReportProgress("checking that this node can start a container")
-	var startTest rehearsal.StartTest
-	pf.waiter.RunBlocking(ctx, func() { startTest, err = pf.rehearsals.rehearser.RunStartTest(ctx, p.inPlace, suspect) })
+// runStartTest reports whether a start test has run. If it never did, runStartTest adds that to the verdict, and returns
+// the wait.
+func (t *startTester) runStartTest(ctx context.Context, p *plan, suspect string) (hasRun bool, err error) {
+	t.waiter.ReportProgress("checking that this node can start a container")
+	var result rehearsal.StartTest
+	t.waiter.RunBlocking(ctx, func() { result, err = t.rehearsals.rehearser.RunStartTest(ctx, p.inPlace, suspect) })
 	if err != nil {
 		return false, err
 	}
-	p.hasTriedStart = true
-	if startTest.Failure == "" {
-		if !startTest.HasRun {
-			pf.log.Warn("continuing, although no start test could show that this node can start a container")
+	p.starts.hasTried = true
+	if result.Failure == "" {
+		if !result.HasRun {
+			t.log.Warn("continuing, although no start test could show that this node can start a container")
 		}
-		return startTest.HasRun, pf.forgetStartTestFailure(p)
+		if p.findStartTestFailure() != nil { // The failure of another commit's Pod is not disproved.
+			p.starts.delay = nil
+		}
+		return result.HasRun, nil
 	}
-	if err := pf.checkKubelet(ctx, p); err != nil { // A kubelet that has stopped has a better explanation.
+	if err := t.kubelet.checkKubelet(ctx, p); err != nil { // A kubelet that has stopped has a better explanation.
 		return false, err
 	}
-	failure := state.NewDelay(state.DelayStartTest, startTest.Failure, startTestRetryInterval)
-	failure.Pod = startTest.Pod
+	failure := state.NewDelay(state.DelayStartTest, result.Failure, startTestRetryInterval)
+	failure.Pod = result.Pod
 	if p.restart == nil {
 		failure.Digest = p.next.Digest
-	} else if previous := pf.store.State().Delays.Find(state.DelayStartTest); previous != nil {
-		failure.Digest = previous.Digest
+	} else if p.starts.delay != nil {
+		failure.Digest = p.starts.delay.Digest
 	}
-	if err := pf.store.SaveDelay(state.DelayStartTest, failure); err != nil { // A full disk may be the cause of both.
-		pf.log.WithError(err).Error("failed to record that no container has started")
-	}
+	p.starts.delay = failure
 	return false, newStartTestError(p, *failure)
-}
-
-// forgetStartTestFailure removes the stored failure that a plan has just disproved.
-func (pf *preflight) forgetStartTestFailure(p *plan) error {
-	if pf.findStartTestFailure(p) == nil {
-		return nil
-	}
-	return pf.store.SaveDelay(state.DelayStartTest, nil)
 }
 
 func newStartTestError(p *plan, failure state.Delay) error {
@@ -198,9 +192,9 @@ func describeFailedStartTest(failure state.Delay) string {
 	return "this node could not start a copy of the running Pod " + failure.Pod
 }
 
-// startTestWarnings reports a start test that has recently failed. The reason is left out, because it names a temporary Pod.
-func (r *Rollout) startTestWarnings() []state.Warning {
-	failure := r.store.State().Delays.Find(state.DelayStartTest)
+// warnings reports a start test that has recently failed. The reason is left out, because it names a temporary Pod.
+func (t *startTester) warnings() []state.Warning {
+	failure := t.store.State().Delays.Find(state.DelayStartTest)
 	if !failure.IsNewerThan(startTestWarningDuration) {
 		return nil
 	}

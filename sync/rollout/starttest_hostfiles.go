@@ -37,21 +37,21 @@ const (
 	minServerDowntime = 5 * time.Second
 )
 
-// rehearseInstalled starts installed Pods in a rehearsal, and replaces their stored failures. The verdict Passed means that the
+// rehearseInstalled starts installed Pods in a rehearsal, and replaces their failures in the verdict. The verdict Passed means that the
 // installed manifest has just started. waitingDigest is the revision that a failure delays, or empty.
-func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render.Manifests, waitingDigest string) (results rehearsal.Results, err error) {
+func (t *startTester) rehearseInstalled(ctx context.Context, p *plan, pods render.Manifests, waitingDigest string) (results rehearsal.Results, err error) {
 	started := time.Now()
 	var versions []string
 	for _, m := range pods { // A repair during the rehearsal must count as a change.
 		versions = append(versions, hashHostFiles(m))
 	}
-	pf.waiter.ReportProgress("rehearsing the start of the current Pods")
-	pf.waiter.progress.ReportActivity(status.Activity{Step: "rehearsing"})
-	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.rehearser.StartInstalled(ctx, pods, p.inPlace) })
+	t.waiter.ReportProgress("rehearsing the start of the current Pods")
+	t.waiter.ReportActivity(status.Activity{Step: "rehearsing"})
+	t.waiter.RunBlocking(ctx, func() { results, err = t.rehearsals.rehearser.StartInstalled(ctx, pods, p.inPlace) })
 	if err != nil {
 		return nil, err
 	}
-	failures := pf.store.State().StartFailures
+	failures := p.starts.failures
 	for i, m := range pods {
 		result := &results[i]
 		// One of many hourly attempts is bound to be inconclusive, which is no evidence of a repair.
@@ -59,11 +59,11 @@ func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render
 		if result.Verdict == temppod.Inconclusive && previous.HostFiles == versions[i] {
 			result.Result = temppod.Result{Pod: previous.Pod, Verdict: temppod.Failed, Message: previous.Reason, Output: previous.Output}
 		}
-		pf.log.WithField("pod", result.Pod).WithField("verdict", result.Verdict).Info("rehearsed the current Pod: " + result.Message)
+		t.log.WithField("pod", result.Pod).WithField("verdict", result.Verdict).Info("rehearsed the current Pod: " + result.Message)
 		if m.File == manifestset.FindAPIServerFile(p.inPlace) {
-			p.serverStart = &ledger.RehearsedStart{}
+			p.starts.serverStart = &ledger.RehearsedStart{}
 			if result.Verdict == temppod.Passed {
-				p.serverStart = &ledger.RehearsedStart{Digest: m.Digest, HostFiles: versions[i], Time: started}
+				p.starts.serverStart = &ledger.RehearsedStart{Digest: m.Digest, HostFiles: versions[i], Time: started}
 			}
 		}
 		failures = slices.DeleteFunc(failures, func(f state.StartFailure) bool { return f.Pod == result.Pod })
@@ -73,22 +73,8 @@ func (pf *preflight) rehearseInstalled(ctx context.Context, p *plan, pods render
 		failures = append(failures, state.StartFailure{Pod: result.Pod, Digest: m.Digest, HostFiles: versions[i], Time: time.Now().UTC(),
 			Reason: result.Message, Output: result.Output, WaitingDigest: cmp.Or(waitingDigest, previous.WaitingDigest)})
 	}
-	return results, pf.saveStartFailures(failures)
-}
-
-// saveStartFailures stores the failures. A new one outdates the rehearsal of a waiting revision, which would otherwise skip
-// the checks in this file.
-func (pf *preflight) saveStartFailures(failures state.StartFailures) error {
-	stored := pf.store.State()
-	isNew := func(failure state.StartFailure) bool {
-		return !slices.ContainsFunc(stored.StartFailures, func(known state.StartFailure) bool { return known.Digest == failure.Digest })
-	}
-	if !slices.ContainsFunc(failures, isNew) {
-		return pf.store.SaveStartFailures(failures)
-	}
-	stored.StartFailures = failures
-	stored.Rehearsal = nil
-	return pf.store.Save(stored)
+	p.starts.failures = failures
+	return results, nil
 }
 
 // endsIndirectly reports whether a Pod may exit because a change stops another one. A controller manager or scheduler that leads
@@ -107,7 +93,7 @@ func endsIndirectly(change manifestdir.Change, m render.Manifest) bool {
 
 // endangers is like endsIndirectly, but only for a server that still serves. Waiting cannot protect the clients of any other.
 func (p *plan) endangers(change manifestdir.Change, m render.Manifest) bool {
-	return endsIndirectly(change, m) && p.downServers.Of(change.File) == nil && !p.isAPIDown()
+	return endsIndirectly(change, m) && p.starts.downServers.Of(change.File) == nil && !p.isAPIDown()
 }
 
 // isAPIDown reports whether the node has API servers, and each of them or its only etcd member is down.
@@ -116,7 +102,7 @@ func (p *plan) isAPIDown() bool {
 		return !controlplane.HasComponent(m.Pod, controlplane.APIServer)
 	})
 	mayServe := func(server render.Manifest) bool {
-		return !slices.ContainsFunc(p.downServers, func(down render.Manifest) bool {
+		return !slices.ContainsFunc(p.starts.downServers, func(down render.Manifest) bool {
 			return down.File == server.File || stopsOnlyEtcd(manifestdir.Change{Old: &down}, server)
 		})
 	}
@@ -125,13 +111,13 @@ func (p *plan) isAPIDown() bool {
 
 // findDownServers returns the installed API servers and etcd members that are not running, if a plan stops any server.
 // Being unready is not enough, because an unready API server still renews the Leases of its clients.
-func (pf *preflight) findDownServers(ctx context.Context, p *plan) render.Manifests {
+func (t *startTester) findDownServers(ctx context.Context, p *plan) render.Manifests {
 	if !slices.ContainsFunc(p.changes, isAPIServerStop) {
 		return nil
 	}
 	mayRun := func(m render.Manifest) bool {
 		return !manifestset.RunsServer(m) || slices.ContainsFunc(controlplane.Detect(m.Pod), func(c controlplane.Component) bool {
-			return !pf.node.IsContainerDown(ctx, m, c.Container.Name)
+			return !t.node.IsContainerDown(ctx, m, c.Container.Name)
 		})
 	}
 	down := slices.DeleteFunc(slices.Clone(p.inPlace), mayRun)
@@ -149,9 +135,9 @@ func (p *plan) isBystander(m render.Manifest) bool {
 }
 
 // listProtectedPods returns the installed control plane Pods that a plan may end, except for those that have been failing.
-func (pf *preflight) listProtectedPods(p *plan) render.Manifests {
+func (t *startTester) listProtectedPods(p *plan) render.Manifests {
 	files := manifestset.Files(p.writtenManifests())
-	if interrupts := pf.settings.InterruptAPIServer; interrupts != nil && *interrupts && slices.ContainsFunc(p.changes, isEtcdChange) {
+	if t.alwaysInterrupts && slices.ContainsFunc(p.changes, isEtcdChange) {
 		files = append(files, manifestset.FindAPIServerFile(p.inPlace))
 	}
 	for _, m := range p.inPlace {
@@ -160,31 +146,31 @@ func (pf *preflight) listProtectedPods(p *plan) render.Manifests {
 		}
 	}
 	return slices.DeleteFunc(manifestset.SelectFiles(p.inPlace, files), func(m render.Manifest) bool {
-		return pf.isFailing(m) || len(temppod.ListComponents(m.Pod)) == 0
+		return t.isFailing(m) || len(temppod.ListComponents(m.Pod)) == 0
 	})
 }
 
 // isFailing reports whether the agent has seen an installed Pod fail for longer than a moment.
-func (pf *preflight) isFailing(m render.Manifest) bool {
-	return slices.ContainsFunc(pf.store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
+func (t *startTester) isFailing(m render.Manifest) bool {
+	return slices.ContainsFunc(t.store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
 }
 
 // omitUnhealthyPods omits the Pods that are unhealthy now. A moment of that does not give up a Pod that is known not to return.
-func (pf *preflight) omitUnhealthyPods(ctx context.Context, pods render.Manifests) render.Manifests {
+func (t *startTester) omitUnhealthyPods(ctx context.Context, p *plan, pods render.Manifests) render.Manifests {
 	if len(pods) == 0 {
 		return nil
 	}
-	unhealthy, _ := pf.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
+	unhealthy, _ := t.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
 	return slices.DeleteFunc(pods, func(m render.Manifest) bool {
-		_, hasFailed := pf.store.State().StartFailures.Find(m)
+		_, hasFailed := p.starts.failures.Find(m)
 		return unhealthy[m.File] != "" && !hasFailed
 	})
 }
 
 // listRecentFailures returns the failures of installed Pods that are not due for another rehearsal.
-func (pf *preflight) listRecentFailures(pods render.Manifests) (recent state.StartFailures) {
+func listRecentFailures(failures state.StartFailures, pods render.Manifests) (recent state.StartFailures) {
 	for _, m := range pods {
-		failure, _ := pf.store.State().StartFailures.Find(m)
+		failure, _ := failures.Find(m)
 		if time.Since(failure.Time).Abs() < startRetryInterval && failure.HostFiles == hashHostFiles(m) {
 			recent = append(recent, failure)
 		}
@@ -193,13 +179,13 @@ func (pf *preflight) listRecentFailures(pods render.Manifests) (recent state.Sta
 }
 
 // checkHostFiles keeps a revision that waits for a file on the host from taking a slot, until it is due for another rehearsal.
-func (pf *preflight) checkHostFiles(ctx context.Context, p *plan) error {
+func (t *startTester) checkHostFiles(ctx context.Context, p *plan) error {
 	delaysPlan := func(failure state.StartFailure) bool { return failure.WaitingDigest == p.next.Digest }
-	if !slices.ContainsFunc(pf.store.State().StartFailures, delaysPlan) || !pf.rehearsals.needsRehearsal(p) {
+	if !slices.ContainsFunc(p.starts.failures, delaysPlan) || !t.rehearsals.needsRehearsal(p) {
 		return nil
 	}
-	p.downServers = pf.findDownServers(ctx, p)
-	failures := pf.listRecentFailures(pf.listProtectedPods(p))
+	p.starts.downServers = t.findDownServers(ctx, p)
+	failures := listRecentFailures(p.starts.failures, t.listProtectedPods(p))
 	if i := slices.IndexFunc(failures, delaysPlan); i >= 0 {
 		return newHostFilesError(p.next, failures[i])
 	}
@@ -208,15 +194,15 @@ func (pf *preflight) checkHostFiles(ctx context.Context, p *plan) error {
 
 // checkCurrentPodsStart delays a revision, without blame, if a working program starts with neither its new nor its current manifest,
 // or if the revision may end a bystander that is known not to start.
-func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
+func (t *startTester) checkCurrentPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
 	if failure := results.Failure(); failure != nil && !failure.HasFailedToStart {
 		return nil
 	}
-	if len(pf.store.State().StartFailures) > 0 { // Only a known failure protects a bystander.
-		p.downServers = pf.findDownServers(ctx, p)
+	if len(p.starts.failures) > 0 { // Only a known failure protects a bystander.
+		p.starts.downServers = t.findDownServers(ctx, p)
 	}
-	suspects := pf.omitUnhealthyPods(ctx, slices.DeleteFunc(pf.listProtectedPods(p), func(m render.Manifest) bool {
-		_, hasFailed := pf.store.State().StartFailures.Find(m)
+	suspects := t.omitUnhealthyPods(ctx, p, slices.DeleteFunc(t.listProtectedPods(p), func(m render.Manifest) bool {
+		_, hasFailed := p.starts.failures.Find(m)
 		if p.isBystander(m) {
 			isBadCommit := results.Failure() != nil // It is refused rather than delayed.
 			return !hasFailed || isBadCommit || results.HasWorkingClient(m.Digest)
@@ -226,28 +212,26 @@ func (pf *preflight) checkCurrentPodsStart(ctx context.Context, p *plan, results
 			return result.Pod == m.String() && (result.HasFailedToStart || isStillInDoubt)
 		})
 	}))
-	if len(suspects) == 0 {
-		return pf.recordRepairs(p, results)
-	}
-	if _, err := pf.rehearseInstalled(ctx, p, suspects, p.next.Digest); err != nil {
-		return err
-	}
-	if failures := pf.store.State().StartFailures.Select(suspects); len(failures) > 0 {
-		return newHostFilesError(p.next, failures[0])
-	}
-	return pf.recordRepairs(p, results)
-}
-
-// recordRepairs marks the failures of the clients that have worked in the rehearsal of a revision. These failures stay until
-// that revision is confirmed, because the clients still could not start without it.
-func (pf *preflight) recordRepairs(p *plan, results rehearsal.Results) error {
-	failures := pf.store.State().StartFailures
-	for i, failure := range failures {
-		if results.HasWorkingClient(failure.Digest) {
-			failures[i].RepairingDigest = p.next.Digest
+	if len(suspects) > 0 {
+		if _, err := t.rehearseInstalled(ctx, p, suspects, p.next.Digest); err != nil {
+			return err
 		}
 	}
-	return pf.store.SaveStartFailures(failures)
+	if failures := p.starts.failures.Select(suspects); len(failures) > 0 {
+		return newHostFilesError(p.next, failures[0])
+	}
+	p.noteRepairs(results)
+	return nil
+}
+
+// noteRepairs marks the failures of the clients that have worked in the rehearsal of a revision. These failures stay until
+// that revision is confirmed, because the clients still could not start without it.
+func (p *plan) noteRepairs(results rehearsal.Results) {
+	for i, failure := range p.starts.failures {
+		if results.HasWorkingClient(failure.Digest) {
+			p.starts.failures[i].RepairingDigest = p.next.Digest
+		}
+	}
 }
 
 func newHostFilesError(next state.Revision, failure state.StartFailure) error {
@@ -274,7 +258,7 @@ func (r *Rollout) PruneStartFailures(desired *state.Origin, pendingRestarts []st
 			return endsPod && slices.Contains(pendingRestarts, old.String())
 		})
 	})
-	needed := slices.Concat(r.preflight.listRecentFailures(pods), failures.Select(awaited))
+	needed := slices.Concat(listRecentFailures(failures, pods), failures.Select(awaited))
 	return r.store.SaveStartFailures(slices.DeleteFunc(failures.Select(pods), func(failure state.StartFailure) bool {
 		delaysCommit := desired != nil && desired.Digest == failure.WaitingDigest
 		isNeeded := delaysCommit || slices.Contains(needed, failure)

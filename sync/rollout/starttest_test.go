@@ -305,17 +305,6 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 			n.t.Errorf("the refusal took %s of virtual time", took)
 		}
 	})
-	runOnStartTestNode(t, "a preview has the same verdict", func(n *startTestNode) {
-		results, err := n.Rehearse(n.t.Context(), n.commit("c2", badScheduler))
-		if failure := results.Failure(); err != nil || failure == nil || !strings.Contains(failure.Message, fakes.CreateErrorMessage) {
-			n.t.Errorf("Rehearse() = %+v, %v", results, err)
-		}
-		n.breakInstalledContainers()
-		results, err = n.Rehearse(n.t.Context(), n.commit("c2", badScheduler))
-		if err != nil || results.Failure() != nil || !strings.Contains(results[0].Message, "does not start either") {
-			n.t.Errorf("with a broken current Pod, Rehearse() = %+v, %v", results, err)
-		}
-	})
 	runOnStartTestNode(t, "an error that does not recur leaves the verdict to the second attempt", func(n *startTestNode) {
 		for behavior, want := range map[string]lifecycle.Outcome{"": lifecycle.Confirmed, fakes.BehaviorBadFlag: lifecycle.Refused} {
 			end := time.Now().Add(1100 * time.Millisecond)

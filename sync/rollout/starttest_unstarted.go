@@ -13,32 +13,32 @@ import (
 
 // judgeUnstarted returns the final results of a commit's rehearsal. It delays the commit if the start test does not run
 // either. If the start test runs, a Pod that has failed for its manifest gets a second attempt, and then fails.
-func (pf *preflight) judgeUnstarted(ctx context.Context, p *plan, results rehearsal.Results) (rehearsal.Results, error) {
+func (t *startTester) judgeUnstarted(ctx context.Context, p *plan, results rehearsal.Results) (rehearsal.Results, error) {
 	p.noteStarts(results)
 	isUnstarted := func(result rehearsal.Result) bool { return result.FailedStart != nil }
 	if results.Failure() != nil || !slices.ContainsFunc(results, isUnstarted) {
 		return results, nil
 	}
 	suspects := listSuspects(results)
-	if len(suspects) == 0 || !pf.canRunStartTest(ctx, p) {
-		return results, pf.checkNodeStartsPods(ctx, p)
+	if len(suspects) == 0 || !t.canRunStartTest(ctx, p) {
+		return results, t.checkNodeStartsPods(ctx, p)
 	}
-	for _, broken := range pf.listBrokenPods(ctx, p, selectPods(p.inPlace, suspects)) {
+	for _, broken := range t.listBrokenPods(ctx, p, selectPods(p.inPlace, suspects)) {
 		suspects = slices.DeleteFunc(suspects, func(pod string) bool { return pod == broken.String() })
 	}
 	for _, suspect := range suspects {
-		if hasRun, err := pf.runStartTest(ctx, p, suspect); err != nil || !hasRun {
+		if hasRun, err := t.runStartTest(ctx, p, suspect); err != nil || !hasRun {
 			return results, err
 		}
 	}
 	var err error
-	pf.waiter.RunBlocking(ctx, func() { results, err = pf.rehearsals.rehearseAgain(ctx, p.rehearsalChange(), results, suspects) })
+	t.waiter.RunBlocking(ctx, func() { results, err = t.rehearsals.rehearseAgain(ctx, p.rehearsalChange(), results, suspects) })
 	return results, err
 }
 
 // noteStarts records whether a rehearsal has shown that the node can start a container.
 func (p *plan) noteStarts(results rehearsal.Results) {
-	p.hasTriedStart = p.hasTriedStart || slices.ContainsFunc(results, func(result rehearsal.Result) bool {
+	p.starts.hasTried = p.starts.hasTried || slices.ContainsFunc(results, func(result rehearsal.Result) bool {
 		return result.HasRun || result.Verdict == temppod.Passed
 	})
 }
@@ -82,7 +82,7 @@ func (rs *rehearsals) rehearseAgain(
 
 // checkRestartedPodsStart runs the start test of each Pod that a restart replaces, unless that Pod has started in the
 // rehearsal with the given results.
-func (pf *preflight) checkRestartedPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
+func (t *startTester) checkRestartedPodsStart(ctx context.Context, p *plan, results rehearsal.Results) error {
 	p.noteStarts(results)
 	var suspects []string
 	for _, result := range results {
@@ -91,42 +91,18 @@ func (pf *preflight) checkRestartedPodsStart(ctx context.Context, p *plan, resul
 		}
 	}
 	pods := selectPods(temppod.ListStartTestPods(p.listReplacedPods()), suspects)
-	if len(pods) == 0 || !pf.canRunStartTest(ctx, p) {
+	if len(pods) == 0 || !t.canRunStartTest(ctx, p) {
 		return nil
 	}
-	hasAnotherStarted := p.hasTriedStart
+	hasAnotherStarted := p.starts.hasTried
 	for _, m := range pods {
-		hasRun, err := pf.runStartTest(ctx, p, m.String())
+		hasRun, err := t.runStartTest(ctx, p, m.String())
 		hasAnotherStarted = hasAnotherStarted || hasRun
-		failure := pf.findStartTestFailure(p)
+		failure := p.findStartTestFailure()
 		isOnlyThisPod := hasAnotherStarted && failure != nil && failure.Pod == m.String()
 		if err != nil && (!isOnlyThisPod || !p.omitFromAutomaticRestart(m.String())) {
 			return err
 		}
 	}
 	return nil
-}
-
-// previewUnstarted is like judgeUnstarted, but records nothing. It adds the failure of a start test to the message.
-func (rs *rehearsals) previewUnstarted(ctx context.Context, change rehearsal.Change, results rehearsal.Results) (rehearsal.Results, error) {
-	if results.Failure() != nil {
-		return results, nil
-	}
-	var suspects []string
-	for i, result := range results {
-		if result.FailedStart == nil {
-			continue
-		}
-		startTest, err := rs.rehearser.RunStartTest(ctx, change.Installed, result.Pod)
-		if startTest.Failure != "" {
-			results[i].Message += "; a current container does not start either: " + startTest.Failure
-		}
-		if err != nil || !startTest.HasRun {
-			return results, err
-		}
-		if result.FailedStart.ImplicatesManifest() {
-			suspects = append(suspects, result.Pod)
-		}
-	}
-	return rs.rehearseAgain(ctx, change, results, suspects)
 }

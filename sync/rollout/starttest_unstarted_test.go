@@ -136,6 +136,6 @@ func TestRollout_BlamesNoManifestAfterADisturbedStartTest(t *testing.T) {
 		// A commit that only adds a Pod does not repeat the failed start test before its rehearsal.
 		next := n.commit("c3", podEdit{name: "kube-controller-manager", behavior: fakes.BehaviorBadContainer})
 		n.mustApply(next, lifecycle.Failed, "no such file or directory")
-		n.wantTemporaryPods(2)
+		n.wantTemporaryPods(3) // The verdict is stored after the second rehearsal.
 	})
 }

@@ -19,7 +19,7 @@ func (r *Rollout) Warnings(ctx context.Context, next state.Revision) []state.War
 	warnings = append(warnings, guardWarnings(next)...)
 	warnings = append(warnings, r.kubeletWarnings(ctx, next)...)
 	warnings = append(warnings, r.rehearsals.rehearsalWarnings()...)
-	warnings = append(warnings, r.startTestWarnings()...)
+	warnings = append(warnings, r.starts.warnings()...)
 	warnings = append(warnings, clusterchecks.Warnings(r.store.State())...)
 	warnings = append(warnings, r.skew.skewWarnings()...)
 	warnings = append(warnings, r.repairer.Warnings(next)...)

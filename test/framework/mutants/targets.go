@@ -33,7 +33,7 @@ var targets = []target{
 		// Pods that could not start again
 		"rehearseRestart", "rehearseInstalled", "listProtectedPods", "omitFromRestart", "omitUnhealthyPods", "listRecentFailures", "checkHostFiles", "checkCurrentPodsStart",
 		"saveStartFailures", "endsIndirectly", "isBystander",
-		"endangers", "isAPIDown", "findDownServers", "recordRepairs",
+		"endangers", "isAPIDown", "findDownServers", "noteRepairs",
 		// Kubelets that are starting
 		"canAwaitKubelet",
 		// Start tests

@@ -19,7 +19,6 @@ import (
 	"github.com/perch-gitops/perch/sync/agent"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
-	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -46,8 +45,9 @@ latest commit into steps, it lists them and previews the first.
 
 With --rehearse, the command also pulls the new images and tests the new Pods in
 temporary ones, as the agent does before a change. For the control plane, this
-includes the checks that the cluster would still work. It does so even if the
-node is held. The running Pods are not affected, and no result is recorded.
+includes the checks that the cluster would still work, and that the node could
+start its current Pods again. It does so even if the node is held. The running
+Pods are not affected, and no result is recorded.
 
 Exit codes:
   0  no changes
@@ -113,11 +113,11 @@ func makePreview(ctx context.Context, c config.AgentConfiguration, o *cli.Option
 	}
 	if rehearse && len(planned.Changes) > 0 {
 		meter.Clear()
-		results, err := n.Agent.Rollout.Rehearse(ctx, polled.Revision)
+		rehearsed, err := n.Agent.Rollout.Rehearse(ctx, polled.Revision)
 		if err != nil {
 			return p, fmt.Errorf("rehearse revision %s: %w", polled.Revision.Short(), err)
 		}
-		p.addRehearsal(results)
+		p.addRehearsal(rehearsed)
 	}
 	return p, nil
 }
@@ -136,18 +136,7 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 		p.Error = planned.Err.Error()
 	}
 	for _, failure := range planned.Objections {
-		switch {
-		case failure.Check == lifecycle.CheckBlocked:
-			p.BlockReason = failure.Reason
-		case failure.Refusal != nil:
-			p.RefusalReason = failure.Reason
-			if refusal, ok := errors.AsType[*guard.Error](failure); ok {
-				p.Rules = refusal.ListRules()
-			}
-		case p.WaitReason == "":
-			// Report only the first wait reason, as the agent does.
-			p.WaitReason = failure.Reason
-		}
+		p.addObjection(failure)
 	}
 	for _, drift := range planned.VolumeDrift {
 		p.VolumeDrift = append(p.VolumeDrift, newVolumeDrift(drift))
@@ -168,10 +157,34 @@ func newPreview(node string, revision state.Revision, planned rollout.Preview) P
 	return p
 }
 
+func (p *Preview) addObjection(failure *rollout.PreflightError) {
+	switch {
+	case failure.Check == lifecycle.CheckBlocked:
+		p.BlockReason = failure.Reason
+	case failure.Refusal != nil:
+		p.RefusalReason = failure.Reason
+		if refusal, ok := errors.AsType[*guard.Error](failure); ok {
+			p.Rules = refusal.ListRules()
+		}
+	case p.WaitReason == "":
+		// Report only the first wait reason, as the agent does.
+		p.WaitReason = failure.Reason
+	}
+}
+
 // addRehearsal adds the results of a rehearsal. A failure refuses the revision, even if the agent would wait first.
-func (p *Preview) addRehearsal(results rehearsal.Results) {
+func (p *Preview) addRehearsal(rehearsed rollout.RehearsalPreview) {
+	results := rehearsed.Results
 	p.Rehearsal = results
 	p.Warnings = append(p.Warnings, state.NewWarnings(state.WarningRehearsal, results.ListWarnings()...)...)
+	if objection := rehearsed.Objection; objection != nil { // The node is at fault, whatever the results say.
+		p.addObjection(objection)
+		if p.Outcome == "" {
+			p.Outcome = objection.Outcome()
+			p.Error = objection.Reason
+		}
+		return
+	}
 	failure := results.Failure()
 	if failure == nil {
 		for _, result := range results {

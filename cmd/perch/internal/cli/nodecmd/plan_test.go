@@ -12,6 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 func TestPreview_ShowsDowntimeOfReplacement(t *testing.T) {
@@ -53,7 +54,7 @@ func TestPreview_ShowsDowntimeOfReplacement(t *testing.T) {
 func TestPreview_WaitsForARefusedAdmissionBackend(t *testing.T) {
 	for refusal, want := range map[string]lifecycle.Outcome{"dial tcp 127.0.0.1:1323: connect: connection refused": lifecycle.Held, "": ""} {
 		var preview Preview
-		preview.addRehearsal(rehearsal.Results{{BackendRefusal: refusal}})
+		preview.addRehearsal(rollout.RehearsalPreview{Results: rehearsal.Results{{BackendRefusal: refusal}}})
 		if preview.Outcome != want || !strings.Contains(preview.WaitReason, refusal) {
 			t.Errorf("preview = %+v, want the outcome %q, and the reason %q", preview, want, refusal)
 		}
@@ -62,8 +63,19 @@ func TestPreview_WaitsForARefusedAdmissionBackend(t *testing.T) {
 
 func TestPreview_WaitsForAnAuthorizer(t *testing.T) {
 	var preview Preview
-	preview.addRehearsal(rehearsal.Results{{AuthorizerFailure: "500 Internal Server Error"}})
+	preview.addRehearsal(rollout.RehearsalPreview{Results: rehearsal.Results{{AuthorizerFailure: "500 Internal Server Error"}}})
 	if preview.Outcome != lifecycle.Held || !strings.Contains(preview.WaitReason, "authorizers of its API server work: 500") {
 		t.Errorf("preview = %+v, want a wait for the authorizers", preview)
+	}
+}
+
+func TestPreview_WaitsIfTheNodeCouldNotStartItsPods(t *testing.T) {
+	var preview Preview
+	preview.addRehearsal(rollout.RehearsalPreview{
+		Results:   rehearsal.Results{{Result: temppod.Result{Verdict: temppod.Failed}}},
+		Objection: &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckHostFiles, Reason: "a file is broken"}},
+	})
+	if preview.Outcome != lifecycle.Held || preview.WaitReason != "a file is broken" || preview.RefusalReason != "" {
+		t.Errorf("preview = %+v, want only the wait", preview)
 	}
 }
