@@ -126,6 +126,9 @@ func (p *podWatch) check(ctx context.Context) bool {
 		}
 	}
 	p.judgeConfirmedManifests(ctx, p.tracker, installed, func(m render.Manifest) bool { return p.hasFailed(next.Failing, m) })
+	if err := p.store.RecordSuspects(next.Failing); err != nil {
+		p.log.WithError(err).Debug("failed to record a suspect revision; the next check tries again")
+	}
 	if stored.FindRegression(previous.Failing) != nil && stored.FindRegression(next.Failing) == nil {
 		next.RecoveredAt = state.Now()
 	}

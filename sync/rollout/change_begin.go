@@ -197,6 +197,9 @@ func (r *Rollout) logChangeStart(p *plan) {
 		log.WithField("files", p.restart.files).Info("restarting Pods")
 		return
 	}
+	if p.isReturn {
+		log = log.WithField("return", true)
+	}
 	log.WithField("subject", p.next.Subject).Info("changing this node")
 }
 

@@ -55,6 +55,9 @@ type RevisionFacts struct {
 	Previous string `json:"previous,omitempty"`
 	// Reached is true if the revision was ever confirmed or adopted.
 	Reached bool `json:"reached,omitempty"`
+	// AllowsReturn is true if the revision's last run has given no reason against a return to it; see returns.go. A release that
+	// drops the field thereby prevents one.
+	AllowsReturn bool `json:"allowsReturn,omitempty"`
 	// LastRun is when the node was last known to run the revision.
 	LastRun Tick `json:"ran,omitempty"`
 	// LastFailure is when a change to the revision last failed, not counting an operator's rollback.
@@ -127,6 +130,7 @@ func (f *Facts) applyChange(record Record) {
 	isRestore := record.From == record.Digest
 	if record.From != "" && !isRestore {
 		from := f.Revision(record.From)
+		from.AllowsReturn = from.AllowsReturn && !f.isAbandonedBy(record)
 		from.LastRun = f.nextTick()
 		f.putRevision(from)
 	}
@@ -141,6 +145,7 @@ func (f *Facts) applyChange(record Record) {
 		// The revert of a failed commit only brings back the revision that was reached last.
 		if !isRestore && f.LastReached != record.Digest {
 			to.Previous = record.From
+			to.AllowsReturn = true
 		}
 		to.Reached = true
 		to.LastRun = now

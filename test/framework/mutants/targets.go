@@ -67,9 +67,10 @@ var targets = []target{
 		"resolveAfterFailure",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
-	{dir: "sync/state", conditions: []string{
+	{dir: "sync/state", testedBy: []string{"sync/state", "sync/rollout"}, conditions: []string{
 		"SaveNewChange", "HasStarted", "CancelRestart", "Retried", "IsRepaired",
 		"IsPending", "ClearDelays", "saveDelays", "deriveDelays", "copyDelays",
+		"isReturn", "isAbandonedBy", "RecordSuspects",
 	}},
 	{dir: "sync/certificates", conditions: []string{"hasChangedCA", "isOutsideTrust"}},
 	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
