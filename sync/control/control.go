@@ -240,7 +240,7 @@ func (n Node) selectTarget(stored state.State, to string) (state.Origin, error) 
 	change := stored.InProgress
 	isAutoRollback := change != nil && change.IsRollingBack() && !change.Rollback.Blameless
 	if isAutoRollback && change.To.Digest == target.Digest {
-		return state.Origin{}, &ConflictError{fmt.Sprintf("the node is currently rolling back revision %s: %s; to use it anyway, wait for the rollback to finish, then run `perch retry %s`", target.Short(), change.Rollback.Reason, target.Short())}
+		return state.Origin{}, &ConflictError{fmt.Sprintf("the node is currently rolling back revision %s: %s; to use it anyway, wait for the rollback to finish, then run `perch retry %s`", target.Short(), change.Rollback.Describe(), target.Short())}
 	}
 	return target, nil
 }

@@ -79,7 +79,7 @@ func blockForTransaction(change state.Transaction) *rule.Block {
 	case block.Reason != "":
 		return block
 	case change.Rollback != nil && !change.Rollback.Blameless:
-		block.Reason = change.Rollback.Reason
+		block.Reason = change.Rollback.Describe()
 		return block
 	}
 	return nil

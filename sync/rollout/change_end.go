@@ -92,13 +92,13 @@ func (r *Rollout) confirmRollback(t *ledger.Change) (lifecycle.Outcome, error) {
 		return lifecycle.Interrupted, fmt.Errorf("the rollback succeeded, but saving the state failed; the next sync will retry: %w", err)
 	}
 	ledger.WithOrigin(r.log, t.From).WithField("blocked", isBlocked).Info("rolled back: the node runs its confirmed revision again")
-	rolledBackErr := fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Rollback.Reason)
+	rolledBackErr := fmt.Errorf("revision %s of commit %s was rolled back: %s", t.To.Short(), t.To.ShortCommit(), t.Rollback.Describe())
 	return lifecycle.RolledBack, errors.Join(rolledBackErr, r.store.Prune())
 }
 
 // newRejection returns the entry for the target of a change that is being rolled back.
 func newRejection(t state.Transaction) state.Rejection {
-	return state.Rejection{Origin: t.To, Reason: t.Rollback.Reason, Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: state.Now()}
+	return state.Rejection{Origin: t.To, Reason: t.Rollback.Describe(), Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: state.Now()}
 }
 
 // markDegraded records that the node is still unhealthy after a rollback. The change stays open, so each sync checks the
@@ -134,7 +134,7 @@ func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Out
 	saveErr := r.store.Save(stored)
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
 		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
-		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Reason)
+		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Describe())
 	if t.Rollback.Obstacle != "" {
 		degradedErr = newIncompleteRollbackError(t.Transaction)
 	}
@@ -212,7 +212,7 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 	record.Overrides = t.UsedOverrides
 	record.Restarts = t.Starts
 	if t.Rollback != nil {
-		record.Reason = t.Rollback.Reason
+		record.Reason = t.Rollback.Describe()
 	}
 	switch {
 	case outcome == lifecycle.Confirmed && t.Kind == state.KindRestart:

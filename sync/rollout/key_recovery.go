@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file puts an encryption key back that a rollback or a fix has dropped, although stored objects need it. etcd is
@@ -118,7 +119,7 @@ func (k *encryptionKeeper) checkDroppedKeys(ctx context.Context, t *ledger.Chang
 	if installErr == nil {
 		k.reportInquiry(t, inquiry)
 	} else if t.IsRollingBack() {
-		noteUnclearedKeys(t, inquiry.servers)
+		t.Rollback.UnclearedKeys = lists.Map(inquiry.servers, droppedServer.describeLocation)
 	}
 	return installErr
 }
@@ -192,7 +193,9 @@ func (k *encryptionKeeper) checkCanKeep(t *ledger.Change, need *neededKeyError) 
 func (k *encryptionKeeper) keepNeededKey(t *ledger.Change, need *neededKeyError) {
 	t.NeededKeys = append(slices.Clone(t.NeededKeys), need.objects)
 	t.Rollback.KeepsNeededKey = true
-	t.Rollback.Reason = strings.Replace(t.Rollback.Reason, "; "+describeUnclearedKeys(need.server), "", 1)
+	t.Rollback.UnclearedKeys = slices.DeleteFunc(slices.Clone(t.Rollback.UnclearedKeys), func(location string) bool {
+		return location == need.server.describeLocation()
+	})
 	set, _ := k.ledger.LoadRevision(need.server.revision.Digest) // listDroppedServers has loaded it.
 	scan, _ := k.dir.Scan()                                      // After an error, no manifest can be written either.
 	installed := scan.Pods()
@@ -202,43 +205,25 @@ func (k *encryptionKeeper) keepNeededKey(t *ledger.Change, need *neededKeyError)
 	k.keepEncryption(t, set, installed, "etcd has "+need.objects)
 }
 
-func describeUnclearedKeys(server droppedServer) string {
-	return "an encryption configuration is dropped, and etcd has not confirmed that no object needs it; " +
-		"if objects turn out to be unreadable, their key is " + server.describeLocation()
-}
-
-// noteUnclearedKeys adds to the reason of an unfinished rollback where the keys are that it drops.
-func noteUnclearedKeys(t *ledger.Change, servers []droppedServer) {
-	for _, server := range servers {
-		if note := describeUnclearedKeys(server); !strings.Contains(t.Rollback.Reason, note) {
-			t.Rollback.Reason += "; " + note
-		}
-	}
-}
-
 // reportInquiry makes the record of a change that is about to end name the keys that etcd has not cleared.
 func (k *encryptionKeeper) reportInquiry(t *ledger.Change, inquiry *keyInquiry) {
-	var notes []string
+	var locations []string
 	for _, server := range inquiry.servers {
-		note := describeUnclearedKeys(server)
-		if t.IsRollingBack() {
-			t.Rollback.Reason = strings.Replace(t.Rollback.Reason, "; "+note, "", 1)
-		}
 		// A fix that has all keys of the failed change drops nothing.
 		keepsAllKeys := server.search == nil && !t.IsRollingBack()
 		if !inquiry.isCleared(server) && !keepsAllKeys {
-			notes = append(notes, note)
+			locations = append(locations, server.describeLocation())
 		}
 	}
+	var searchError string
 	if inquiry.err != nil {
-		notes = append(notes, fmt.Sprintf("the search of etcd did not finish: %v", inquiry.err))
+		searchError = inquiry.err.Error()
 	}
-	if len(notes) == 0 {
-		return
-	}
-	t.Caveat = strings.Join(notes, "; ")
-	ledger.WithOrigin(k.log, t.To).Warn(t.Caveat)
 	if t.IsRollingBack() {
-		t.Rollback.Reason += "; " + t.Caveat
+		t.Rollback.UnclearedKeys = locations
+		t.Rollback.KeySearchError = searchError
+	}
+	if t.Caveat = state.DescribeUnclearedKeys(locations, searchError); t.Caveat != "" {
+		ledger.WithOrigin(k.log, t.To).Warn(t.Caveat)
 	}
 }

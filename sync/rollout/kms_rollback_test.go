@@ -104,6 +104,9 @@ func TestRollback_RestoresAPluginThatKeepsTheAPIServerUnready(t *testing.T) {
 		n.degradeInOutage()
 		n.mustApply(n.newBrokenRevision("level=1", "level=2"), lifecycle.RolledBack)
 		n.wantImage("plugin.yaml", "plugin:one")
+		if got := n.Store.State().Confirmed.Subject; got != n.first.Subject {
+			n.t.Errorf("the confirmed revision is named %q, want %q", got, n.first.Subject)
+		}
 	})
 	runBrokenPlugin(t, "on a node without a member", func(_ *testing.T, n *brokenPluginNode) {
 		n.mustApply(n.kmsNode.newRevision(), lifecycle.Confirmed)

@@ -37,7 +37,7 @@ func (r *Rollout) checkReplaceable(next state.Revision, o Options) (lifecycle.Ou
 	switch {
 	case change.IsActive() && isRolledBackTarget: // A disk error has prevented the rollback from finishing.
 		return lifecycle.Failed, fmt.Errorf("revision %s is still being rolled back; the next sync continues the rollback. Cause: %s",
-			change.To.Short(), change.Rollback.Reason)
+			change.To.Short(), change.Rollback.Describe())
 	case isRolledBackTarget && change.IsPostponed() && change.Rollback.Blamed: // A retry would break the restored Pods again.
 	case change.IsActive(), !isTarget && !isRestoredRevision, isRolledBackTarget && hasBackoffExpired:
 		return "", nil

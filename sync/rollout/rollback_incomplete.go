@@ -50,5 +50,5 @@ func newIncompleteRollbackError(change state.Transaction) error {
 		condition = "it can write its files"
 	}
 	return fmt.Errorf("degraded: the rollback to revision %s is incomplete and continues when %s. Cause: %s\nReason for the rollback: %s",
-		change.From.Short(), condition, change.Rollback.DegradedReason, change.Rollback.Reason)
+		change.From.Short(), condition, change.Rollback.DegradedReason, change.Rollback.Describe())
 }

@@ -1,8 +1,10 @@
 package state
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
@@ -94,6 +96,35 @@ type Inherited struct {
 	KeepsMember bool `json:"keepsMember,omitempty"`
 	// OldPluginsDigest is the revision that a rollback was restoring before it kept a KMS plugin.
 	OldPluginsDigest string `json:"oldPluginsDigest,omitempty"`
+	// FromSubject holds the parts of the subject of From, once that revision has a Pod from elsewhere.
+	FromSubject MergedSubject `json:"fromSubject,omitzero"`
+}
+
+// MergedSubject names a revision in which some Pods have been replaced.
+type MergedSubject struct {
+	Base string `json:"base"`
+	// Pods is replaced and never modified.
+	Pods []MergedPod `json:"pods,omitempty"`
+}
+
+// MergedPod is a Pod that has replaced that of a revision.
+type MergedPod struct {
+	// Pod has the form namespace/name.
+	Pod string `json:"pod"`
+	// Commit is the abbreviated commit from which the Pod comes. It is empty if the Pod was found on the node.
+	Commit string `json:"commit,omitempty"`
+}
+
+func (s MergedSubject) String() string {
+	text := s.Base
+	for _, merged := range s.Pods {
+		if merged.Commit == "" {
+			text += fmt.Sprintf(" (with Pod %s as it was found)", merged.Pod)
+		} else {
+			text += fmt.Sprintf(" (with Pod %s of commit %s)", merged.Pod, merged.Commit)
+		}
+	}
+	return text
 }
 
 // ServerStart describes the start of a new API server.
@@ -111,7 +142,13 @@ type UnhealthyPods map[string]string
 
 // Rollback holds the cause and the progress of a rollback.
 type Rollback struct {
+	// Reason only grows. Describe adds what may still change.
 	Reason string `json:"reason"`
+	// UnclearedKeys says where the encryption keys are that the rollback drops, although etcd has not confirmed that no
+	// object needs them. It is replaced and never modified.
+	UnclearedKeys []string `json:"unclearedKeys,omitempty"`
+	// KeySearchError explains why the last search of etcd for such objects did not finish, or is empty.
+	KeySearchError string `json:"keySearchError,omitempty"`
 	// Output is the failing program's own output; see Rejection.Output.
 	Output string `json:"output,omitempty"`
 	// Check is CheckEndpoint or another check of the cluster if that has failed, and empty otherwise.
@@ -141,6 +178,27 @@ type Rollback struct {
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
 	// manual upgrade caused the rollback.
 	Blameless bool `json:"asked,omitempty"`
+}
+
+// Describe returns the reason for the rollback, and names the keys that it may have lost.
+func (r Rollback) Describe() string {
+	if caveat := DescribeUnclearedKeys(r.UnclearedKeys, r.KeySearchError); caveat != "" {
+		return r.Reason + "; " + caveat
+	}
+	return r.Reason
+}
+
+// DescribeUnclearedKeys returns the caveat of a change that drops the keys at the given locations, or an empty string.
+func DescribeUnclearedKeys(locations []string, searchError string) string {
+	var notes []string
+	for _, location := range locations {
+		notes = append(notes, "an encryption configuration is dropped, and etcd has not confirmed that no object needs it; "+
+			"if objects turn out to be unreadable, their key is "+location)
+	}
+	if searchError != "" {
+		notes = append(notes, "the search of etcd did not finish: "+searchError)
+	}
+	return strings.Join(notes, "; ")
 }
 
 // Obstacle is the reason why a rollback is incomplete. Its values are stored.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -23,7 +22,7 @@ func (l *Ledger) KeepInRollback(t *Change, kept render.Manifests, explanation st
 	log.Warn(explanation)
 	t.Rollback.Reason += "; " + explanation
 	if t.ChangesOnly(kept) {
-		t.StuckReason = t.Rollback.Reason
+		t.StuckReason = t.Rollback.Describe()
 		t.Rollback = nil
 	}
 	if err := l.pinManifests(t, kept); err != nil {
@@ -41,11 +40,11 @@ func (l *Ledger) RestoreInRollback(t *Change, old render.Manifests, explanation 
 	log := WithOrigin(l.log, t.To).WithField("pod", old[0].String())
 	log.Warn(explanation)
 	t.Rollback.Reason += "; " + explanation
-	subject := t.From.Subject
-	for _, manifest := range old {
-		subject = strings.Replace(subject, t.describePin(manifest), "", 1)
-	}
-	if err := l.mergeIntoRollbackTarget(t, old, subject); err != nil {
+	t.startSubject()
+	t.FromSubject.Pods = slices.DeleteFunc(slices.Clone(t.FromSubject.Pods), func(merged state.MergedPod) bool {
+		return slices.ContainsFunc(old, func(m render.Manifest) bool { return m.String() == merged.Pod })
+	})
+	if err := l.mergeIntoRollbackTarget(t, old, t.FromSubject.String()); err != nil {
 		log.WithError(err).Error("failed to record the new rollback target; continuing the rollback")
 	}
 }
@@ -68,14 +67,24 @@ func (l *Ledger) PinHealthyEtcd(t *Change, healthy render.Manifests) error {
 
 // pinManifests makes a rollback keep manifests. The first one names the result.
 func (l *Ledger) pinManifests(t *Change, pinned render.Manifests) error {
-	if err := l.mergeIntoRollbackTarget(t, pinned, t.From.Subject+t.describePin(pinned[0])); err != nil {
+	subject := t.AddToSubject(state.MergedPod{Pod: pinned[0].String(), Commit: t.To.ShortCommit()})
+	if err := l.mergeIntoRollbackTarget(t, pinned, subject); err != nil {
 		return fmt.Errorf("record that Pod %s keeps its new version: %w", pinned[0], err)
 	}
 	return nil
 }
 
-func (t *Change) describePin(pinned render.Manifest) string {
-	return fmt.Sprintf(" (with Pod %s of commit %s)", pinned, t.To.ShortCommit())
+// AddToSubject records that the target of a rollback gets a Pod from elsewhere, and returns the new subject of that target.
+func (t *Change) AddToSubject(pod state.MergedPod) string {
+	t.startSubject()
+	t.FromSubject.Pods = append(slices.Clone(t.FromSubject.Pods), pod)
+	return t.FromSubject.String()
+}
+
+func (t *Change) startSubject() {
+	if len(t.FromSubject.Pods) == 0 {
+		t.FromSubject.Base = t.From.Subject
+	}
 }
 
 // mergeIntoRollbackTarget adds manifests to the revision that a rollback restores, and to the revision that it then confirms.

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file handles control-plane versions that were changed outside perch, for example by `kubeadm upgrade`. Restoring
@@ -146,7 +147,7 @@ func (u Repairer) AdoptConcurrentUpgrades(t *ledger.Change) {
 	}
 	var errs []error
 	for _, upgrade := range upgrades {
-		subject := fmt.Sprintf("%s (with Pod %s as it was found)", t.From.Subject, upgrade.Manifest)
+		subject := t.AddToSubject(state.MergedPod{Pod: upgrade.Manifest.String()})
 		from, err := u.ledger.StageMergedRevision(t.From, t.FromManifests, render.Manifests{upgrade.Manifest}, subject)
 		t.From = from.Origin
 		t.FromManifests = from.Manifests

@@ -211,7 +211,7 @@ func (v statusView) printChange() {
 		rollbackLabel, problemLabel = "Failed", "Incomplete"
 	}
 	if change.Rollback != nil {
-		v.PrintField(rollbackLabel, v.formatTime(change.Rollback.Time)+": "+change.Rollback.Reason)
+		v.PrintField(rollbackLabel, v.formatTime(change.Rollback.Time)+": "+change.Rollback.Describe())
 		v.PrintField("Output", change.Rollback.Output)
 	}
 	for _, file := range slices.Sorted(maps.Keys(change.Baseline)) {
