@@ -79,6 +79,8 @@ var targets = []target{
 		"checkHostPaths", "hadVolume", "explainUnusablePath", "explainMissingPath", "mayCreatePath", "checkListenAddresses", "mayProvideAddress",
 		"checkProbeListeners", "checkEtcdServers", "mayReachEtcd", "connectsLikeAgent", "CheckKMSSockets", "sharesNetwork",
 		"findReadOnlyEtcdData", "mayOtherPodWrite",
+		// Overrides
+		"acceptsName", "hasEffectOf", "IsRevived", "allowsTokenLoss",
 		// Commands
 		"checkContainerCommands",
 		// Removals
