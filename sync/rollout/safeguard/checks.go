@@ -274,7 +274,7 @@ var (
 	// A bootstrap takes no slot, because it may be starting the API server that grants them.
 	Slot = define(Check{
 		Name:          "Slot",
-		Summary:       "the rollout slot, and with it the order of the groups, pauses, and blocks by other nodes",
+		Summary:       "the rollout slot, and for a commit the order of the groups, pauses, and blocks by other nodes",
 		Kinds:         kinds{update, restart},
 		IsWaivedAlone: true,
 	})

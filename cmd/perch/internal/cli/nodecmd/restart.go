@@ -49,6 +49,10 @@ If a Pod does not become healthy, the node is degraded and keeps its slot, and
 other nodes do not restart. No commit is blocked. Fix the cause; if the Pod does
 not recover by itself, run the command again.
 
+With --alone, restart one node at a time yourself. The flag waives:
+
+` + formatWaivers(true) + `
+
 Exit codes:
   0  requested or, with --wait, restarted
   4  the node is held, perch does not manage the Pod, or a pending restart of

@@ -38,20 +38,11 @@ finished, and exit according to its outcome. This command requires root.
 Use --alone when the cluster cannot recover without the change. Another node may
 change at the same time, so check "perch fleet status" first. The flag waives:
 
-  - the rollout slot, the order of the groups, barriers and pauses
-  - blocks by other nodes, and the wait for their API servers
-  - the version skew with other nodes, and the order of encryption and signing keys
-  - the wait of an irreversible step while a commit is suspect
-  - the wait for readable etcd data before a minor upgrade, and for the disk space
-    that keeps a snapshot from causing evictions
-  - the wait until this node has shown that it can start a container
-  - the checks of the control-plane endpoint, of admission and of the agent's own
-    access after the change
-  - on a degraded node, the rule that a commit that was already waiting is no fix
-  - a rollback's wait for a third etcd member, so etcd is down during its restart
+` + formatWaivers(false) + `
 
-Holds, maintenance windows, guards, rehearsals, health checks and the count of
-etcd's votes still apply.
+It also ends a rollback's wait for a third etcd member, so etcd is down during its
+restart. Holds, maintenance windows, guards, rehearsals, health checks and the count
+of etcd's votes still apply.
 
 With --repair-drift, the agent reverts manual edits in staticPodPath, including
 those that it normally leaves in place: a different version of a control plane
