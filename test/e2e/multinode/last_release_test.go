@@ -104,7 +104,8 @@ func (f *mixedFleet) stopBadCommit(t *testing.T, first *cluster.Member) {
 	for _, m := range others {
 		f.runPerch(t, m, "hold", "--reason", "test")
 	}
-	f.git.AddFlag("kube-scheduler", node.CrashingSchedulerFlag)
+	// The missing file has another name each time, or the node that has blocked the last revision would refuse this one.
+	f.git.AddFlag("kube-scheduler", node.CrashingSchedulerFlag+"-"+first.Name)
 	bad := f.git.Push("Break the scheduler")
 	f.await(2*time.Minute, first.Name+" holds the slot", func() bool { return f.holder() == first.Name })
 	for _, m := range others {
