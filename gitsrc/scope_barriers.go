@@ -7,19 +7,19 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// MarkUnrelated does what RemoveUnrelatedBarriers and Identify do, and then sets GraphCommit.IsUnrelated.
+// MarkUnrelated removes the barrier lines of the commits that change nothing in the scope from a graph of head. It then
+// does what Identify does, and sets GraphCommit.IsUnrelated.
 func (s *Scope) MarkUnrelated(ctx context.Context, head *Commit, graph *Graph) (err error) {
 	defer recoverPanic(&err)
 	gapEnd, err := s.findUnchangedGap(ctx, head, *graph)
 	if err != nil {
 		return err
 	}
-	if err := s.removeUnrelatedBarriers(ctx, head, *graph, func() (string, error) { return gapEnd, nil }); err != nil {
+	if err := s.removeUnrelatedBarriers(ctx, head, *graph, gapEnd); err != nil {
 		return err
 	}
 	if err := s.Identify(ctx, head, graph); err != nil {
@@ -48,19 +48,13 @@ func (s *Scope) MarkUnrelated(ctx context.Context, head *Commit, graph *Graph) (
 	return nil
 }
 
-// RemoveUnrelatedBarriers removes the barrier lines of the commits that change nothing in the scope from a graph of head.
-func (s *Scope) RemoveUnrelatedBarriers(ctx context.Context, head *Commit, graph Graph) (err error) {
-	defer recoverPanic(&err)
-	return s.removeUnrelatedBarriers(ctx, head, graph, sync.OnceValues(func() (string, error) { return s.findUnchangedGap(ctx, head, graph) }))
-}
-
-func (s *Scope) removeUnrelatedBarriers(ctx context.Context, head *Commit, graph Graph, findGap func() (string, error)) error {
+func (s *Scope) removeUnrelatedBarriers(ctx context.Context, head *Commit, graph Graph, gapEnd string) error {
 	for _, hash := range slices.Sorted(maps.Keys(graph.Commits)) {
 		commit := graph.Commits[hash]
 		if commit.BarrierLines == 0 || len(commit.Parents) == 0 || hash == graph.Root {
 			continue
 		}
-		isUnrelated, err := s.isUnrelatedBarrier(ctx, head, hash, commit.Parents[0], findGap)
+		isUnrelated, err := s.isUnrelatedBarrier(ctx, head, hash, commit.Parents[0], gapEnd)
 		if err != nil {
 			return err
 		}
@@ -96,14 +90,11 @@ func (s *Scope) findUnchangedGap(ctx context.Context, head *Commit, graph Graph)
 }
 
 // isUnrelatedBarrier reports whether a commit is in an unchanged gap, or changes nothing in the scope itself.
-func (s *Scope) isUnrelatedBarrier(ctx context.Context, head *Commit, hash, parent string, findGap func() (string, error)) (bool, error) {
-	gapEnd, err := findGap()
-	isInGap := false
+func (s *Scope) isUnrelatedBarrier(ctx context.Context, head *Commit, hash, parent, gapEnd string) (bool, error) {
 	if gapEnd != "" {
-		isInGap, err = head.cache.isInHistory(ctx, gapEnd, hash)
-	}
-	if isInGap || err != nil {
-		return isInGap, err
+		if isInGap, err := head.cache.isInHistory(ctx, gapEnd, hash); isInGap || err != nil {
+			return isInGap, err
+		}
 	}
 	return s.hasSameInputs(ctx, head, hash, parent)
 }

@@ -117,7 +117,7 @@ func listBarriers(t *testing.T, scope *gitsrc.Scope, head *gitsrc.Commit, base s
 	t.Helper()
 	graph, err := head.Graph(t.Context(), base)
 	if err == nil {
-		err = scope.RemoveUnrelatedBarriers(t.Context(), head, graph)
+		err = scope.MarkUnrelated(t.Context(), head, &graph)
 	}
 	if err != nil {
 		t.Fatal(err)

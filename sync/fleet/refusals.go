@@ -33,10 +33,9 @@ type Refusal struct {
 	Code   string    `json:"code"`
 	Reason string    `json:"reason"`
 	Time   time.Time `json:"time"`
-	// Rule is the Rule of the state.Refusal. Releases up to 0.10.0 do not set it.
+	// Rule is the Rule of the state.Refusal.
 	Rule string `json:"rule,omitempty"`
-	// Details is the whole error with its remedy, in several lines. It is set only while the node refuses the commit, and not by
-	// releases up to 0.8.0.
+	// Details is the whole error with its remedy, in several lines. It is set only while the node refuses the commit.
 	Details string `json:"details,omitempty"`
 }
 

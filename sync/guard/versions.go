@@ -14,7 +14,7 @@ import (
 type Versions struct {
 	// APIServer is empty if the node has no API server, or if its version is unknown.
 	APIServer string `json:"apiServer,omitempty"`
-	// Binary is the minor version of the API server's image. Agents of earlier releases do not publish it.
+	// Binary is the minor version of the API server's image.
 	Binary string `json:"binary,omitempty"`
 	// MinCompatibility is the API server's --min-compatibility-version. It is empty if the flag is not set.
 	MinCompatibility string `json:"minCompatibility,omitempty"`

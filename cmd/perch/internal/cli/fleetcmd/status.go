@@ -267,7 +267,7 @@ func (s Status) listOlderCommits() (commits []string) {
 	return commits
 }
 
-// describeWait returns the WAITING column. For the sake of released agents, a node publishes a failed fetch like a refused commit.
+// describeWait returns the WAITING column. A node publishes a failed fetch like a refused commit.
 func describeWait(n fleetview.Node) string {
 	if n.CannotFetch() && n.WaitingFor == lifecycle.WaitingForFix {
 		return "git"

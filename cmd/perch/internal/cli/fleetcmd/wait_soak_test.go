@@ -52,7 +52,7 @@ func TestSoak_SucceedsOnlyAfterAnUndisturbedRun(t *testing.T) {
 		"a Pod that the commit may have fixed is neither success nor failure": {between(0, 15, func(m *fleet.Member) {
 			m.Regression = &rule.Regression{Block: rule.Block{Commit: "a"}, Origin: "old", IsPending: true}
 		}), lifecycle.Confirmed, 15, ""},
-		"a released agent is named": {between(0, 99, func(m *fleet.Member) { m.WatchesPods = false }), lifecycle.Confirmed, 10, "cannot see the Pods on cp-1"},
+		"an agent that does not watch is named": {between(0, 99, func(m *fleet.Member) { m.WatchesPods = false }), lifecycle.Confirmed, 10, "cannot see the Pods on cp-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := soak{duration: 10 * time.Minute}

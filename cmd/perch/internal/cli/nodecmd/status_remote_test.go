@@ -98,7 +98,7 @@ func TestRemoteReader_ShowsANodeOrTheSSHCommand(t *testing.T) {
 		"the history":                 {args: "history cp-1", want: []string{"20s ago", "Raise the limit"}},
 		"JSON":                        {args: "status cp-1 -o json", want: []string{`"observedAt": "2020-03-01T11:59:40Z"`}},
 		"a killed agent":              {body: encodeStatusFile("cp-1", time.Hour), code: 1, want: []string{"unknown", "killed", ssh}},
-		"a released agent":            {response: http.StatusNotFound, code: 1, want: []string{"0.8.0", ssh}},
+		"no status file":              {response: http.StatusNotFound, code: 1, want: []string{"no status file", ssh}},
 		"no permission":               {response: http.StatusForbidden, code: 1, want: []string{"cluster administrator", ssh}},
 		"a stopped kubelet":           {args: "status cp-1 --watch", response: http.StatusServiceUnavailable, code: 1, want: []string{"503", ssh}},
 		"a host without a Node":       {args: "history etcd-1", code: 1, want: []string{"404", "ssh -t etcd-1 sudo perch history"}},

@@ -15,7 +15,7 @@ func TestReport_Kubernetes(t *testing.T) {
 		nodes [3]*guard.Kubernetes
 		want  *guard.Kubernetes
 	}{
-		"released agents publish no version":          {},
+		"no node publishes a version":                 {},
 		"the first upgraded node makes it reversible": {[3]*guard.Kubernetes{old, emulating, nil}, emulating},
 		"the first finalized node makes it final":     {[3]*guard.Kubernetes{emulating, final, emulating}, final},
 	} {

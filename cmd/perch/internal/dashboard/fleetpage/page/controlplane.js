@@ -28,7 +28,7 @@ function renderCard(node) {
     renderControlPlane(node));
 }
 
-// renderControlPlane renders a node's Pods, etcd member, backups and certificate. Older agents publish only the backups.
+// renderControlPlane renders a node's Pods, etcd member, backups and certificate.
 export function renderControlPlane(node) {
   const { pods, etcd, certificate } = node.controlPlane;
   const describeBackup = (field) => node.backups && (isTime(node.backups[field]) ? `${formatAge(node.backups[field])} ago` : 'none yet');
