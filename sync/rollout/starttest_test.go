@@ -185,6 +185,17 @@ func TestRollout_WaitsUntilTheNodeStartsAContainer(t *testing.T) {
 			n.reportUnhealthy("kube-apiserver.yaml", r.pod+".yaml")
 			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
 		})
+		runOnStartTestNode(t, kind+" neither gives a Pod up nor takes a slot after a request", func(n *startTestNode) {
+			n.runtime.WithholdSandboxes(time.Hour)
+			_ = r.attempt(n, lifecycle.Held)
+			if _, err := n.Retry(nil); err != nil {
+				n.t.Fatal(err)
+			}
+			fleet := n.among()
+			n.reportUnhealthy("kube-apiserver.yaml", r.pod+".yaml")
+			n.wantWait(r.attempt(n, lifecycle.Held), noSandbox)
+			fleet.were(n.t, "")
+		})
 		runOnStartTestNode(t, kind+" is refused for a kubelet that stops meanwhile", func(n *startTestNode) {
 			n.AcquireSlot = func(context.Context, state.Revision, bool) error {
 				n.runtime.Shutdown()

@@ -85,13 +85,18 @@ func (s *Store) SaveDelay(check DelayCheck, delay *Delay) error {
 	return s.saveDelays(next)
 }
 
-// ClearDelays makes the next sync repeat every check that has recorded a delay.
+// ClearDelays makes the next sync repeat every check that has recorded a delay. A failed start test only becomes due. It
+// stays as evidence, without which a Pod that is unready for a moment would be replaced untested.
 func (s *Store) ClearDelays() error {
 	next := s.State()
 	if next.Delays.Find(DelayAdmissionBackend) != nil || next.Delays.Find(DelayAuthorizer) != nil {
 		next.Rehearsal = nil // Without its delay, the revision would count as rehearsed.
 	}
-	next.Delays = nil
+	startTest := next.Delays.Find(DelayStartTest)
+	if startTest != nil {
+		startTest.RetryAt = startTest.Time
+	}
+	next.Delays = Delays{}.Replace(DelayStartTest, startTest)
 	return s.saveDelays(next)
 }
 

@@ -87,18 +87,17 @@ func TestDelays_KeepACommitWaitingAfterADowngrade(t *testing.T) {
 }
 
 func TestStore_ClearsDelays(t *testing.T) {
-	for fields, keepsRehearsal := range map[string]bool{
-		`"rehearsal": {"digest": "next", "backendRefusal": "refused"}`:                false,
-		`"rehearsal": {"digest": "next", "authorizerFailure": "500"}`:                 false,
-		`"rehearsal": {"digest": "next"}, "controlFailure": {"reason": "no sandbox"}`: true,
+	for check, isKept := range map[state.DelayCheck]bool{
+		state.DelayAdmissionBackend: false, state.DelayAuthorizer: false, state.DelayStartTest: true,
 	} {
-		store := openWithFields(t, fields)
-		if err := store.ClearDelays(); err != nil {
+		store := openWithFields(t, `"rehearsal": {"digest": "next"}`)
+		if err := errors.Join(store.SaveDelay(check, state.NewDelay(check, "it is down", time.Hour)), store.ClearDelays()); err != nil {
 			t.Fatal(err)
 		}
 		stored, err := state.Read(store.Dir())
-		if err != nil || len(stored.Delays) > 0 || (stored.Rehearsal != nil) != keepsRehearsal {
-			t.Errorf("with %s, Read() = %+v, %v", fields, stored, err)
+		delay := stored.Delays.Find(check)
+		if err != nil || delay.IsPending() || (delay != nil) != isKept || (stored.Rehearsal != nil) != isKept {
+			t.Errorf("after a delay of %s, Read() = %+v, %v", check, stored, err)
 		}
 	}
 }
