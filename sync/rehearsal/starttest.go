@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -21,6 +22,8 @@ type StartTest struct {
 	// Pod is the namespace/name of the suspect if the failure is that of its own start test. It is empty if the failure
 	// concerns the whole node.
 	Pod string
+	// IsBusy is true if the failure says nothing about the node, because another process was running temporary Pods.
+	IsBusy bool
 }
 
 // RunStartTest tests whether the node can start a container of an installed control plane Pod. If suspect, which may be
@@ -29,7 +32,7 @@ type StartTest struct {
 func (r *Rehearser) RunStartTest(ctx context.Context, installed render.Manifests, suspect string) (StartTest, error) {
 	lock, err := r.lockNodeWithin(ctx, installed, startTestLockTimeout)
 	if err != nil {
-		return StartTest{Failure: err.Error()}, context.Cause(ctx)
+		return StartTest{Failure: err.Error(), IsBusy: errors.Is(err, manifestdir.ErrRehearsalRunning)}, context.Cause(ctx)
 	}
 	defer r.Release(lock)
 	candidates := temppod.ListStartTestPods(installed)

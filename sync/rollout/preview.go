@@ -87,6 +87,8 @@ type RehearsalPreview struct {
 	Results rehearsal.Results
 	// Objection is the wait for a Pod that could not start again, or the refusal for a kubelet that has stopped. It may be nil.
 	Objection *PreflightError
+	// Warnings names a start test that could not run.
+	Warnings []state.Warning
 }
 
 // Rehearse pulls the images of a revision and rehearses it, regardless of holds, maintenance windows and other nodes. It
@@ -116,10 +118,15 @@ func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (preview Re
 		err = tester.checkNodeStartsPods(ctx, p)
 	}
 	objection, isObjection := errors.AsType[*PreflightError](err)
-	if !isObjection {
+	switch {
+	case !isObjection:
 		return preview, err
-	}
-	if isSubject {
+	case p.starts.wasBusy: // That process is usually the agent, which would not have to wait for itself.
+		preview.Warnings = state.NewWarnings(state.WarningRehearsal, lifecycle.Advice{
+			Problem: "it is unknown whether this node can start a container, because another rehearsal is running",
+			Fix:     "run the command again later",
+		})
+	case isSubject:
 		preview.Objection = objection
 	}
 	return preview, nil

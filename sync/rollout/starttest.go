@@ -147,6 +147,7 @@ func (t *startTester) runStartTest(ctx context.Context, p *plan, suspect string)
 		return false, err
 	}
 	p.starts.hasTried = true
+	p.starts.wasBusy = result.IsBusy
 	if result.Failure == "" {
 		if !result.HasRun {
 			t.log.Warn("continuing, although no start test could show that this node can start a container")

@@ -68,6 +68,15 @@ func TestRollout_PreviewsTheVerdictOfTheStartTests(t *testing.T) {
 	runOnBrokenHost(t, "a file on the host is broken", func(h *brokenHost) {
 		h.wantSameVerdict(h.newRevision("c2", fakes.HostFileFlag, ""), lifecycle.Held)
 	})
+	runOnStartTestNode(t, "the rehearsal of another process does not count against the node", func(n *startTestNode) {
+		lock, err := n.Dir.LockRehearsal()
+		requireNoError(n.t, err)
+		defer n.rehearser.Release(lock)
+		preview, err := n.Rehearse(n.t.Context(), n.commit("c2", podEdit{name: balancerName}))
+		if err != nil || preview.Objection != nil || len(preview.Warnings) != 1 {
+			n.t.Errorf("Rehearse() = %+v, %v; want only a warning", preview, err)
+		}
+	})
 	runOnStartTestNode(t, "a node without rehearsals still learns of a bad container", func(n *startTestNode) {
 		n.SkipRehearsals = true
 		n.rebuild()

@@ -56,6 +56,8 @@ type startVerdict struct {
 
 	// hasTried is true once a temporary container has started, or a start test has had no objection.
 	hasTried bool
+	// wasBusy is true if the last start test could not run, because another process was running temporary Pods.
+	wasBusy bool
 	// downServers holds the result of findDownServers.
 	downServers render.Manifests
 	// serverStart is nil until the installed API server has been rehearsed, and then the zero value unless it has started.

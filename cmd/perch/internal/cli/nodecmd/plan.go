@@ -177,6 +177,7 @@ func (p *Preview) addRehearsal(rehearsed rollout.RehearsalPreview) {
 	results := rehearsed.Results
 	p.Rehearsal = results
 	p.Warnings = append(p.Warnings, state.NewWarnings(state.WarningRehearsal, results.ListWarnings()...)...)
+	p.Warnings = append(p.Warnings, rehearsed.Warnings...)
 	if objection := rehearsed.Objection; objection != nil { // The node is at fault, whatever the results say.
 		p.addObjection(objection)
 		if p.Outcome == "" {
