@@ -92,6 +92,14 @@ func TestRollout_RecognizesAReturn(t *testing.T) {
 			rollBackTo(n, "b")
 			n.hold(release)
 		}, false},
+		"a return to it has been rolled back": {func(n returnNode) {
+			n.run("b")
+			n.judge = unhealthyWith("web:a")
+			n.mustApply(newWebRevision("a"), lifecycle.RolledBack)
+			n.judge = unhealthyWith("")
+			_, err := n.Retry([]string{newWebRevision("a").Digest})
+			requireNoError(n.t, err)
+		}, false},
 		"the change is a fix": {func(n returnNode) { n.run("b"); n.interruptAt(newWebRevision("c"), "web:c") }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

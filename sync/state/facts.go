@@ -153,6 +153,9 @@ func (f *Facts) applyChange(record Record) {
 	case !isRestore && record.Trigger.Kind != TriggerRollback:
 		to.LastFailure = now
 	}
+	if !isRestore && !record.isReached() { // The revision has not worked this time.
+		to.AllowsReturn = false
+	}
 	if record.Outcome == lifecycle.Confirmed {
 		f.LastConfirmed = to.LastChange
 	}
