@@ -74,7 +74,13 @@ func OverrideWarnings(overrides []nodeselect.Override, set render.Manifests) []l
 	var warnings []lifecycle.Advice
 	for _, override := range overrides {
 		name := fmt.Sprintf("the override %s in the fleet file %s", override, nodeselect.File)
+		versioned := findMissingVersion(override, set)
 		switch {
+		case len(versioned) > 0:
+			warnings = append(warnings, lifecycle.Advice{
+				Problem: name + " has no effect, because under this name its text needs the version of the API server",
+				Fix:     "write " + versioned[0].String(),
+			})
 		case disablesRule(override):
 			warnings = append(warnings, lifecycle.Advice{
 				Problem: name + " disables the rule " + NameRules(override) + " for every change",

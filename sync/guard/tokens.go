@@ -47,3 +47,14 @@ func listVersionedOverrides(override nodeselect.Override, rule *Rule, set render
 	}
 	return versioned
 }
+
+// findMissingVersion returns the forms with a version of an override that has the alias of a rule about tokens, but the text
+// that belongs to the rule's own name.
+func findMissingVersion(override nodeselect.Override, set render.Manifests) []nodeselect.Override {
+	for _, rule := range FindRules(override) {
+		if rule.OutlastsUpgrades && override.Guard == rule.Alias {
+			return listVersionedOverrides(override, rule, set)
+		}
+	}
+	return nil
+}

@@ -33,8 +33,13 @@ func TestTokenOverrides_OutlastAnUpgrade(t *testing.T) {
 			if !isLifted(drop, versioned) || isLifted(dropAndUpgrade, versioned) {
 				t.Errorf("%s does not allow exactly its own version", versioned)
 			}
-			if shortened := (nodeselect.Override{Guard: nodeselect.VersionSkew, Of: printed.Of}); isLifted(drop, shortened) {
+			shortened := nodeselect.Override{Guard: nodeselect.VersionSkew, Of: printed.Of}
+			if isLifted(drop, shortened) {
 				t.Errorf("%s has gained an effect", shortened)
+			}
+			warnings := OverrideWarnings([]nodeselect.Override{shortened, versioned}, one)
+			if len(warnings) != 1 || warnings[0].Fix != "write "+versioned.String() {
+				t.Errorf("warnings = %q, want one that corrects %s", warnings, shortened)
 			}
 
 			if !IsRevived(printed, one, both) || len(OverrideWarnings([]nodeselect.Override{printed}, both)) != 1 {
