@@ -79,6 +79,17 @@ func (h clusterHistory) findEarlierCancellations(ctx context.Context, base *gits
 	return notices
 }
 
+// hasSteps reports whether barriers divide the way from a commit to a later one. It also returns true if that is unknown.
+func (h clusterHistory) hasSteps(ctx context.Context, from, to *gitsrc.Commit) bool {
+	h.tip = to
+	graph, err := h.readGraph(ctx, from)
+	if err != nil {
+		return true
+	}
+	planned, err := route.Plan(route.Input{Graph: graph, Repository: unreadCommits{}, Running: from.Hash})
+	return err != nil || len(planned.Steps) > 0
+}
+
 func (h clusterHistory) isInHistory(ctx context.Context, commit *gitsrc.Commit, ancestor string) bool {
 	found, err := commit.Contains(ctx, ancestor)
 	return found && err == nil

@@ -28,13 +28,15 @@ type Unblocked struct {
 	// Commit is empty if none was found.
 	Commit  string `json:"commit,omitempty"`
 	Subject string `json:"subject,omitempty"`
-	// IsRefused is true if the repository shows that the nodes refuse the commit. The report then has the changes from the commit
-	// before it. Otherwise only the nodes know whether Pods restart.
+	// IsRefused is true if the repository shows that the nodes refuse the commit. Unless barriers follow that commit, the report
+	// then has the changes from the one before it. Otherwise only the nodes know whether Pods restart.
 	IsRefused bool     `json:"refused"`
 	Nodes     []string `json:"nodes"`
 
 	// effects describes the changes of the commit to the Pods.
 	effects []string
+	// precedesBarrier is true if the nodes would run steps between the refused commit and the earlier revision.
+	precedesBarrier bool
 }
 
 // refusalSearch walks back from the earlier revision of a review.
@@ -51,6 +53,8 @@ type refusalSearch struct {
 	// lastChange is the newest commit that changes a Pod, without an override.
 	lastChange Unblocked
 	found      []Unblocked
+	// hasSteps is true if barriers divide the way from the current commit to the earlier revision.
+	hasSteps bool
 }
 
 type successor struct {
@@ -76,8 +80,9 @@ func (e *Engine) findUnblocked(ctx context.Context, old, next *Fleet) (running *
 		}
 		revision := NewRevision(sanitize.ShortHash(commit.Hash), commit).InCluster(history.dir)
 		if current, err = e.renderLike(ctx, revision, next); err != nil {
-			return nil, nil, err
+			break // A partial clone lacks the files of older commits.
 		}
+		s.hasSteps = history.hasSteps(ctx, commit, old.revision.commit)
 		s.inspect(current)
 	}
 	for _, override := range s.pending {
@@ -92,7 +97,7 @@ func (e *Engine) findUnblocked(ctx context.Context, old, next *Fleet) (running *
 		s.found[i].Override.Reason = s.found[i].Override.FormatReason()
 		s.found[i].Nodes = append([]string{}, s.found[i].Nodes...)
 	}
-	return s.running, s.found, nil
+	return s.running, s.found, context.Cause(ctx)
 }
 
 // listUnexplainedOverrides returns the overrides that a change adds, apart from those that lift an objection to the change itself.
@@ -102,12 +107,22 @@ func listUnexplainedOverrides(c *comparison) []nodeselect.Override {
 		return nil
 	}
 	added := slices.DeleteFunc(slices.Clone(c.after.File.Overrides), func(override nodeselect.Override) bool {
-		return guard.CheckName(override.Guard) != nil || guard.HasOverride(c.before.File.Overrides, override)
+		return guard.CheckName(override.Guard) != nil || c.hadOverride(override)
 	})
 	if len(added) > 0 {
 		checkGuards(c)
 	}
 	return slices.DeleteFunc(added, c.hasSuppressedWith)
+}
+
+// hadOverride reports whether the earlier revision has an override under any of its names.
+func (c *comparison) hadOverride(override nodeselect.Override) bool {
+	earlier := c.before.File.Overrides
+	return guard.HasOverride(earlier, override) || slices.ContainsFunc(c.before.listValidResults(), func(r Result) bool {
+		return slices.ContainsFunc(guard.StoredOverrides([]nodeselect.Override{override}, r.Manifests), func(form nodeselect.Override) bool {
+			return guard.HasOverride(guard.StoredOverrides(earlier, r.Manifests), form)
+		})
+	})
 }
 
 // needsHistory reports whether an earlier commit may reveal more. No prediction matches an override for one content.
@@ -141,13 +156,18 @@ func (s *refusalSearch) inspect(commit *Fleet) {
 			s.lastChange.add(later.revision, hop)
 		}
 		i := slices.IndexFunc(s.next.Results, func(r Result) bool { return r.id() == result.id() && r.Err == nil })
-		if i < 0 || len(findRefusals(hop)) == 0 {
+		refusals := findRefusals(hop)
+		if i < 0 || len(refusals) == 0 {
 			continue
 		}
-		refusals := findRefusals(newTransition(result, s.next.Results[i]))
+		if !s.hasSteps { // The node makes all changes since then at once.
+			refusals = findRefusals(newTransition(result, s.next.Results[i]))
+		}
 		for _, override := range s.pending {
 			if slices.ContainsFunc(refusals, func(o guard.Objection) bool { return isOverridden(o, override) }) {
-				s.running.Results[i] = result // All revisions of a review have the same targets.
+				if !s.hasSteps {
+					s.running.Results[i] = result // All revisions of a review have the same targets.
+				}
 				s.recordRefusal(override, later.revision).add(later.revision, hop)
 				resolved = append(resolved, override)
 			}
@@ -160,7 +180,7 @@ func (s *refusalSearch) recordRefusal(override nodeselect.Override, refused Revi
 	i := slices.IndexFunc(s.found, func(u Unblocked) bool { return u.Override == override && u.Commit == refused.Commit })
 	if i < 0 {
 		i = len(s.found)
-		s.found = append(s.found, Unblocked{Override: override, IsRefused: true})
+		s.found = append(s.found, Unblocked{Override: override, IsRefused: true, precedesBarrier: s.hasSteps})
 	}
 	return &s.found[i]
 }
@@ -180,6 +200,13 @@ func (u *Unblocked) add(commit Revision, t transition) {
 func (u Unblocked) toFinding() Finding {
 	finding := Finding{Nodes: u.Nodes, Message: "the new override " + u.Override.String()}
 	commit := fmt.Sprintf("commit %.12s (%s)", u.Commit, u.Subject)
+	effects := strings.Join(lists.Abbreviate(u.effects, maxListedEffects, "and %d more change"), ", ")
+	if u.precedesBarrier {
+		finding.Message += fmt.Sprintf(" lets the refused %s through, with which %s; its nodes then follow the later barriers, "+
+			"so compare with %.12s~1 to see all changes", commit, effects, u.Commit)
+		finding.Reason = u.Override.Reason
+		return finding
+	}
 	if u.IsRefused {
 		finding.Message += " lets the refused " + commit + " through, so its nodes are compared with the commit before that one"
 		return finding // The finding about the suppressed refusal has the reason.
@@ -190,8 +217,8 @@ func (u Unblocked) toFinding() Finding {
 	}
 	finding.Message += " may suppress " + refusal + " that depends on an earlier commit or on the state of a node"
 	if u.Commit != "" {
-		finding.Message += "; the last change to Pods is " + commit + ", and where a node has refused it, " +
-			strings.Join(lists.Abbreviate(u.effects, maxListedEffects, "and %d more change"), ", ")
+		finding.Message += "; the last change to Pods is " + commit + ", and where a node has refused it, " + effects +
+			"; a node that has refused an earlier commit also restarts the Pods that have changed since"
 	}
 	finding.Reason = u.Override.Reason
 	return finding

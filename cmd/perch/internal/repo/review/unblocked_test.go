@@ -1,7 +1,10 @@
 package review
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -57,9 +60,54 @@ func TestEngine_FindsTheChangeThatAnOverrideLetsThrough(t *testing.T) {
 		r.merge()
 		r.addOverride("{guard: Rehearsal, of: rehearsal for content 0123456789ab, reason: A false alarm.}")
 		report := r.review(t)
-		expectFinding(t, report.Overridden, last[:12]+` (Patch etcd), and where a node has refused it, Pod kube-system/etcd restarts; reason: "A false alarm."`)
+		expectFinding(t, report.Overridden, last[:12]+` (Patch etcd), and where a node has refused it, Pod kube-system/etcd restarts`)
+		expectFinding(t, report.Overridden, `the Pods that have changed since; reason: "A false alarm."`)
 		if u := report.Unblocked; len(u) != 1 || u[0].IsRefused {
 			t.Errorf("unblocked = %+v, want no prediction", u)
+		}
+	})
+
+	t.Run("it predicts no refusal for a change that later barriers divide", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		refused := r.commit("3.6.16", "Upgrade etcd")
+		r.commit("3.7.3", "Upgrade etcd again\n\nBarrier: true")
+		r.merge()
+		r.addOverride(override)
+		report := r.review(t)
+		expectFinding(t, report.Refusals, "")
+		expectFinding(t, report.Overridden, refused[:12]+" (Upgrade etcd) through, with which Pod kube-system/etcd restarts")
+	})
+
+	t.Run("it compares with the commit before a refused barrier", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		r.commit("3.6.16", "Upgrade etcd\n\nBarrier: true")
+		r.merge()
+		r.addOverride(override)
+		if restarts := r.review(t).DescribeChanges().Restarts; restarts != 1 {
+			t.Errorf("restarts = %d, want 1", restarts)
+		}
+	})
+
+	t.Run("it stops at a commit whose files the clone lacks", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		blob := strings.TrimSpace(r.Git("rev-parse", "HEAD:a/pod.yaml"))
+		r.commit("3.6.16", "Upgrade etcd")
+		r.merge()
+		if err := os.Remove(filepath.Join(r.Dir, ".git", "objects", blob[:2], blob[2:])); err != nil {
+			t.Fatal(err)
+		}
+		r.addOverride(override)
+		expectFinding(t, r.review(t).Overridden, "may suppress")
+	})
+
+	t.Run("the alias in place of the name lets nothing through", func(t *testing.T) {
+		r := newEtcdRepo(t)
+		r.addOverride(override)
+		r.commit("3.6.16", "Upgrade etcd")
+		r.merge()
+		r.Edit("perch.yaml", "EtcdPatchVersion", "VersionSkew")
+		if report := r.review(t); len(report.Unblocked) > 0 {
+			t.Errorf("unblocked = %+v", report.Unblocked)
 		}
 	})
 
