@@ -50,8 +50,12 @@ func checkBlocked(w Request, f *Fleet, _ *Decision) error {
 			case f.Control.isBlockLifted(node.Name, block, w.Commit), node.IsWorker() && w.isPastWorkerFailure(block):
 			case isSameRevision && isBackingOff && (w.IsRetry || hasSucceededSince(blocking, block)):
 			case isSameRevision && (!isBackingOff || block.Replaced):
+				reason := block.Reason
+				if block.Rehearsed && !block.Replaced {
+					reason += "; `perch status " + node.Name + "` prints the override"
+				}
 				return &RefusedError{Reason: describeCommit(w, block) + " " + block.Verb() + " on node " + node.Name + " at " + block.Time.UTC().Format(time.RFC3339) +
-					" and will not be rolled out further: push a fix or, if the commit was not the cause, run " + retryCommand(w.Commit) + ". Reason: " + block.Reason}
+					" and will not be rolled out further: push a fix or, if the commit was not the cause, run " + retryCommand(w.Commit) + ". Reason: " + reason}
 			case waitErr != nil:
 			case isSameRevision:
 				waitErr = newRetryAfterError(w.backoffInterval(), "commit %.12s is waiting: it was rolled back on node %s at %s but is not known to be the cause; that node "+
