@@ -267,6 +267,6 @@ func known(store *state.Store) string {
 	stored := store.State()
 	stored.APIVersion, stored.Kind = "", ""
 	stored.Delays = stored.Delays.Replace(state.DelayFleet, nil) // The next agent asks the fleet again.
-	text, _ := json.Marshal([]any{stored, store.Ownership()}) //nolint:errchkjson // The values were read from JSON.
+	text, _ := json.Marshal([]any{stored, store.Ownership()})    //nolint:errchkjson // The values were read from JSON.
 	return string(text)
 }
