@@ -134,6 +134,7 @@ func TestFleet_CancellationEndsWaitForShallowNode(t *testing.T) {
 				if isShallow {
 					w.sleepMinutes(60, 70)
 					w.checkWait(w.nodes[0], "waiting at the barrier "+barrier[:12])
+					w.checkWait(w.nodes[0], "Cancel-Barrier: "+barrier[:12])
 					w.checkWait(w.nodes[2], `waiting for earlier group "first"`)
 					w.publish(w.commit("Go on\n\nCancel-Barrier: "+barrier[:12], w.names(w.tip), w.tip))
 				} else {
