@@ -183,7 +183,7 @@ var checkProbes = []checkProbe{
 }
 
 func formatListeningEtcd(port string) string {
-	return fmt.Sprintf("etcd:3.6.11 --listen-client-urls=https://192.0.2.30:%s --advertise-client-urls=https://192.0.2.30:%[1]s", port)
+	return fmt.Sprintf("etcd:3.6.11 --listen-client-urls=%s --advertise-client-urls=%[1]s", "https://192.0.2.30:"+port)
 }
 
 // probedNode is a node on which every check passes unless a probe provokes it.
@@ -224,7 +224,8 @@ func (n *probedNode) noteRequest() error {
 func (n *probedNode) newRevisions(pods []string) (before, after state.Revision) {
 	before, after = revision("c1"), revision("c2")
 	after.ContentID = "content-c2"
-	for _, text := range append([]string{"kube-controller-manager:v1.36.3", "vip:1 --address=192.0.2.10 -> vip:2 --address=192.0.2.10"}, pods...) {
+	common := []string{"kube-controller-manager:v1.36.3", "vip:1 --address=192.0.2.10 -> vip:2 --address=192.0.2.10"}
+	for _, text := range append(common, pods...) {
 		old, next, isChanged := strings.Cut(text, " -> ")
 		if !isChanged {
 			next = old
@@ -300,7 +301,9 @@ type probedKubelet struct {
 	probed *probedNode
 }
 
-func (k probedKubelet) MeasureAPIServerDowntime(ctx context.Context, wasReady bool, sets ...render.Manifests) func() health.Downtime {
+func (k probedKubelet) MeasureAPIServerDowntime(
+	ctx context.Context, wasReady bool, sets ...render.Manifests,
+) func() health.Downtime {
 	k.probed.onBegin()
 	return k.node.MeasureAPIServerDowntime(ctx, wasReady, sets...)
 }

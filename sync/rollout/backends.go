@@ -68,7 +68,8 @@ func (rs *rehearsals) checkBackends(_ context.Context, p *plan) error {
 		override := guard.RehearsalCheck.OverrideFor(p.next.ContentID, b.rehearsalCheck)
 		reason := fmt.Sprintf("revision %s of commit %s is waiting because %s: %s\n"+
 			"%s; perch tries again every five minutes, and after `perch retry`\n%s",
-			p.next.Short(), p.next.ShortCommit(), b.problem, delay.Reason, b.remedy, formatOverrideAdvice(b.overridePurpose, override))
+			p.next.Short(), p.next.ShortCommit(), b.problem, delay.Reason, b.remedy,
+			formatOverrideAdvice(b.overridePurpose, override))
 		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckConnection, Reason: reason, RetryAt: delay.RetryAt}}
 	}
 	return nil

@@ -114,7 +114,8 @@ func mayDropKeys(next state.Revision) bool {
 }
 
 func isSurveyOverridden(next state.Revision) bool {
-	return slices.Contains(listOverriddenChecks(next), rehearsal.CheckStoredObjects) || guard.HasOverride(next.Overrides, guard.Rehearsal.OverrideFor(next.ContentID))
+	return slices.Contains(listOverriddenChecks(next), rehearsal.CheckStoredObjects) ||
+		guard.HasOverride(next.Overrides, guard.Rehearsal.OverrideFor(next.ContentID))
 }
 
 // startSurvey returns the survey that an earlier sync started for the same change, or a new one.

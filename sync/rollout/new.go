@@ -137,7 +137,8 @@ func New(d Dependencies, s Settings) *Rollout {
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks, member: d.Etcd,
 		storage: d.Storage, encryption: encryption, volumeDir: d.Volumes, updater: r.updater, host: d.Host,
 		planner: r.planner, waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, volumes: r.volumes, repairer: r.repairer,
-		rehearsals: r.rehearsals, kubelet: r.starts.kubelet, starts: r.starts, skew: r.skew, standInChecker: standInChecker{inspector: d.NormalPods},
+		rehearsals: r.rehearsals, kubelet: r.starts.kubelet, starts: r.starts, skew: r.skew,
+		standInChecker: standInChecker{inspector: d.NormalPods},
 	}
 	r.installer = &installer{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks,

@@ -199,5 +199,6 @@ func (t *startTester) warnings() []state.Warning {
 	if !failure.IsNewerThan(startTestWarningDuration) {
 		return nil
 	}
-	return state.NewWarnings(state.WarningRehearsal, lifecycle.Advice{Problem: describeFailedStartTest(*failure), Fix: lifecycle.RuntimeAdvice})
+	advice := lifecycle.Advice{Problem: describeFailedStartTest(*failure), Fix: lifecycle.RuntimeAdvice}
+	return state.NewWarnings(state.WarningRehearsal, advice)
 }

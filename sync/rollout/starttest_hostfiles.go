@@ -37,9 +37,11 @@ const (
 	minServerDowntime = 5 * time.Second
 )
 
-// rehearseInstalled starts installed Pods in a rehearsal, and replaces their failures in the verdict. The verdict Passed means that the
-// installed manifest has just started. waitingDigest is the revision that a failure delays, or empty.
-func (t *startTester) rehearseInstalled(ctx context.Context, p *plan, pods render.Manifests, waitingDigest string) (results rehearsal.Results, err error) {
+// rehearseInstalled starts installed Pods in a rehearsal, and replaces their failures in the plan. The result Passed
+// means that the installed manifest has just started. waitingDigest is the revision that a failure delays, or empty.
+func (t *startTester) rehearseInstalled(
+	ctx context.Context, p *plan, pods render.Manifests, waitingDigest string,
+) (results rehearsal.Results, err error) {
 	started := time.Now()
 	var versions []string
 	for _, m := range pods { // A repair during the rehearsal must count as a change.

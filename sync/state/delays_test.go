@@ -15,7 +15,8 @@ import (
 )
 
 // waitingFields holds the fields with which 0.11.0 keeps a commit waiting.
-const waitingFields = `"rehearsal": {"digest": "next", "time": "2027-01-05T10:00:00Z", "backendRefusal": "refused", "authorizerFailure": "500"},
+const waitingFields = `"rehearsal": {"digest": "next", "time": "2027-01-05T10:00:00Z",
+	"backendRefusal": "refused", "authorizerFailure": "500"},
 	"controlFailure": {"pod": "kube-system/etcd", "reason": "no sandbox", "time": "2027-01-05T10:00:00Z", "waitingDigest": "next"}`
 
 func newWaitingDelays() state.Delays {

@@ -24,7 +24,8 @@ func (s *State) deriveDelays() {
 		s.Delays = s.Delays.Replace(delay.Check, &delay)
 	}
 	if failure := s.StartTestCopy; failure != nil {
-		add(Delay{Check: DelayStartTest, Digest: failure.WaitingDigest, Pod: failure.Pod, Reason: failure.Reason, Time: failure.Time})
+		add(Delay{Check: DelayStartTest, Digest: failure.WaitingDigest, Pod: failure.Pod,
+			Reason: failure.Reason, Time: failure.Time})
 	}
 	if last := s.Rehearsal; last != nil && last.BackendRefusal != "" {
 		add(Delay{Check: DelayAdmissionBackend, Digest: last.Digest, Reason: last.BackendRefusal, Time: last.Time})

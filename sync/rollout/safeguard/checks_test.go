@@ -16,7 +16,8 @@ import (
 const (
 	architecturePage = "../../../docs/development/architecture.md"
 	updateCommand    = "go test ./sync/rollout/safeguard -update"
-	tableStart       = "<!-- This table is generated from sync/rollout/safeguard/checks.go. To update it, run: " + updateCommand + " -->\n\n"
+	tableStart       = "<!-- This table is generated from sync/rollout/safeguard/checks.go. " +
+		"To update it, run: " + updateCommand + " -->\n\n"
 )
 
 var update = flag.Bool("update", false, "rewrite the table of checks in "+architecturePage)

@@ -37,7 +37,8 @@ var targets = []target{
 		// Kubelets that are starting
 		"canAwaitKubelet",
 		// Start tests
-		"checkNodeStartsPods", "retryStartTest", "findStartTestFailure", "needsStartTest", "canRunStartTest", "listReplacedPods", "listBrokenPods",
+		"checkNodeStartsPods", "retryStartTest", "findStartTestFailure", "needsStartTest", "canRunStartTest",
+		"listReplacedPods", "listBrokenPods",
 		"runStartTest", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart", "omitFromAutomaticRestart",
 		// The start of the only API server
 		"newStartBudget", "writesOnlyWithOnePlugin", "isSpentBy", "selectPrerequisites", "beginCheck", "sampleStart", "spend",

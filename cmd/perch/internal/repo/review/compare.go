@@ -106,7 +106,8 @@ type transition struct {
 }
 
 func newTransition(old, next Result) transition {
-	return transition{Target: next.Target, before: old.Manifests, after: next.Manifests, key: old.Manifests.Digest() + next.Manifests.Digest()}
+	key := old.Manifests.Digest() + next.Manifests.Digest()
+	return transition{Target: next.Target, before: old.Manifests, after: next.Manifests, key: key}
 }
 
 func newComparison(before, after *Fleet) *comparison {

@@ -66,7 +66,8 @@ type successor struct {
 // through. It omits an override that only concerns the change between the two.
 func (e *Engine) findUnblocked(ctx context.Context, old, next *Fleet) (running *Fleet, found []Unblocked, err error) {
 	direct := newComparison(old, next)
-	s := refusalSearch{next: next, running: new(*old), pending: listUnexplainedOverrides(direct), successors: map[targetID]successor{}}
+	s := refusalSearch{next: next, running: new(*old), successors: map[targetID]successor{}}
+	s.pending = listUnexplainedOverrides(direct)
 	s.running.Results = slices.Clone(old.Results)
 	history := clusterHistory{dir: next.revision.dir, git: old.revision.git}
 	for current, distance := old, 0; distance < maxRefusalDistance && s.needsHistory(); distance++ {
@@ -119,9 +120,9 @@ func listUnexplainedOverrides(c *comparison) []nodeselect.Override {
 func (c *comparison) hadOverride(override nodeselect.Override) bool {
 	earlier := c.before.File.Overrides
 	return guard.HasOverride(earlier, override) || slices.ContainsFunc(c.before.listValidResults(), func(r Result) bool {
-		return slices.ContainsFunc(guard.StoredOverrides([]nodeselect.Override{override}, r.Manifests), func(form nodeselect.Override) bool {
-			return guard.HasOverride(guard.StoredOverrides(earlier, r.Manifests), form)
-		})
+		earlierForms := guard.StoredOverrides(earlier, r.Manifests)
+		isEarlier := func(form nodeselect.Override) bool { return guard.HasOverride(earlierForms, form) }
+		return slices.ContainsFunc(guard.StoredOverrides([]nodeselect.Override{override}, r.Manifests), isEarlier)
 	})
 }
 
