@@ -148,6 +148,11 @@ func TestRollout_WaitsForAnAdmissionBackend(t *testing.T) {
 		time.Sleep(time.Hour)
 		_ = h.apply(next, lifecycle.Held)
 	})
+	runWithRefusedBackend(t, "a node that no longer rehearses does not wait", func(h *policyHost, next state.Revision, _ error) {
+		h.SkipRehearsals = true
+		h.rebuild()
+		_ = h.apply(next, lifecycle.Confirmed)
+	})
 	runWithRefusedBackend(t, "another commit does not wait", func(h *policyHost, _ state.Revision, _ error) {
 		_ = h.apply(h.newRevision("c3", "--v=3", ""), lifecycle.Confirmed)
 	})

@@ -65,6 +65,13 @@ var checkProbes = []checkProbe{
 		provoke: func(n *probedNode) { n.Host = disconnectedHost{} },
 	},
 	{
+		name: "CommitGuards", objection: guard.LocalEtcdServers.Name,
+		pods: []string{
+			"etcd:3.6.11 --listen-client-urls=https://127.0.0.1:2379",
+			probedServer + " --etcd-servers=https://127.0.0.1:2379 -> " + probedServer + " --etcd-servers=https://127.0.0.1:2479",
+		},
+	},
+	{
 		name: "EndpointAddress", objection: "names that address",
 		pods:    []string{"vip:1 --address=192.0.2.10 -> vip:1 --address=192.0.2.20"},
 		provoke: (*probedNode).connect,

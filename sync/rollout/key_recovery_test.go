@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
+	logtest "github.com/sirupsen/logrus/hooks/test"
+
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -671,6 +674,31 @@ func TestRollout_KeepsANeededKeyInAnOperatorsRollback(t *testing.T) {
 			}
 			n.mustApply(target, lifecycle.Confirmed)
 			n.wantServer(strings.TrimSuffix(keys, "-override"))
+		})
+	}
+}
+
+func TestFix_DropsAKeyThatWasServedIfNoObjectNeedsIt(t *testing.T) {
+	for flag, want := range map[string]lifecycle.Outcome{"--v=1": lifecycle.Refused, "--v=2": lifecycle.Confirmed} {
+		runUnreadyWriter(t, string(want), func(_ *testing.T, n *unreadyWriterNode) {
+			n.interruptAt(withPods(n.newRevision("new-old", "--v=1"), "web=web:1"), "web:1")
+			n.mustApply(n.newRevision("old", flag), want)
+		})
+	}
+}
+
+func TestRollback_LogsOnlyAKeyThatIsNotCleared(t *testing.T) {
+	for _, isEtcdFrozen := range []bool{false, true} {
+		runUnreadyWriter(t, fmt.Sprint("etcd is frozen: ", isEtcdFrozen), func(t *testing.T, n *unreadyWriterNode) {
+			n.isEtcdFrozen = isEtcdFrozen
+			hook := logtest.NewLocal(n.Log.(*logrus.Logger))
+			n.mustApply(n.newRevision("new-old", brokenFlag), lifecycle.RolledBack)
+			isCaveat := func(entry *logrus.Entry) bool {
+				return entry.Message == "" || strings.HasPrefix(entry.Message, "an encryption")
+			}
+			if got := slices.ContainsFunc(hook.AllEntries(), isCaveat); got != isEtcdFrozen {
+				t.Errorf("the log has a caveat: %t, want %t", got, isEtcdFrozen)
+			}
 		})
 	}
 }

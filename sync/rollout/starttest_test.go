@@ -294,6 +294,11 @@ func TestRollout_FinishesChangesOnANodeThatStartsContainers(t *testing.T) {
 			_ = r.attempt(n, lifecycle.Confirmed)
 		})
 	}
+	runOnStartTestNode(t, "a commit replaces a manifest that does not parse", func(n *startTestNode) {
+		n.write(balancerName+".yaml", "{")
+		_ = replacement{pod: balancerName}.attempt(n, lifecycle.Confirmed)
+		n.wantTemporaryPods(0)
+	})
 	runOnStartTestNode(t, "a restart needs no start test after its rehearsal", func(n *startTestNode) {
 		n.rehearser.EtcdImage = "etcd:3.6.11"
 		_ = n.restartPods(renewalOfServer, lifecycle.Confirmed)
@@ -345,6 +350,16 @@ func TestRollout_RefusesAContainerThatCannotStart(t *testing.T) {
 		fleet.were(n.t, "")
 		n.wantFate(next, fateFree)
 		n.mustApply(n.commit("c3", podEdit{name: schedulerName}), lifecycle.Confirmed)
+	})
+	runOnStartTestNode(t, "the start test of another commit does not end the wait for a Pod", func(n *startTestNode) {
+		n.runtime.CannotCreate = func(c corev1.Container) bool { return slices.Contains(c.Command, schedulerName) && len(c.Env) > 0 }
+		waiting := n.commit("c2", podEdit{name: schedulerName})
+		n.mustApply(waiting, lifecycle.Held)
+		n.judge = unhealthyWith(balancerName + ":v1.37.2")
+		_, _ = n.Apply(n.t.Context(), n.commit("c3", podEdit{name: balancerName})) // Only a confirmation ends every delay.
+		if delay := n.Store.State().Delays.Find(state.DelayStartTest); delay == nil || delay.Digest != waiting.Digest {
+			n.t.Errorf("the delay is %+v, want that of commit c2", delay)
+		}
 	})
 	runOnStartTestNode(t, "a restart waits only for a Pod whose own container has an error", func(n *startTestNode) {
 		n.breakInstalledContainers()

@@ -27,7 +27,7 @@ func (t *startTester) judgeUnstarted(ctx context.Context, p *plan, results rehea
 		suspects = slices.DeleteFunc(suspects, func(pod string) bool { return pod == broken.String() })
 	}
 	for _, suspect := range suspects {
-		if hasRun, err := t.runStartTest(ctx, p, suspect); err != nil || !hasRun {
+		if hasRun, err := t.runStartTest(ctx, p, suspect); !hasRun {
 			return results, err
 		}
 	}

@@ -14,10 +14,11 @@ var equivalents = map[string]string{
 	policy + "Revert.canRollBack is true":       sameEnds,
 	policy + "Restart.canRollBack is true":      sameEnds,
 
-	check + "Leaders applies to bootstrap":     noOldPods,
-	check + "Snapshot exempts bootstrap":       noOldPods,
-	check + "Rehearsal applies to driftRepair": sameEnds,
-	check + "Rehearsal applies to revert":      sameEnds,
+	check + "Leaders applies to bootstrap":      noOldPods,
+	check + "Snapshot exempts bootstrap":        noOldPods,
+	check + "ReplacedKeys applies to all kinds": "No other kind replaces a change, so it has no keys of one to ask for.",
+	check + "Rehearsal applies to driftRepair":  sameEnds,
+	check + "Rehearsal applies to revert":       sameEnds,
 
 	"sync/rollout omitUnhealthyPods: len(pods) == 0 is false": "The health of no Pods omits none, so the condition only saves a request.",
 
