@@ -66,7 +66,7 @@ func (c *checker) judgeAdmission(ctx context.Context, results Results) {
 	}
 	baseline := c.startControlPlane(ctx, c.change.baseline(), nil).probe(ctx, []check{newPodsCheck}, 0)[CheckNewPods]
 	if baseline != nil && !isDenial(baseline) {
-		c.outcomes[CheckNewPods] = temppod.NewVerdictError(temppod.Inconclusive,
+		c.outcomes[CheckNewPods] = temppod.NewShortageError(findBaselineShortage(baseline),
 			"%v; that could not be repeated with the current manifests: %v", outcome, baseline)
 		return
 	}
@@ -75,7 +75,7 @@ func (c *checker) judgeAdmission(ctx context.Context, results Results) {
 	if baseline == nil || losesBackend {
 		c.outcomes[CheckNewPods] = temppod.NewVerdictError(temppod.Inconclusive, "only with the new manifests, %v", outcome)
 	}
-	if losesBackend && !c.mayNeedAbsentContainers() {
+	if losesBackend && !c.change.mayNeedAbsentContainers() {
 		results[i].BackendRefusal = outcome.Error()
 	}
 }

@@ -46,7 +46,7 @@ func (p *controlPlane) readAsOrdinaryUser(ctx context.Context, path string) erro
 	case status >= http.StatusInternalServerError:
 		return fmt.Errorf("the authorizers give no decision on an ordinary user: GET %s: %w", path, err)
 	case err != nil && status == 0:
-		return temppod.NewVerdictError(temppod.Inconclusive, "an ordinary user got no response: GET %s: %v", path, err)
+		return temppod.NewShortageError(temppod.LacksTime, "an ordinary user got no response: GET %s: %v", path, err)
 	default:
 		return nil
 	}

@@ -87,7 +87,7 @@ func (r *Rehearser) checkMember(ctx context.Context, lock *manifestdir.Rehearsal
 			if baseline == nil {
 				baseline = r.probeCurrentMember(ctx, lock, change, installed[i])
 			}
-			if excuse := excuseFailure(outcome, baseline[check.name]); excuse != nil {
+			if excuse := change.excuseFailure(outcome, baseline[check.name]); excuse != nil {
 				outcome = excuse
 			}
 		}
@@ -99,7 +99,7 @@ func (r *Rehearser) probeCurrentMember(ctx context.Context, lock *manifestdir.Re
 	current := r.newMember(component, change.baseline())
 	if current.err == nil {
 		if err := r.Start(ctx, lock, []*temppod.Pod{current.pod}); err != nil {
-			current.err = temppod.NewVerdictError(temppod.Inconclusive, "%v", err)
+			current.err = temppod.NewShortageError(temppod.ShortageOf(err), "%v", err)
 		}
 	}
 	return r.probeMember(ctx, current)
@@ -111,15 +111,14 @@ func (r *Rehearser) probeMember(ctx context.Context, m member) outcomes {
 		return outcomes{CheckEtcdStart: m.err, CheckProbes: m.err, CheckEtcdAuthentication: m.err}
 	}
 	defer r.Kill(ctx, []*temppod.Pod{m.pod})
-	if start := r.Await(ctx, []*temppod.Pod{m.pod}, temppod.Timeout)[0]; start.Verdict != temppod.Passed {
-		notStarted := temppod.NewVerdictError(temppod.Inconclusive, "the temporary etcd did not become healthy")
-		failure := &temppod.VerdictError{Verdict: start.Verdict, Message: start.Message, Output: start.Output}
-		return outcomes{CheckEtcdStart: failure, CheckProbes: notStarted, CheckEtcdAuthentication: notStarted}
+	if start := r.await(ctx, m.pod)[0]; start.Verdict != temppod.Passed {
+		notStarted := temppod.NewShortageError(start.Shortage, "the temporary etcd did not become healthy")
+		return outcomes{CheckEtcdStart: start.Err(), CheckProbes: notStarted, CheckEtcdAuthentication: notStarted}
 	}
 	outcome := runOwnProbes(ctx, m.Component, m.pod.Listeners)
-	for deadline := time.Now().Add(minPatience / 3); temppod.VerdictOf(outcome) == ""; {
+	for deadline := time.Now().Add(r.Scale(minPatience) / 3); temppod.VerdictOf(outcome) == ""; {
 		if r.Heartbeat(); time.Now().After(deadline) || !wait.Sleep(ctx, probeInterval) {
-			return outcomes{CheckProbes: temppod.NewVerdictError(temppod.Inconclusive, "%v", outcome)}
+			return outcomes{CheckProbes: temppod.NewShortageError(temppod.LacksTime, "%v", outcome)}
 		}
 		outcome = runOwnProbes(ctx, m.Component, m.pod.Listeners)
 	}

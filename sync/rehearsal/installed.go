@@ -68,7 +68,7 @@ func (c *checker) startInstalledServer(ctx context.Context, server temppod.Compo
 	}
 	r.Heartbeat()
 	if result := r.Await(ctx, []*temppod.Pod{pod}, temppod.Timeout)[0]; result.Verdict != temppod.Passed {
-		return pod, &temppod.VerdictError{Verdict: result.Verdict, Message: result.Message, Output: result.Output}
+		return pod, result.Err()
 	}
 	if !slices.ContainsFunc(pod.Steps, func(step temppod.Step) bool { return step.Kind == temppod.StepStart }) {
 		return pod, errNotStarted

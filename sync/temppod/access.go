@@ -105,7 +105,7 @@ func (r *Runner) addAccess(pod *Pod, server controlplane.Component, arguments []
 	tokens := fmt.Appendf(realTokens, "\n%s,perch-rehearsal-admin,perch-rehearsal-admin,system:masters\n%s,%s,%s\n",
 		pod.Access.Admin.Token, pod.Access.unprivileged.Token, OrdinaryUser, OrdinaryUser)
 	files["tokens.csv"] = fmt.Appendf(tokens, "%s,system:node:perch-rehearsal-kubelet,perch-rehearsal-kubelet,system:nodes\n", pod.Access.Kubelet.Token)
-	pod.Object.Spec.ActiveDeadlineSeconds = new(int64(ControlPlaneDeadline / time.Second))
+	r.setDeadline(pod, ControlPlaneDeadline)
 
 	arguments, _ = removeFlags(server, arguments, func(name string) bool { return name == tokenFileFlag }) // The names were resolved before.
 	// An object's key in etcd is part of what AES-GCM authenticates, so a copy needs the real prefix.

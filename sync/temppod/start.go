@@ -130,7 +130,7 @@ func (w *startWatch) isNodeBusy() bool { return busyNodePattern.MatchString(w.pr
 // waitPatiently gives the sandbox of a Pod, and then its container, as much time as those of a start test.
 func (r *Runner) waitPatiently(pod *Pod) {
 	pod.start.patience = r.startTestTimeout()
-	pod.Object.Spec.ActiveDeadlineSeconds = new(int64((2*pod.start.patience + podDeadline) / time.Second))
+	r.setDeadline(pod, 2*pod.start.patience+podDeadline)
 }
 
 // needsMoreTime reports whether it is too early to conclude anything from the kubelet's silence.

@@ -1,0 +1,113 @@
+package rehearsal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/temppod"
+)
+
+// This file tells whether the node or the commit is the cause of a timeout that more time has not cured.
+
+// TimeoutFactor is how many times the start of a Pod fits into a limit that is ample for it.
+const TimeoutFactor = 3
+
+// Shortage returns all that the tests and checks have lacked.
+func (r Results) Shortage() (shortage temppod.Shortage) {
+	for _, result := range r {
+		shortage |= result.Shortage
+	}
+	return shortage
+}
+
+// withTimeout returns a Rehearser for one run of the tests.
+func (r *Rehearser) withTimeout(timeout time.Duration) *Rehearser {
+	run := *r
+	run.TestTimeout = timeout
+	return &run
+}
+
+// await waits for the verdicts of temporary Pods.
+func (r *Rehearser) await(ctx context.Context, pods ...*temppod.Pod) []temppod.Result {
+	results := r.Await(ctx, pods, r.Scale(temppod.Timeout))
+	for _, pod := range pods {
+		r.slowestStart = max(r.slowestStart, pod.Duration)
+	}
+	return results
+}
+
+// judgeTimeouts rehearses the current manifests in place of new ones that have timed out at the longest limit. If those
+// time out too, no wait can help. If they finish well within the limit, the commit is the cause. Otherwise the shortage
+// remains, and the commit keeps waiting.
+func (r *Rehearser) judgeTimeouts(ctx context.Context, lock *manifestdir.RehearsalLock, change Change, results Results) {
+	current := change
+	current.Incoming = nil
+	current.Resulting = change.Installed
+	current.KeySearch = nil
+	var slow []*Result
+	for i, result := range results {
+		if predecessors := listPredecessors(change, result.Pod); result.Shortage.Has(temppod.LacksTime) && predecessors != nil {
+			slow = append(slow, &results[i])
+			current.Incoming = append(current.Incoming, predecessors...)
+		}
+	}
+	if slow == nil || results.Failure() != nil {
+		return
+	}
+	_ = lock.RemoveAll() // The end of the rehearsal tries again, and reports the error.
+	baseline := r.withTimeout(change.Timeout).runTests(ctx, lock, current)
+	limit := max(change.Timeout, temppod.Timeout)
+	isSlowOrUnfinished := func(result Result) bool {
+		hasFinished := result.Shortage == 0 && (result.Verdict == temppod.Passed || result.HasStarted())
+		return !hasFinished || TimeoutFactor*result.SlowestStart > limit
+	}
+	for _, result := range slow {
+		switch {
+		case baseline.Shortage().Has(temppod.LacksTime):
+			result.Shortage &^= temppod.LacksTime
+			result.Message += "; the current manifests time out too"
+		case change.mayNeedAbsentContainers():
+			result.Shortage &^= temppod.LacksTime
+			result.Message += "; it may need a container that a rehearsal does not run"
+		case len(baseline) > 0 && !slices.ContainsFunc(baseline, isSlowOrUnfinished):
+			result.Verdict = temppod.Failed
+			result.Message += fmt.Sprintf("; the current manifests need only %s", baseline[0].SlowestStart.Round(time.Second))
+		}
+	}
+}
+
+// listPredecessors returns the installed Pods that run a control plane program of an incoming Pod.
+func listPredecessors(change Change, pod string) (predecessors render.Manifests) {
+	for _, m := range change.Incoming {
+		if m.String() != pod {
+			continue
+		}
+		for _, next := range temppod.ListComponents(m.Pod) {
+			for _, current := range listComponents(change.Installed, next.Name) {
+				if predecessors.Of(current.Manifest.File) == nil {
+					predecessors = append(predecessors, current.Manifest)
+				}
+			}
+		}
+	}
+	return predecessors
+}
+
+// isTimeout reports whether an outcome is the last error of a probe that has run out of time.
+func isTimeout(outcome error) bool {
+	return temppod.VerdictOf(outcome) == "" && !errors.As(outcome, new(*exitError))
+}
+
+// findBaselineShortage returns what a repetition with the current manifests has lacked.
+func findBaselineShortage(baseline error) temppod.Shortage {
+	shortage := temppod.ShortageOf(baseline)
+	if isTimeout(baseline) || shortage.Has(temppod.LacksTime) {
+		return shortage&^temppod.LacksTime | temppod.LacksBaseline
+	}
+	return shortage
+}
