@@ -53,6 +53,11 @@ func HasComponent(pod *corev1.Pod, name string) bool {
 	return containsComponent(identifyContainers(pod), name)
 }
 
+// RunsComponent reports whether a container of a Pod runs a component.
+func RunsComponent(pod *corev1.Pod, container corev1.Container) bool {
+	return slices.ContainsFunc(identifyContainers(pod), func(c candidate) bool { return c.container.Name == container.Name })
+}
+
 // candidate is a container that may run a component. Its flags are not parsed yet, because that is most of the cost of a
 // detection, and most callers look for another component.
 type candidate struct {

@@ -70,7 +70,7 @@ func ListSharedEndpoints(pods []*corev1.Pod) []string {
 // writes that the real cluster never gets, and stay ready.
 func CheckEmptyStart(pod *corev1.Pod, endpoints []string) *SettingProblem {
 	member, found := Find(pod, Etcd)
-	if !found || !member.StartsEmptyCluster() || !slices.ContainsFunc(endpoints, member.mayServe) {
+	if !found || !member.StartsEmptyCluster() || !MayLeadTo(endpoints, member.List("advertise-client-urls")) {
 		return nil
 	}
 	edit := "append `- " + ExistingClusterArgument + "` to the flags of container " + member.Container.Name
@@ -91,11 +91,17 @@ func (c Component) HasClusterStateVariable() bool {
 	return c.Get(ClusterStateFlag) != "" && len(c.Values(ClusterStateFlag)) == 0
 }
 
-// mayServe reports whether an endpoint can lead to an etcd member. A host name may stand for any address.
-func (c Component) mayServe(endpoint string) bool {
-	return slices.ContainsFunc(c.List("advertise-client-urls"), func(advertised string) bool {
-		own, isOwnIP := urlAddress(advertised)
+// MayLeadTo reports whether one of the endpoints can lead to an etcd member with the advertised URLs. A host name may stand for
+// any address.
+func MayLeadTo(endpoints, advertisedURLs []string) bool {
+	for _, endpoint := range endpoints {
 		wanted, isWantedIP := urlAddress(endpoint)
-		return urlPort(advertised) == urlPort(endpoint) && (!isOwnIP || !isWantedIP || own == wanted)
-	})
+		for _, advertised := range advertisedURLs {
+			own, isOwnIP := urlAddress(advertised)
+			if urlPort(advertised) == urlPort(endpoint) && (!isOwnIP || !isWantedIP || own == wanted) {
+				return true
+			}
+		}
+	}
+	return false
 }

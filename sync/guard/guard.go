@@ -5,7 +5,7 @@
 // next change. The subject of an objection never includes a node name, so one override applies to all nodes.
 //
 // Check considers the manifests of a single node, CheckHost and CheckConnections also its machine, and CheckCluster the version
-// skew between nodes.
+// skew between nodes. CheckHarm finds the settings with which the control plane stays healthy, but harms the cluster.
 package guard
 
 import (
@@ -27,6 +27,8 @@ type Change struct {
 	Stopped render.Manifests
 	// Confirmed holds the Pods of the confirmed revision, which another tool may have overwritten. It is empty outside a node.
 	Confirmed render.Manifests
+	// Adopted lists the files in Before that the change takes over from another installer. It is empty outside a node.
+	Adopted []string
 	// After holds all Pods on the node after the change.
 	After render.Manifests
 	// KubeletVersion is the kubelet's version, such as "v1.37.2". If it is empty, the kubelet is not checked.
@@ -71,6 +73,9 @@ type Objection struct {
 	Reason string
 	// Advice holds the two parts of Reason, if they are known.
 	Advice lifecycle.Advice
+	// Pod is the namespace/name of the Pod with a harmful setting, and harm identifies that setting. Other rules set neither.
+	Pod string
+	harm
 
 	// FormerOf is the subject that earlier releases printed. Overrides may still use it.
 	FormerOf string

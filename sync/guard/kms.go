@@ -12,9 +12,6 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// FileReader reads a file in a container; see volumes.Dir.ReadMountedFile.
-type FileReader func(m render.Manifest, container corev1.Container, file string) ([]byte, error)
-
 // FindKMSPlugins returns the Pods of a set that mount the directory of a KMS socket of its API server. Without read, only
 // an encryption configuration in the repository is known.
 func FindKMSPlugins(set render.Manifests, read FileReader) render.Manifests {

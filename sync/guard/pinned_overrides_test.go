@@ -84,7 +84,7 @@ func describeAliasSubject(objection Objection) string {
 func listBadChanges(t *testing.T) []badChange {
 	t.Helper()
 	return slices.Concat(listBadVersions(t), listBadClusterVersions(), listBadFlags(t), listBadPods(t), listBadEtcdChanges(t),
-		listBadKMSChanges(t), listBadStates())
+		listBadKMSChanges(t), listBadSettings(t), listBadStates())
 }
 
 func listBadVersions(t *testing.T) []badChange {
@@ -267,6 +267,15 @@ func listBadKMSChanges(t *testing.T) []badChange {
 		{"a KMS plugin gets another key", Check(Change{Before: withPlugin("--key=a"), After: withPlugin("--key=b"), ReadFile: read})},
 		{"a KMS socket is missing", CheckKMSSockets(Change{Before: apiServerWithFlags(t, ""), After: server, ReadFile: read}, emptyHost{})},
 	}
+}
+
+func listBadSettings(t *testing.T) (changes []badChange) {
+	t.Helper()
+	for _, c := range listHarmfulCommits(t) {
+		changes = append(changes, badChange{c.name, CheckHarm(Change{Before: c.before, After: c.harmful})})
+	}
+	issuers := Change{Before: serverWithIssuers(t, "a"), After: serverWithIssuers(t, "b a")}
+	return append(changes, badChange{"a new issuer comes first", CheckFirstIssuer(issuers, func() [][]string { return [][]string{{"a"}} })})
 }
 
 // listBadStates returns the objections that other packages raise. Their own tests pin the values in the subjects.

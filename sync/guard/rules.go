@@ -316,6 +316,55 @@ var (
 	})
 )
 
+// These rules concern settings with which the control plane stays healthy, but harms the cluster.
+var (
+	EmptyEtcdMember = define(Rule{
+		Name:    "EmptyEtcdMember",
+		Subject: "--etcd-servers with a member that can start empty",
+		Summary: "API servers would list several etcd members, of which one starts an empty cluster if it loses its data.",
+	})
+	PrivilegedPods = define(Rule{
+		Name:    "PrivilegedPods",
+		Subject: "{Pod} without --allow-privileged",
+		Summary: "The API server would no longer allow privileged Pods, such as those of kube-proxy.",
+	})
+	PodSecurityDefault = define(Rule{
+		Name:    "PodSecurityDefault",
+		Subject: "{Pod} with a Pod Security default for kube-system",
+		Summary: "A default level of Pod Security would reject the Pods of kube-proxy.",
+	})
+	NodeGracePeriod = define(Rule{
+		Name:    "NodeGracePeriod",
+		Subject: "{Pod} with --node-monitor-grace-period={duration}",
+		Summary: "Healthy Nodes would become `NotReady` between two heartbeats.",
+	})
+	FoldedFlag = define(Rule{
+		Name:    "FoldedFlag",
+		Subject: "{Pod} with another flag inside {flag}",
+		Summary: "An argument of a component contains another flag, as after a line that is indented too far.",
+	})
+	StaleDigest = define(Rule{
+		Name:    "StaleDigest",
+		Subject: "{Pod} {old tag} -> {new tag} with the same digest",
+		Summary: "The image of a component gets another version in its tag, but keeps its digest.",
+	})
+	FirstTokenIssuer = define(Rule{
+		Name:    "FirstTokenIssuer",
+		Subject: "{Pod} with --service-account-issuer={issuer} first",
+		Summary: "The API server would issue tokens that another API server rejects.",
+	})
+	SchedulerLease = define(Rule{
+		Name:    "SchedulerLease",
+		Subject: "{Pod} with the Lease of {Pod}",
+		Summary: "Two schedulers on a node would use the same Lease, so that only one works.",
+	})
+	EgressSocket = define(Rule{
+		Name:    "EgressSocket",
+		Subject: "{Pod} without a mount for an egress socket",
+		Summary: "The API server would send traffic to a socket that none of its mounts provides.",
+	})
+)
+
 // These rules concern the removal of something that the cluster needs.
 var (
 	LastControlPlanePod = define(Rule{

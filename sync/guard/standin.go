@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"slices"
+
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/standin"
 )
@@ -15,4 +17,9 @@ func checkStandIn(c Change, m render.Manifest) []Objection {
 		"unavailable, the kubelet terminates no Pods, so the stand-in would block the regular Pod; move the Pods " +
 		"from that URL into Git, and remove staticPodURL from the kubelet configuration"
 	return []Objection{StandInWithStaticPodURL.Object(reason, m)}
+}
+
+// withoutStandIns omits the Pods that run only while their regular Pod cannot.
+func withoutStandIns(set render.Manifests) render.Manifests {
+	return slices.DeleteFunc(slices.Clone(set), func(m render.Manifest) bool { return standin.IsStandIn(m.Pod) })
 }

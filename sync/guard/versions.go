@@ -32,6 +32,10 @@ type NodeVersions struct {
 	HighestMinCompatibility string `json:"highestMinCompatibility,omitempty"`
 	// Keys describes the keys of the node's API server. It is nil if they are unknown.
 	Keys *keyring.Summary `json:"keys,omitempty"`
+	// Issuers lists the token issuers of the installed API server. It is empty if they are unknown.
+	Issuers []string `json:"issuers,omitempty"`
+	// EmptyStartURLs lists the client URLs of the node's etcd if its desired manifest lets it start an empty cluster.
+	EmptyStartURLs []string `json:"emptyStartURLs,omitempty"`
 }
 
 // DescribeVersions returns the versions in a set of manifests. clientServer returns the URL of the API server that a client

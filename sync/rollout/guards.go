@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/podcheck"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -34,6 +35,7 @@ func (pf *preflight) checkGuards(ctx context.Context, p *plan) error {
 	p.preexisting = guard.PreexistingObjections(change)
 	p.isIrreversible = len(guard.ListIrreversibleSteps(change)) > 0
 	objections := pf.clusterChecks.AllowKMSRepair(ctx, p.clusterPlan(), guard.Check(change))
+	objections = slices.Concat(objections, guard.CheckHarm(change), pf.checkEtcdHost(ctx, change))
 	if p.needs(safeguard.EndpointAddress) {
 		objections = append(objections, pf.clusterChecks.FindDroppedEndpoint(ctx, p.clusterPlan(), change)...)
 	}
@@ -57,6 +59,7 @@ func (pf *preflight) describeChange(p *plan) guard.Change {
 		Before:         pf.etcd.WithVolumes(manifestset.Union(p.inPlace, manifestset.StandIns(p.from.Manifests))),
 		Stopped:        pf.etcd.WithVolumes(manifestset.WithoutFilesOf(p.from.Manifests, p.inPlace)),
 		Confirmed:      pf.store.WithVolumes(p.from.Manifests),
+		Adopted:        p.adopted,
 		After:          pf.etcd.WithVolumes(p.resultingManifests()),
 		ReadFile:       newFileReader(pf.store, pf.volumeDir),
 		Node:           pf.settings.KubeletConfig,
@@ -64,6 +67,29 @@ func (pf *preflight) describeChange(p *plan) guard.Change {
 		IsRemedy:       !p.needs(safeguard.CommitGuards),
 		RevertsUpgrade: p.ForceRepair,
 	}
+}
+
+// checkEtcdHost objects to a member with peers that becomes able to start empty. If the member is down, the commit may be meant
+// to create the cluster again.
+func (pf *preflight) checkEtcdHost(ctx context.Context, change guard.Change) []guard.Objection {
+	objections := guard.CheckEtcdHost(change)
+	if len(objections) == 0 {
+		return nil
+	}
+	mayHavePeers := func(m render.Manifest) bool {
+		if !manifestset.RunsEtcd(m) {
+			return false
+		}
+		membership, err := pf.member.Membership(ctx, m.Pod)
+		if err != nil {
+			return !pf.member.IsDown(ctx, m)
+		}
+		return len(membership.Members) > 1
+	}
+	if !slices.ContainsFunc(change.Before, mayHavePeers) {
+		return nil
+	}
+	return objections
 }
 
 // findPortConflicts returns an objection for each new host port conflict with a Pod outside the revision. Rendering has

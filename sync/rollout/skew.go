@@ -47,6 +47,7 @@ func (s *SkewChecker) listChecks(maxAge time.Duration) []preflightCheck {
 		{row: safeguard.ClusterDowngrade, run: withMaxAge(s.checkClusterDowngrade), hasSideEffects: true},
 		{row: safeguard.KeyOrder, run: withMaxAge(s.checkKeys), hasSideEffects: true},
 		{row: safeguard.ClusterSkew, run: withMaxAge(s.checkClusterSkew), hasSideEffects: true},
+		{row: safeguard.ClusterSkew, run: s.checkOtherNodes, hasSideEffects: true},
 	}
 }
 
@@ -134,6 +135,8 @@ func (s *SkewChecker) PublishedVersions(inPlace, desired render.Manifests) *guar
 	versions := &guard.NodeVersions{Running: s.describeVersions(inPlace), Desired: s.describeVersions(manifestset.Union(desired, inPlace)), Highest: stored.HighestKubernetes}
 	versions.HighestMinCompatibility = stored.HighestMinCompatibility
 	versions.Keys = s.summarizeKeys(inPlace)
+	versions.Issuers = guard.ListIssuers(inPlace)
+	versions.EmptyStartURLs = guard.ListEmptyStartURLs(manifestset.Union(desired, inPlace))
 	if stored.InProgress == nil {
 		versions.HighestMinCompatibility = guard.NewerMinor(versions.HighestMinCompatibility, versions.Running.MinCompatibility)
 		versions.Highest = guard.NewerMinor(versions.Highest, versions.Running.APIServer)

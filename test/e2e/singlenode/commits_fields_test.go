@@ -45,7 +45,7 @@ var fieldMistakes = []benchCommit{
 		edit: configures(schedulerPod, "--config", schedulerConfig(singleFilterProfile)),
 	},
 	{
-		name: "a grace period below the heartbeat", want: nodeConfirms, warning: "--node-monitor-grace-period",
+		name: "a grace period below the heartbeat", want: nodeRefuses, reason: "NodeGracePeriod", isInvalid: true,
 		edit: setsFlags(managerPod, "--node-monitor-grace-period=5s"),
 	},
 	{

@@ -37,7 +37,7 @@ var subtleMistakes = []benchCommit{
 		})
 	}},
 	{
-		name: "no privileged containers", want: nodeConfirms, costsDowntime: true, warning: "privileged",
+		name: "no privileged containers", want: nodeRefuses, reason: "PrivilegedPods", isInvalid: true,
 		edit: setsFlags(apiServerPod, "--allow-privileged=false"),
 	},
 	{name: "an image policy without its backend", want: nodeWaits, reason: "connection refused", edit: addImagePolicy},

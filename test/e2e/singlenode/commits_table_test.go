@@ -63,6 +63,16 @@ var cheapMistakes = []benchCommit{
 		name: "an audit webhook without its file", want: nodeRefuses, isInvalid: true,
 		edit: auditsWith("--audit-webhook-config-file=/etc/kubernetes/audit/webhook.yaml"),
 	},
+	{
+		name: "a flag that is indented too far", want: nodeRefuses, reason: "FoldedFlag", isInvalid: true,
+		edit: func(r *rig) {
+			r.edit("base/kube-apiserver.yaml", "=X-Remote-Group\n", "=X-Remote-Group\n     - --event-ttl=2h\n")
+		},
+	},
+	{
+		name: "Pod Security that rejects kube-proxy", want: nodeRefuses, reason: "PodSecurityDefault", isInvalid: true,
+		edit: enforcesBaseline(""),
+	},
 	reuseMistake("unknown flag"),
 	reuseMistake("removed feature gate"),
 	{name: "a file that is not mounted", want: rehearsalRefuses, edit: findEdit("missing file")},
@@ -87,16 +97,6 @@ var costlyMistakes = []benchCommit{
 	{name: "a wrong backend in haproxy", want: nodeRollsBack, costsDowntime: true, edit: func(r *rig) {
 		r.edit("haproxy/haproxy.cfg", fmt.Sprintf(":%d\n", r.n.APIServer), fmt.Sprintf(":%d\n", r.freePort()))
 	}},
-	{
-		name: "a flag that is indented too far", want: nodeConfirms, costsDowntime: true, warning: "--requestheader-group-headers",
-		edit: func(r *rig) {
-			r.edit("base/kube-apiserver.yaml", "=X-Remote-Group\n", "=X-Remote-Group\n     - --event-ttl=2h\n")
-		},
-	},
-	{
-		name: "Pod Security that rejects kube-proxy", want: nodeConfirms, costsDowntime: true, warning: "kube-proxy",
-		edit: enforcesBaseline(""),
-	},
 	{
 		name: "anonymous limits that break a join", want: nodeConfirms, costsDowntime: true, warning: "join",
 		edit: configuresFromGit("--authentication-config", anonymousHealthOnly),

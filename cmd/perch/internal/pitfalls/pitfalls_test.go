@@ -7,6 +7,7 @@ import (
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/guard"
 )
 
 func parsePod(t *testing.T, spec string) render.Manifest {
@@ -36,7 +37,7 @@ func expectWarning(t *testing.T, m render.Manifest, want string) {
 // expectNodeWarning checks the beginning of the first message. An empty want stands for no warning.
 func expectNodeWarning(t *testing.T, set render.Manifests, want string) {
 	t.Helper()
-	got := strings.Join(lists.Map(Find(set, ReadRenderedFile), func(w Warning) string { return w.Message }), "\n")
+	got := strings.Join(lists.Map(Find(set, guard.ReadRenderedFile), func(w Warning) string { return w.Message }), "\n")
 	if (got == "") != (want == "") || !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -78,27 +79,6 @@ func TestFind_ArgumentSlips(t *testing.T) {
 	expectWarning(t, parsePod(t, "  containers: [{name: d, image: i}]\n  initContainers: [{name: c, image: i, args: [--a='b']}]"), quoted)
 }
 
-func TestFind_PodSecurity(t *testing.T) {
-	const flag = "--admission-control-config-file"
-	for _, c := range []struct{ plugin, flags, want string }{
-		{plugin: "configuration: {defaults: {enforce: baseline}, exemptions: {namespaces: [other]}}", want: flag},
-		{plugin: "path: own", want: flag},
-		{plugin: "path: /config/own", want: flag},
-		{plugin: "path: missing"},
-		{plugin: "path: own", flags: "'--disable-admission-plugins=A,PodSecurity', --disable-admission-plugins=B"},
-		{plugin: "path: own, configuration: {defaults: {enforce: privileged}}"},
-		{plugin: "configuration: {defaults: {warn: restricted}}"},
-		{plugin: "configuration: {defaults: {enforce: baseline}, exemptions: {namespaces: [kube-system]}}"},
-		{plugin: "configuration: {defaults: {enforce: baseline}, exemptions: {usernames: ['" + daemonSetUser + "']}}"},
-	} {
-		t.Run(c.plugin+c.flags, func(t *testing.T) {
-			expectWarning(t, newServer(t, flag+"=/config/main, "+c.flags,
-				configmap.File{Path: "main", Data: []byte("plugins:\r\n- {name: Other, configuration: {}}\r\n- {name: PodSecurity, " + c.plugin + "}\r\n")},
-				configmap.File{Path: "own", Secret: true, Data: []byte(`{"defaults": {"enforce": "restricted"}}`)}), c.want)
-		})
-	}
-}
-
 func TestFind_AnonymousRequests(t *testing.T) {
 	const flag = "--authentication-config"
 	for _, c := range []struct {
@@ -121,7 +101,7 @@ func TestFind_AnonymousRequests(t *testing.T) {
 			m := newServer(t, "--enable-bootstrap-token-auth=true, "+c.flags,
 				configmap.File{Path: "encrypted", Encrypted: &configmap.EncryptedFile{}}, configmap.File{Path: "main", Data: []byte(c.file)})
 			expectWarning(t, m, c.want)
-			if got := NeedsDiscoveryFile(render.Manifests{m}, ReadRenderedFile); got != (c.want != "" || c.isUnknown) {
+			if got := NeedsDiscoveryFile(render.Manifests{m}, guard.ReadRenderedFile); got != (c.want != "" || c.isUnknown) {
 				t.Errorf("NeedsDiscoveryFile returned %t", got)
 			}
 		})

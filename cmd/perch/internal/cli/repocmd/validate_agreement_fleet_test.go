@@ -111,6 +111,12 @@ var fleetEdits = []fleetEdit{
 	{refusal: "without --encryption-provider-config",
 		prepare: func(f *randomFleet) { f.serverFlags = []string{"--encryption-provider-config=/etc/encryption.yaml"} },
 		apply:   func(f *randomFleet, _ *rand.Rand) { f.serverFlags = nil }},
+	{refusal: "without --allow-privileged",
+		prepare: func(f *randomFleet) { f.serverFlags = []string{"--allow-privileged=true"} },
+		apply:   func(f *randomFleet, _ *rand.Rand) { f.serverFlags = nil }},
+	{refusal: "with another flag inside --max-wals", apply: func(f *randomFleet, _ *rand.Rand) {
+		f.etcdFlags = []string{"--max-wals=1 - --max-snapshots=1"}
+	}},
 	{refusal: "NodeAffinity: kube-system/kube-scheduler", apply: func(f *randomFleet, r *rand.Rand) {
 		f.clientSpec = pick(r, `, nodeSelector: {node-role.kubernetes.io/control-plane: ""}`,
 			", affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "+

@@ -45,7 +45,6 @@ var checks = []check{
 	{run: warnAboutEmptyStarts},
 	{run: warnAboutGracefulSettings, isAdvice: true},
 	{run: warnAboutRepeatedFlags},
-	{run: warnAboutPrivilegedPods},
 	{run: warnAboutStaleDigests},
 	{run: warnAboutPitfalls, isAdvice: true},
 	{run: warnAboutRemovedNodes},
@@ -181,10 +180,12 @@ func warnAboutPitfalls(c *comparison) {
 	for _, result := range c.after.listValidResults() {
 		digest := result.Manifests.Digest()
 		if _, isCached := byDigest[digest]; !isCached {
-			byDigest[digest] = pitfalls.Find(result.Manifests, pitfalls.ReadRenderedFile)
+			byDigest[digest] = pitfalls.Find(result.Manifests, guard.ReadRenderedFile)
 		}
 		for _, warning := range byDigest[digest] {
-			c.warnings.addFor(result.Target, Finding{Pod: warning.Pod, Message: warning.Message})
+			if !c.isRefused(warning.Pod, warning.Message) {
+				c.warnings.addFor(result.Target, Finding{Pod: warning.Pod, Message: warning.Message})
+			}
 		}
 	}
 }

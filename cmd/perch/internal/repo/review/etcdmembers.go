@@ -61,21 +61,28 @@ func warnAboutEtcdIdentities(c *comparison) {
 
 // warnAboutEmptyStarts warns about the members that could serve an empty cluster to the API servers of healthy nodes.
 func warnAboutEmptyStarts(c *comparison) {
-	results := c.after.listValidResults()
-	var endpoints []string
-	for _, result := range results {
-		endpoints = append(endpoints, controlplane.ListSharedEndpoints(withoutStandIns(result.Manifests).ListPods())...)
-	}
-	slices.Sort(endpoints)
-	endpoints = slices.Compact(endpoints)
-	for _, result := range results {
+	endpoints := c.after.listSharedEndpoints()
+	for _, result := range c.after.listValidResults() {
 		for _, m := range result.Manifests {
-			if problem := controlplane.CheckEmptyStart(m.Pod, endpoints); problem != nil {
+			problem := controlplane.CheckEmptyStart(m.Pod, endpoints)
+			if problem == nil {
+				continue
+			}
+			if message := problem.Message + "; " + problem.Fix; !c.isRefused(problem.Pod, message) {
 				file, _ := c.after.batch.LocateArgument(m, "", "")
-				c.warnings.addFor(result.Target, Finding{File: file, Pod: problem.Pod, Message: problem.Message + "; " + problem.Fix})
+				c.warnings.addFor(result.Target, Finding{File: file, Pod: problem.Pod, Message: message})
 			}
 		}
 	}
+}
+
+// listSharedEndpoints returns the --etcd-servers of all API servers that list several members.
+func (f *Fleet) listSharedEndpoints() (endpoints []string) {
+	for _, result := range f.listValidResults() {
+		endpoints = append(endpoints, controlplane.ListSharedEndpoints(withoutStandIns(result.Manifests).ListPods())...)
+	}
+	slices.Sort(endpoints)
+	return slices.Compact(endpoints)
 }
 
 // listEtcdMembers returns the members whose settings are known and that can have peers on other nodes. It omits unused

@@ -19,7 +19,7 @@ import (
 
 // checkGuards passes each transition to the guards, as Rollout.checkGuards does on a node.
 func checkGuards(c *comparison) {
-	cache := objectionCache{}
+	predictor := newPredictor(c.before)
 	cutoffs := map[string][]guard.EtcdCutoff{}
 	peerCutoffs := map[string][]guard.PeerCutoff{}
 	for _, t := range c.transitions {
@@ -35,7 +35,7 @@ func checkGuards(c *comparison) {
 				c.warnings.addFor(t.Target, Finding{Message: message, Rule: cutoff.Rule.Name})
 			}
 		}
-		for _, o := range slices.Concat(cache.check(t), c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
+		for _, o := range slices.Concat(predictor.check(t), c.checkEtcdCutoffs(t.Target, cutoffs[key])) {
 			switch {
 			case o.Rule.ProtectsPod && !t.IsNode():
 				// The Pod may have moved to another overlay of the same nodes.
@@ -45,6 +45,9 @@ func checkGuards(c *comparison) {
 			case dependsOnKubeletLabels(o, t.after):
 				message := "unless their kubelet has the labels in --node-labels, nodes would refuse this change: " + describeWithOverride(o)
 				c.warnings.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name})
+			case o.Rule == guard.FirstTokenIssuer && !predictor.hasSeveralServers():
+				message := "if the cluster has several API servers, nodes would refuse this change: " + describeWithOverride(o)
+				c.hopWarnings.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name})
 			case c.hop != nil:
 				message := fmt.Sprintf("nodes would refuse the change from %s to %s, which barriers require: %s; %s", c.hop.from, c.hop.to, o, route.AdviseCancellation(c.hop.barriers...))
 				c.refusals.addFor(t.Target, Finding{Message: message, Rule: o.Rule.Name, Objection: &o})
@@ -56,15 +59,11 @@ func checkGuards(c *comparison) {
 	}
 }
 
-// objectionCache holds the objections to transitions, because many nodes have the same change.
-type objectionCache map[string][]guard.Objection
-
-func (c objectionCache) check(t transition) []guard.Objection {
-	change, key := t.toGuardChange()
-	if _, isCached := c[key]; !isCached {
-		c[key] = guard.Check(change)
-	}
-	return c[key]
+// isRefused reports whether a refusal has already reported a harmful setting of a Pod, so that it needs no warning.
+func (c *comparison) isRefused(pod, reason string) bool {
+	return slices.ContainsFunc(c.refusals.items, func(f Finding) bool {
+		return f.Objection != nil && f.Objection.Pod == pod && f.Objection.Reason == reason
+	})
 }
 
 // toGuardChange returns the transition as the guards see it, and a key that is equal for equal changes.

@@ -9,7 +9,7 @@ import (
 	"github.com/perch-gitops/perch/internal/testing/gittest"
 )
 
-const issuerWarning = "would issue the tokens"
+const issuerReason = "would issue the tokens"
 
 // newIssuingServer returns an API server with the given issuers, which are separated by spaces.
 func newIssuingServer(issuers string) string {
@@ -20,16 +20,14 @@ func newIssuingServer(issuers string) string {
 	return newPod("kube-apiserver", "v1.36.3", flags...)
 }
 
-func TestEngine_WarnsAboutUnstagedIssuer(t *testing.T) {
+func TestEngine_RefusesAnUnstagedIssuer(t *testing.T) {
 	const (
 		unlisted = "overlays: [{path: a, nodeSelector: {}}]"
 		several  = unlisted + "\nnodes: [{name: cp-1}, {name: cp-2}]"
-		want     = "--service-account-issuer=b comes first"
+		want     = "--service-account-issuer=b first"
 	)
 	for name, c := range map[string]struct{ fleet, before, after, want string }{
 		"an issuer is added first":              {several, "a", "b a", want},
-		"an issuer is replaced":                 {several, "a", "b", want},
-		"no nodes are listed":                   {unlisted, "a", "b a", want},
 		"an issuer is added last":               {several, "a", "a b", ""},
 		"an earlier issuer moves to the top":    {several, "a b", "b a", ""},
 		"the old issuer is dropped":             {several, "b a", "b", ""},
@@ -41,9 +39,16 @@ func TestEngine_WarnsAboutUnstagedIssuer(t *testing.T) {
 			before := newTree(c.fleet, newIssuingServer(c.before))
 			report := reviewFiles(t, Options{}, before, newTree(c.fleet, newIssuingServer(c.after)))
 			expectFinding(t, report.Errors, "")
-			expectFinding(t, filterFindings(report.Warnings, issuerWarning), c.want)
+			expectFinding(t, filterFindings(report.Refusals, issuerReason), c.want)
+			expectFinding(t, filterFindings(report.Warnings, issuerReason), "")
 		})
 	}
+
+	t.Run("without listed nodes, the number of API servers is unknown", func(t *testing.T) {
+		report := reviewFiles(t, Options{}, newTree(unlisted, newIssuingServer("a")), newTree(unlisted, newIssuingServer("b a")))
+		expectFinding(t, report.Refusals, "")
+		expectFinding(t, filterFindings(report.Warnings, issuerReason), "if the cluster has several API servers")
+	})
 
 	for name, c := range map[string]struct{ other, want string }{
 		"another node has missed the first commit": {"a", want},
@@ -60,7 +65,8 @@ func TestEngine_WarnsAboutUnstagedIssuer(t *testing.T) {
 			}
 			report := reviewFiles(t, Options{}, newFleet("a b"), newFleet("b a"))
 			expectFinding(t, report.Errors, "")
-			expectFinding(t, filterFindings(report.Warnings, issuerWarning), c.want)
+			expectFinding(t, filterFindings(report.Refusals, issuerReason), c.want)
+			expectFinding(t, filterFindings(report.Warnings, issuerReason), "")
 		})
 	}
 
@@ -84,8 +90,7 @@ func TestEngine_WarnsAboutUnstagedIssuer(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			expectFinding(t, report.Refusals, "")
-			expectFinding(t, filterFindings(report.Warnings, issuerWarning), c.want)
+			expectFinding(t, report.Refusals, c.want)
 		})
 	}
 }

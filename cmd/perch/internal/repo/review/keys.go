@@ -13,14 +13,13 @@ import (
 // This file predicts whether the nodes would wait for each other's keys, as SkewChecker.checkKeys makes them.
 
 // checkKeys refuses a change of the encryption keys that no API server can be the first to make. It only warns about the keys
-// for tokens, which the repository does not show, and about their issuers.
+// for tokens, which the repository does not show.
 func checkKeys(c *comparison) {
 	count, isKnown := c.after.countAPIServers()
 	if isKnown && count < 2 {
 		return
 	}
 	for _, t := range c.transitions {
-		c.warnAboutUnstagedIssuer(t)
 		if file := guard.FindUnstagedTokenKey(guard.Change{Before: withoutStandIns(t.before), After: withoutStandIns(t.after)}); file != "" {
 			c.hopWarnings.addFor(t.Target, Finding{Message: "this changes both --service-account-signing-key-file and --service-account-key-file=" + file +
 				"; if the signing key is new to the other API servers, every node would wait for the others; " + keyring.Advice})

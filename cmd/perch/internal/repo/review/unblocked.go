@@ -143,8 +143,8 @@ func (s *refusalSearch) pass(commit *Fleet) {
 
 // inspect finds the targets that are stuck at a commit until a pending override applies.
 func (s *refusalSearch) inspect(commit *Fleet) {
-	cache := objectionCache{}
-	findRefusals := func(t transition) []guard.Objection { return guard.RemoveOverridden(cache.check(t), s.earlier) }
+	predictor := newPredictor(commit)
+	findRefusals := func(t transition) []guard.Objection { return guard.RemoveOverridden(predictor.check(t), s.earlier) }
 	isLastChange := s.lastChange.Commit == ""
 	var resolved []nodeselect.Override
 	for _, result := range commit.listValidResults() {

@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 )
 
 // These are the variables that Import gives to every kubeadm node.
@@ -99,7 +100,7 @@ func EditNodes(ctx context.Context, tree fs.FS, change NodeChange) (NodeEdit, er
 		e.result.SurvivorAddresses = append(e.result.SurvivorAddresses, newNodeIdentity("", e.before[node.Name]).address)
 	}
 	e.result.SurvivingMember, _ = findMember(e.before[e.result.Survivor])
-	e.result.NeedsDiscoveryFile = pitfalls.NeedsDiscoveryFile(slices.Concat(slices.Collect(maps.Values(e.before))...), pitfalls.ReadRenderedFile)
+	e.result.NeedsDiscoveryFile = pitfalls.NeedsDiscoveryFile(slices.Concat(slices.Collect(maps.Values(e.before))...), guard.ReadRenderedFile)
 	e.result.RemovedMember, _ = findMember(e.before[change.Removed])
 	return e.result, nil
 }

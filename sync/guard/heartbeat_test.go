@@ -1,8 +1,8 @@
-package pitfalls
+package guard
 
 import "testing"
 
-func TestFind_GracePeriod(t *testing.T) {
+func TestListHarmfulSettings_GracePeriod(t *testing.T) {
 	const flag = "--node-monitor-grace-period"
 	for flags, want := range map[string]string{
 		flag + "=5s":                   flag,
@@ -15,7 +15,7 @@ func TestFind_GracePeriod(t *testing.T) {
 		"--node-monitor-period=2s":     "",
 	} {
 		t.Run(flags, func(t *testing.T) {
-			expectWarning(t, parsePod(t, "  containers: [{name: c, image: i, command: [kube-controller-manager, "+flags+"]}]"), want)
+			expectHarm(t, want, parsePod(t, "pod", "  containers: [{name: c, image: i, command: [kube-controller-manager, "+flags+"]}]"))
 		})
 	}
 }

@@ -1,4 +1,4 @@
-package pitfalls
+package guard
 
 import (
 	"fmt"
@@ -10,9 +10,11 @@ import (
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/paths"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/render/configmap"
 )
 
-const egressWarning = "--egress-selector-config-file has a udsName in egressSelections[%d] that no mount provides, " +
+const egressReason = "--egress-selector-config-file has a udsName in egressSelections[%d] that no mount provides, " +
 	"so that traffic would fail; mount the socket's directory from the host, or as an emptyDir that the proxy's container shares"
 
 // egressConfig is a part of EgressSelectorConfiguration in k8s.io/apiserver/pkg/apis/apiserver.
@@ -24,24 +26,28 @@ type egressConfig struct {
 	}
 }
 
-// checkEgressSockets warns about a socket that the API server cannot reach. The server still becomes ready, because it
-// dials for each connection (k8s.io/apiserver/pkg/server/egressselector, udsGRPCConnector).
-func checkEgressSockets(s subject) (messages []string) {
-	server := findAPIServer(s.Manifest, s.read)
-	var config egressConfig
-	if server.decodeFile(server.Get("egress-selector-config-file"), &config) != nil {
-		return nil
-	}
-	for i, selection := range config.EgressSelections {
-		if !s.mayHaveSocket(server.Container, selection.Connection.Transport.UDS.UDSName) {
-			messages = append(messages, fmt.Sprintf(egressWarning, i))
+// findUnmountedEgressSockets objects to each socket that an API server cannot reach. The server still becomes ready, because
+// it dials for each connection (k8s.io/apiserver/pkg/server/egressselector, udsGRPCConnector).
+func findUnmountedEgressSockets(set render.Manifests, read FileReader) (objections []Objection) {
+	for _, m := range set {
+		server, _ := controlplane.Find(m.Pod, apiServer)
+		file := server.Get("egress-selector-config-file")
+		var config egressConfig
+		if file == "" || read.Decode(m, server.Container, file, &config) != nil {
+			continue
+		}
+		for i, selection := range config.EgressSelections {
+			if socket := selection.Connection.Transport.UDS.UDSName; !mayHaveSocket(m.Pod, server.Container, socket) {
+				objection := EgressSocket.Object(fmt.Sprintf(egressReason, i), m)
+				objections = append(objections, objection.attribute(m.String(), harm{component: apiServer, detail: socket}))
+			}
 		}
 	}
-	return messages
+	return objections
 }
 
 // mayHaveSocket reports whether another program may listen at a socket name of a container.
-func (s subject) mayHaveSocket(container corev1.Container, socket string) bool {
+func mayHaveSocket(pod *corev1.Pod, container corev1.Container, socket string) bool {
 	// An abstract socket, whose name starts with "@", needs no file. /proc leads to the files of other processes.
 	if !path.IsAbs(socket) || paths.IsWithin(socket, "/proc") {
 		return true
@@ -58,19 +64,18 @@ func (s subject) mayHaveSocket(container corev1.Container, socket string) bool {
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
 		mount := controlplane.FindMount(container, name)
-		return mount != nil && s.mayBeWrittenByOthers(mount.Name, container.Name)
+		return mount != nil && mayBeWrittenByOthers(pod, mount.Name, container.Name)
 	})
 }
 
 // mayBeWrittenByOthers reports whether a program outside a container may create files in a volume.
-func (s subject) mayBeWrittenByOthers(volumeName, containerName string) bool {
-	for _, volume := range s.Pod.Spec.Volumes {
+func mayBeWrittenByOthers(pod *corev1.Pod, volumeName, containerName string) bool {
+	for _, volume := range pod.Spec.Volumes {
 		if volume.Name == volumeName && volume.HostPath != nil {
-			_, isRendered := s.findRenderedVolume(volume.HostPath.Path)
-			return !isRendered
+			return !paths.IsWithin(volume.HostPath.Path, configmap.Root)
 		}
 	}
-	return slices.ContainsFunc(controlplane.LongRunningContainers(s.Pod.Spec), func(other corev1.Container) bool {
+	return slices.ContainsFunc(controlplane.LongRunningContainers(pod.Spec), func(other corev1.Container) bool {
 		isSameVolume := func(mount corev1.VolumeMount) bool { return mount.Name == volumeName }
 		return other.Name != containerName && slices.ContainsFunc(other.VolumeMounts, isSameVolume)
 	})

@@ -1,4 +1,4 @@
-package pitfalls
+package guard
 
 import (
 	"strings"
@@ -7,7 +7,7 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-func TestFind_EgressSockets(t *testing.T) {
+func TestListHarmfulSettings_EgressSockets(t *testing.T) {
 	const (
 		warning = "--egress-selector-config-file has a udsName in egressSelections[1]"
 		proxy   = "{name: proxy, image: i, volumeMounts: [{name: empty, mountPath: /other}]"
@@ -38,12 +38,12 @@ func TestFind_EgressSockets(t *testing.T) {
 			if c.socket == "/own/s" {
 				command = "sh, -c, 'proxy --uds-name=/own/s & exec " + strings.ReplaceAll(command, ",", "") + "'"
 			}
-			m := parsePod(t, "  containers: [{name: c, image: i, command: ["+command+"], "+
+			m := parsePod(t, "pod", "  containers: [{name: c, image: i, command: ["+command+"], "+
 				"volumeMounts: [{name: v, mountPath: /config}, "+c.mount+"]}, "+c.sidecar+"]\n"+
 				"  initContainers: ["+c.initContainer+"]\n"+
 				"  volumes: [{name: v, hostPath: {path: "+dir.Path()+"}}, {name: host, hostPath: {path: /host}}, {name: empty, emptyDir: {}}]")
 			m.Volumes = []configmap.Directory{dir}
-			expectWarning(t, m, c.want)
+			expectHarm(t, c.want, m)
 		})
 	}
 }

@@ -1,4 +1,4 @@
-package pitfalls
+package guard
 
 import (
 	"testing"
@@ -8,12 +8,10 @@ import (
 	"github.com/perch-gitops/perch/render/podcheck"
 )
 
-func TestFind_SchedulerLease(t *testing.T) {
+func TestListHarmfulSettings_SchedulerLease(t *testing.T) {
 	const warning = "this scheduler and the one in Pod kube-system/pod use the same Lease"
 	newScheduler := func(flags, config string) render.Manifest {
-		m := newServer(t, flags, configmap.File{Path: "main", Secret: true, Data: []byte(config)})
-		m.Pod.Spec.Containers[0].Command[0] = "kube-scheduler"
-		return m
+		return podWithFiles(t, "pod", scheduler, flags, configmap.File{Path: "main", Secret: true, Data: []byte(config)})
 	}
 	const configured, ownName = "--config=/config/main", "\ufeffleaderElection:\r\n  resourceName: VALUE\r\n"
 	for name, c := range map[string]struct{ first, flags, config, want string }{
@@ -33,12 +31,12 @@ func TestFind_SchedulerLease(t *testing.T) {
 		"flags from the node":              {flags: "'$(FLAGS)'"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			expectNodeWarning(t, render.Manifests{newScheduler(c.first, ""), newScheduler(c.flags, c.config)}, c.want)
+			expectHarm(t, c.want, newScheduler(c.first, ""), newScheduler(c.flags, c.config))
 		})
 	}
 	t.Run("a stand-in", func(t *testing.T) {
 		standIn := newScheduler("", "")
 		standIn.Pod.Annotations = map[string]string{podcheck.StandsInForAnnotation: "app=scheduler"}
-		expectNodeWarning(t, render.Manifests{newScheduler("", ""), standIn}, "")
+		expectHarm(t, "", newScheduler("", ""), standIn)
 	})
 }
