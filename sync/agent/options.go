@@ -75,6 +75,10 @@ func (s changeSlots) CheckFix(ctx context.Context, next state.Revision) error {
 	return s.link.checkBlocked(ctx, next)
 }
 
+func (s changeSlots) IsConfirmedByPeer(ctx context.Context, next state.Revision) bool {
+	return s.HasConfirmingPeer(ctx, s.link.statusWithDesired(ctx, next))
+}
+
 // restartSlots implements rollout.Fleet for a restart.
 type restartSlots struct {
 	rollout.Fleet

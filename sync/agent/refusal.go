@@ -102,7 +102,7 @@ func refusalOfError(err error) *state.Refusal {
 		return nil
 	case preflight.Check == lifecycle.CheckImages:
 		reason = state.ReasonImage
-	case preflight.Check == lifecycle.CheckRehearsal:
+	case preflight.Check == lifecycle.CheckRehearsal && preflight.Refusal != nil:
 		reason = state.ReasonRehearsal
 	case preflight.Check == lifecycle.CheckSecrets:
 		reason = state.ReasonSecret

@@ -127,6 +127,7 @@ func recentChanges(records []state.Record) []Change {
 	changes := []Change{}
 	for _, r := range records[max(0, len(records)-maxChanges):] {
 		change := Change{Commit: r.Commit, Outcome: r.Outcome, Started: r.Started, Ended: r.Ended, Reason: sanitize.Message(r.Reason, maxReasonBytes)}
+		change.IsUntested = len(r.Untested) > 0
 		if r.Downtime != nil {
 			change.DowntimeSeconds = float64(r.Downtime.Total)
 		}

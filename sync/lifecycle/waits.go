@@ -20,16 +20,16 @@ const (
 	CheckMaintenance = "maintenance" // The kubelet is not ready yet after a boot or a maintenance.
 	CheckHostFiles   = "hostFiles"   // A working Pod could not start again with the files on the host.
 	CheckRuntime     = "runtime"     // The node could not start a container, so a stopped Pod might not return.
+	CheckRehearsal   = "rehearsal"   // The rehearsal did not finish. One that fails refuses the revision.
 	CheckConnection  = "connection"  // Nothing listens at an address that the revision introduces.
 	CheckRestartable = "restart"     // The node differs from its confirmed revision, so no Pod is restarted.
 )
 
 // These are the names of the checks that can only refuse a revision.
 const (
-	CheckBlocked   = "blocked"
-	CheckGuard     = "guard"
-	CheckSecrets   = "secrets"
-	CheckRehearsal = "rehearsal"
+	CheckBlocked = "blocked"
+	CheckGuard   = "guard"
+	CheckSecrets = "secrets"
 )
 
 // WaitingForFix is published in place of a check by a node that has refused a commit or failed to apply it.
@@ -96,6 +96,11 @@ var WaitReasons = map[string]WaitReason{
 		NextStep: RuntimeAdvice,
 		NeedsFix: true,
 	},
+	CheckRehearsal: {
+		Summary:  "its rehearsal did not finish for lack of time, memory or room; run `perch status` on the node for details",
+		NextStep: RehearsalAdvice,
+		NeedsFix: true,
+	},
 	CheckConnection: {
 		Summary:  "nothing listens at an address that the commit introduces; run `perch status` on the node for details",
 		NextStep: "start the server at the address shown above, and the change continues automatically; if the address is wrong, push a fix",
@@ -115,3 +120,7 @@ const EtcdFixAdvice = `if an earlier commit has harmed etcd, see "A fix waits fo
 // RuntimeAdvice accompanies the wait for a node that could not start a container.
 const RuntimeAdvice = "check that the container runtime has its pause image or can pull it, and that the disks have space; " +
 	"`journalctl -u kubelet -g perch-rehearsal` has the cause; perch tries again every few minutes, and after `perch retry`"
+
+// RehearsalAdvice accompanies the wait for a rehearsal that did not finish.
+const RehearsalAdvice = "perch tries again every few minutes, with more time after a timeout; relieve the node and run " +
+	"`perch retry`, or run `perch sync --alone` to apply the commit untested on this node"

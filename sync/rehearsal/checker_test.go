@@ -212,7 +212,7 @@ func TestRehearser_RefusesOnlyRegressions(t *testing.T) {
 		"a working control plane starts once":       {nil, temppod.Passed, "became ready", 1},
 		"a definite failure needs no repetition":    {[]string{denied}, temppod.Failed, "check new-tokens failed: the API server rejects a token that it has just issued; new Pods", 2},
 		"a failure from before says nothing":        {[]string{denied, denied}, temppod.Inconclusive, "new-tokens, because it fails with the current manifests too", 2},
-		"a timeout from before says nothing":        {[]string{slow, slow}, temppod.Inconclusive, "scheduling, because it fails with the current manifests too", 2},
+		"a timeout from before says nothing":        {[]string{slow, slow}, temppod.Inconclusive, "could not be repeated with the current manifests", 2},
 		"a single timeout is not a failure":         {[]string{slow}, temppod.Passed, "became ready", 3},
 		"a timeout that recurs refuses":             {[]string{slow, "", slow}, temppod.Failed, "check scheduling failed: a Pod got no node, in two attempts", 3},
 		"another old failure excuses no regression": {[]string{denied, slow}, temppod.Failed, "check new-tokens failed", 2},

@@ -282,7 +282,7 @@ func TestRehearser_Verdicts(t *testing.T) {
 		{name: "a missing file of a removed flag", prepare: func(m *machine) { m.missing = []string{"/etc/kubernetes/pki/etcd/ca.crt"} },
 			want: temppod.Failed, message: "--etcd-cafile refers to /etc/kubernetes/pki/etcd/ca.crt", startsNone: true},
 		{name: "too many Pods", prepare: func(m *machine) { m.pods = 108 }, want: temppod.Inconclusive, message: "the node is full", startsNone: true},
-		{name: "too little memory", prepare: func(m *machine) { m.memory = 200 << 20 }, want: temppod.Inconclusive, message: "only 200 MiB", startsNone: true},
+		{name: "too little memory", prepare: func(m *machine) { m.memory = 200 << 20 }, want: temppod.Inconclusive, message: "accepted its arguments, but was not started"},
 		{name: "a kubelet that terminates no Pods", prepare: func(m *machine) { m.unreachable = kubelet.ErrInitializing },
 			want: temppod.Inconclusive, message: kubelet.ErrInitializing.Error(), startsNone: true},
 		{name: "init containers", edit: []string{"  containers:", "  initContainers: [{name: i, image: \"i:1\"}]\n  containers:"},

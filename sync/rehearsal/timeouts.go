@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -51,7 +53,9 @@ func (r *Rehearser) judgeTimeouts(ctx context.Context, lock *manifestdir.Rehears
 	current.KeySearch = nil
 	var slow []*Result
 	for i, result := range results {
-		if predecessors := listPredecessors(change, result.Pod); result.Shortage.Has(temppod.LacksTime) && predecessors != nil {
+		// The caller judges a container that its manifest may have kept from starting, by a start test.
+		isSlow := result.Shortage.Has(temppod.LacksTime) && !result.FailedStart.ImplicatesManifest()
+		if predecessors := listPredecessors(change, result.Pod); isSlow && predecessors != nil {
 			slow = append(slow, &results[i])
 			current.Incoming = append(current.Incoming, predecessors...)
 		}
@@ -98,9 +102,13 @@ func listPredecessors(change Change, pod string) (predecessors render.Manifests)
 	return predecessors
 }
 
-// isTimeout reports whether an outcome is the last error of a probe that has run out of time.
+// isTimeout reports whether an outcome is the last error of a probe that has run out of time. A server that keeps
+// answering with an error of its own has not.
 func isTimeout(outcome error) bool {
-	return temppod.VerdictOf(outcome) == "" && !errors.As(outcome, new(*exitError))
+	if temppod.VerdictOf(outcome) != "" || errors.As(outcome, new(*exitError)) {
+		return false
+	}
+	return kubeapi.StatusCode(outcome) < http.StatusInternalServerError || temppod.SuggestsOverload(outcome.Error())
 }
 
 // findBaselineShortage returns what a repetition with the current manifests has lacked.

@@ -55,6 +55,7 @@ func TestRollout_WaitsForAnAuthorizer(t *testing.T) {
 	})
 	run("another commit does not wait, even without a verdict", func(h *policyHost, _ state.Revision, _ error) {
 		h.Rehearser.(*rehearsal.Rehearser).MaxPods = 1
+		h.HasConfirmingPeer = true
 		_ = h.apply(h.newRevision("c3", "--v=3", ""), lifecycle.Confirmed)
 	})
 	run("an operator's rollback to the revision does not wait", func(h *policyHost, next state.Revision, _ error) {

@@ -74,6 +74,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		Trigger:   p.findTrigger(r.store),
 
 		UsedOverrides:  p.listUsedOverrides(),
+		Untested:       r.rehearsals.listUntested(p),
 		WaitingDigest:  r.findWaitingDigest(p),
 		KubeletView:    view,
 		LeaderFiles:    p.leaderFiles,

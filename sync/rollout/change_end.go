@@ -210,6 +210,7 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 		Reason:   t.Caveat,
 	}
 	record.Overrides = t.UsedOverrides
+	record.Untested = t.Untested
 	record.Restarts = t.Starts
 	if t.Rollback != nil {
 		record.Reason = t.Rollback.Describe()

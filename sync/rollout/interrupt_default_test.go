@@ -153,8 +153,11 @@ func TestRollout_InterruptsNoAPIServerThatMayNotReturn(t *testing.T) {
 		})
 	}
 	for name, obstacle := range map[string]func(*interruptionHost){
-		"its rehearsal is inconclusive": func(h *interruptionHost) { h.runtime.Impair(fakes.Full, time.Hour) },
-		"its rehearsal is old":          func(h *interruptionHost) { h.beforeWrite(func(*interruptionHost) { time.Sleep(6 * time.Minute) }) },
+		"its rehearsal is inconclusive": func(h *interruptionHost) {
+			h.runtime.Impair(fakes.Full, time.Hour)
+			h.HasConfirmingPeer = true
+		},
+		"its rehearsal is old": func(h *interruptionHost) { h.beforeWrite(func(*interruptionHost) { time.Sleep(6 * time.Minute) }) },
 		"it is held": func(h *interruptionHost) {
 			h.hold(func(holds *state.Holds) { holds.Pods = map[string]state.Hold{"kube-system/kube-apiserver": {}} })
 		},

@@ -21,6 +21,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 	"github.com/perch-gitops/perch/sync/stopgate"
+	"github.com/perch-gitops/perch/sync/temppod"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -172,6 +173,7 @@ func (r *Rollout) buildComponents(d Dependencies, s Settings) {
 	r.skew = &SkewChecker{kubelet: s.KubeletConfig, cluster: d.Cluster, store: d.Store, ledger: r.ledger, volumes: d.Volumes}
 	_, cannotRehearse := d.Rehearser.(NoRehearser)
 	r.rehearsals = &rehearsals{rehearser: d.Rehearser, node: d.Node, store: d.Store, log: d.Log, areSkipped: s.SkipRehearsals || cannotRehearse}
+	r.rehearsals.longestTimeout = max(s.HealthTimeout, temppod.Timeout)
 	r.starts = &startTester{
 		rehearsals: r.rehearsals, node: d.Node, store: d.Store, log: d.Log, waiter: r.waiter,
 		kubelet:          &kubeletChecker{node: d.Node, store: d.Store, waits: map[string]time.Time{}},

@@ -38,6 +38,8 @@ type Fleet interface {
 	ReadVersions(ctx context.Context, maxAge time.Duration) ([]guard.ClusterNode, error)
 	// FindRegression describes a regression on another node, or returns an empty string if there is none.
 	FindRegression(ctx context.Context) (string, error)
+	// IsConfirmedByPeer reports whether another node with the same role is known to have changed to a revision's commit.
+	IsConfirmedByPeer(ctx context.Context, next state.Revision) bool
 }
 
 // NoFleet is the Fleet of a change that ignores the agents of other nodes.
@@ -59,6 +61,9 @@ func (NoFleet) ReadVersions(context.Context, time.Duration) ([]guard.ClusterNode
 
 // FindRegression implements Fleet.
 func (NoFleet) FindRegression(context.Context) (string, error) { return "", nil }
+
+// IsConfirmedByPeer implements Fleet.
+func (NoFleet) IsConfirmedByPeer(context.Context, state.Revision) bool { return false }
 
 // Caller is the agent for which a change runs.
 type Caller interface {

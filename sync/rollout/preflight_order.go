@@ -74,9 +74,17 @@ func (pf *preflight) localChecks() []preflightCheck {
 			{row: safeguard.BootstrapSetting, run: pf.checkEtcdBootstrapAllowed},
 			{row: safeguard.HostFiles, run: pf.starts.checkHostFiles},
 			{row: safeguard.Connections, run: pf.checkConnections},
-			{row: safeguard.Backends, run: pf.rehearsals.checkBackends},
 		},
+		pf.rehearsalWaits(),
 	)
+}
+
+// rehearsalWaits returns the checks that delay a revision between two of its rehearsals. They also follow a rehearsal.
+func (pf *preflight) rehearsalWaits() []preflightCheck {
+	return []preflightCheck{
+		{row: safeguard.Backends, run: pf.rehearsals.checkBackends},
+		{row: safeguard.FinishedRehearsal, run: pf.rehearsals.checkFinished},
+	}
 }
 
 // checksBeforeSlot returns the slow steps and the waits for the cluster, during which the node must not occupy a slot. A

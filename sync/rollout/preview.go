@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,7 +86,8 @@ func (r *Rollout) Preview(ctx context.Context, next state.Revision, leaveDrift b
 // RehearsalPreview describes what the rehearsal of a revision and its start tests would find.
 type RehearsalPreview struct {
 	Results rehearsal.Results
-	// Objection is the wait for a Pod that could not start again, or the refusal for a kubelet that has stopped. It may be nil.
+	// Objection is the wait for a Pod that could not start again or for a finished rehearsal, or the refusal for a kubelet
+	// that has stopped. It may be nil.
 	Objection *PreflightError
 	// Warnings names a start test that could not run.
 	Warnings []state.Warning
@@ -105,17 +107,17 @@ func (r *Rollout) Rehearse(ctx context.Context, next state.Revision) (preview Re
 	tester.rehearsals = new(*r.rehearsals)
 	tester.rehearsals.areSkipped = false
 
-	change := p.rehearsalChange()
+	change := r.rehearsals.planAttempt(ctx, p)
 	tested := slices.DeleteFunc(slices.Clone(change.Incoming), func(m render.Manifest) bool { return !temppod.HasTest(m) })
 	if err := r.node.Pull(ctx, tested); err != nil {
 		return preview, err
 	}
 	preview.Results, err = r.rehearsals.runRehearsal(ctx, change)
 	if err == nil && len(tested) > 0 {
-		preview.Results, err = tester.judgeRehearsal(ctx, p, preview.Results)
+		preview.Results, err = tester.judgeRehearsal(ctx, p, change, preview.Results)
 	}
 	if err == nil && isSubject && preview.Results.Failure() == nil {
-		err = tester.checkNodeStartsPods(ctx, p)
+		err = cmp.Or(tester.checkNodeStartsPods(ctx, p), r.rehearsals.predictWait(ctx, p, preview.Results))
 	}
 	objection, isObjection := errors.AsType[*PreflightError](err)
 	switch {

@@ -143,8 +143,11 @@ func TestRollout_StopsNoPodThatCannotStartAgain(t *testing.T) {
 			_ = tt.attempt(h, lifecycle.Confirmed)
 		})
 		for name, exempt := range map[string]func(*brokenHost){
-			"the rehearsal is inconclusive": func(h *brokenHost) { h.runtime.Impair(fakes.Full, time.Hour) },
-			"the Pod is unhealthy":          func(h *brokenHost) { h.markUnready() },
+			"the rehearsal is inconclusive": func(h *brokenHost) {
+				h.runtime.Impair(fakes.Full, time.Hour)
+				h.HasConfirmingPeer = true
+			},
+			"the Pod is unhealthy": func(h *brokenHost) { h.markUnready() },
 			"the Pod has begun to fail": func(h *brokenHost) {
 				wantWait(h, tt.rehearsals)
 				h.markUnready()

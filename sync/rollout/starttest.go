@@ -133,7 +133,7 @@ func (t *startTester) listBrokenPods(ctx context.Context, p *plan, pods render.M
 		unhealthy, _ = t.node.UnhealthyPods(ctx, pods) // Without evidence, a Pod counts as working.
 	}
 	return slices.DeleteFunc(slices.Clone(pods), func(m render.Manifest) bool {
-		return unhealthy[m.File] == "" && !t.isFailing(m)
+		return unhealthy[m.File] == "" && !isFailing(t.store, m)
 	})
 }
 

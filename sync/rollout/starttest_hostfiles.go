@@ -148,13 +148,13 @@ func (t *startTester) listProtectedPods(p *plan) render.Manifests {
 		}
 	}
 	return slices.DeleteFunc(manifestset.SelectFiles(p.inPlace, files), func(m render.Manifest) bool {
-		return t.isFailing(m) || len(temppod.ListComponents(m.Pod)) == 0
+		return isFailing(t.store, m) || len(temppod.ListComponents(m.Pod)) == 0
 	})
 }
 
 // isFailing reports whether the agent has seen an installed Pod fail for longer than a moment.
-func (t *startTester) isFailing(m render.Manifest) bool {
-	return slices.ContainsFunc(t.store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
+func isFailing(store *state.Store, m render.Manifest) bool {
+	return slices.ContainsFunc(store.LastSync().Pods.Failing, func(pod state.FailingPod) bool { return pod.Digest == m.Digest })
 }
 
 // omitUnhealthyPods omits the Pods that are unhealthy now. A moment of that does not give up a Pod that is known not to return.

@@ -214,7 +214,10 @@ func TestRollout_ProceedsWithoutAStartTest(t *testing.T) {
 			"rehearsals are off":          func(n *startTestNode) { n.SkipRehearsals = true; n.rebuild() },
 			"the Pod is unhealthy":        func(n *startTestNode) { n.reportUnhealthy(r.pod + ".yaml") },
 			"the API server is unhealthy": func(n *startTestNode) { n.reportUnhealthy("kube-apiserver.yaml") },
-			"the node is full":            func(n *startTestNode) { n.runtime.Impair(fakes.Full, time.Hour) },
+			"the node is full, and a peer has confirmed the commit": func(n *startTestNode) {
+				n.runtime.Impair(fakes.Full, time.Hour)
+				n.HasConfirmingPeer = true
+			},
 			"it has waited, and is now alone": func(n *startTestNode) {
 				_ = r.attempt(n, lifecycle.Held)
 				n.IsAlone = alwaysAlone
@@ -405,6 +408,7 @@ func TestRollout_RefusesSilenceOnlyOutsideTheHostNetwork(t *testing.T) {
 	})
 	runOnStartTestNode(t, "silence on the host's network is inconclusive", func(n *startTestNode) {
 		n.runtime.SandboxDelay = 40 * time.Second
+		n.HasConfirmingPeer = true
 		n.mustApply(n.commit("c2", podEdit{name: schedulerName}), lifecycle.Confirmed)
 		n.wantTemporaryPods(2)
 	})

@@ -13,7 +13,9 @@ import (
 
 // judgeUnstarted returns the final results of a commit's rehearsal. It delays the commit if the start test does not run
 // either. If the start test runs, a Pod that has failed for its manifest gets a second attempt, and then fails.
-func (t *startTester) judgeUnstarted(ctx context.Context, p *plan, results rehearsal.Results) (rehearsal.Results, error) {
+func (t *startTester) judgeUnstarted(
+	ctx context.Context, p *plan, change rehearsal.Change, results rehearsal.Results,
+) (rehearsal.Results, error) {
 	p.noteStarts(results)
 	isUnstarted := func(result rehearsal.Result) bool { return result.FailedStart != nil }
 	if results.Failure() != nil || !slices.ContainsFunc(results, isUnstarted) {
@@ -32,7 +34,7 @@ func (t *startTester) judgeUnstarted(ctx context.Context, p *plan, results rehea
 		}
 	}
 	var err error
-	t.waiter.RunBlocking(ctx, func() { results, err = t.rehearsals.rehearseAgain(ctx, p.rehearsalChange(), results, suspects) })
+	t.waiter.RunBlocking(ctx, func() { results, err = t.rehearsals.rehearseAgain(ctx, change, results, suspects) })
 	return results, err
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
-	"github.com/perch-gitops/perch/sync/rollout"
 )
 
 // disturbedRehearser calls before and after around each start test.
@@ -60,6 +59,7 @@ func TestRollout_RunsNoNeedlessStartTest(t *testing.T) {
 	runOnStartTestNode(t, "a container has run in an inconclusive rehearsal", func(n *startTestNode) {
 		n.rehearser.EtcdImage = "etcd:3.6.11"
 		n.rehearser.Host = unreadyHost{n.runtime}
+		n.HasConfirmingPeer = true
 		n.mustApply(n.commit("c2", podEdit{name: "kube-apiserver"}), lifecycle.Confirmed)
 		n.wantTemporaryPods(1)
 		if last := n.Store.State().Rehearsal; last == nil || len(last.Inconclusive) != 1 {
@@ -73,6 +73,7 @@ func TestRollout_RunsNoNeedlessStartTest(t *testing.T) {
 		time.Sleep(time.Hour)
 		n.runtime.TakeTemporaryPods()
 		n.runtime.SandboxDelay = 40 * time.Second // This suffices for a start test, but not for a rehearsal.
+		n.HasConfirmingPeer = true
 		n.mustApply(next, lifecycle.Confirmed)
 		n.wantTemporaryPods(2)
 	})
@@ -108,7 +109,8 @@ func TestRollout_WarnsIfItProceedsWithoutEvidence(t *testing.T) {
 func TestRollout_RunsTheStartTestLastIfTheRehearsalHadNoPod(t *testing.T) {
 	runOnStartTestNode(t, "the runtime fails after the rehearsal", func(n *startTestNode) {
 		n.runtime.Impair(fakes.Full, time.Hour)
-		options := rollout.Standalone()
+		n.HasConfirmingPeer = true
+		options := n.options()
 		options.Caller = warnedCaller{onWarning: func() {
 			n.runtime.Impair(fakes.Full, 0)
 			n.runtime.WithholdSandboxes(time.Hour)

@@ -70,8 +70,10 @@ func newStartVerdict(stored state.State) startVerdict {
 
 // judgeRehearsal returns the final results of a commit's rehearsal. The error is a *PreflightError if the commit must wait,
 // because a Pod that it may end could not start again.
-func (t *startTester) judgeRehearsal(ctx context.Context, p *plan, results rehearsal.Results) (rehearsal.Results, error) {
-	results, err := t.judgeUnstarted(ctx, p, results)
+func (t *startTester) judgeRehearsal(
+	ctx context.Context, p *plan, change rehearsal.Change, results rehearsal.Results,
+) (rehearsal.Results, error) {
+	results, err := t.judgeUnstarted(ctx, p, change, results)
 	if err != nil {
 		return results, err
 	}

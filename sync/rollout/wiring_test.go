@@ -65,6 +65,8 @@ func (f readLeaseFunc) ReadLease(ctx context.Context, manifest render.Manifest) 
 
 // changeHooks lets a test answer for the fleet and the agent. A nil function has no objection.
 type changeHooks struct {
+	HasConfirmingPeer bool
+
 	LeaveDrift, ForceRepair bool
 
 	AcquireSlot    func(context.Context, state.Revision, bool) error
@@ -111,6 +113,10 @@ func (a hookedAgent) FindRegression(ctx context.Context) (string, error) {
 		return "", nil
 	}
 	return a.hooks.FindRegression(ctx)
+}
+
+func (a hookedAgent) IsConfirmedByPeer(context.Context, state.Revision) bool {
+	return a.hooks.HasConfirmingPeer
 }
 
 func (a hookedAgent) CheckCurrent(ctx context.Context, next state.Revision) error {

@@ -13,6 +13,7 @@ type DelayCheck string
 const (
 	DelayAdmissionBackend DelayCheck = "admissionBackend" // An admission backend has refused the new API server.
 	DelayAuthorizer       DelayCheck = "authorizer"       // The new API server has failed an ordinary user's request.
+	DelayRehearsal        DelayCheck = "rehearsal"        // A rehearsal has lacked time, memory, room or the lock.
 	DelayStartTest        DelayCheck = "startTest"        // The node has not started a container of an installed Pod.
 	DelayFleet            DelayCheck = "fleet"            // Other nodes have refused the commit.
 )
@@ -89,7 +90,8 @@ func (s *Store) SaveDelay(check DelayCheck, delay *Delay) error {
 // stays as evidence, without which a Pod that is unready for a moment would be replaced untested.
 func (s *Store) ClearDelays() error {
 	next := s.State()
-	if next.Delays.Find(DelayAdmissionBackend) != nil || next.Delays.Find(DelayAuthorizer) != nil {
+	followsRehearsal := func(delay Delay) bool { return delay.Check != DelayStartTest && delay.Check != DelayFleet }
+	if slices.ContainsFunc(next.Delays, followsRehearsal) {
 		next.Rehearsal = nil // Without its delay, the revision would count as rehearsed.
 	}
 	startTest := next.Delays.Find(DelayStartTest)

@@ -29,6 +29,8 @@ type Record struct {
 	Downtime *Downtime `json:"away,omitempty"`
 	// Overrides lists the overrides that the change has used, each under the name of its rule.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
+	// Untested lists the Pods that were changed although their rehearsal had no verdict. It has no output of programs.
+	Untested []InconclusivePod `json:"untested,omitempty"`
 	Trigger
 }
 

@@ -53,6 +53,8 @@ type Transaction struct {
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	// UsedOverrides is the value of Record.Overrides. It is never modified.
 	UsedOverrides []nodeselect.Override `json:"usedOverrides,omitempty"`
+	// Untested is the value of Record.Untested. It is never modified.
+	Untested []InconclusivePod `json:"untested,omitempty"`
 	Inherited
 	// KubeletView is what the kubelet got from this node's API server before the change, and must still get afterward.
 	KubeletView *kubeapi.KubeletView `json:"kubeletView,omitempty"`

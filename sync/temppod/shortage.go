@@ -48,9 +48,12 @@ func NewShortageError(shortage Shortage, format string, args ...any) error {
 var overloadPattern = regexp.MustCompile(`(?i)cannot allocate memory|out of memory|OOM-?killed|` +
 	`resource temporarily unavailable|deadline exceeded|\btime(d )?-?out\b`)
 
+// SuggestsOverload reports whether an error message may have been caused by a lack of CPU time or memory.
+func SuggestsOverload(message string) bool { return overloadPattern.MatchString(message) }
+
 // findShortage returns the shortage that an exit without a verdict suggests, given the program's error message.
 func findShortage(exit kubelet.Exit, text string) Shortage {
-	if overloadPattern.MatchString(exit.Reason + "\n" + exit.Message + "\n" + text) {
+	if SuggestsOverload(exit.Reason + "\n" + exit.Message + "\n" + text) {
 		return LacksTime
 	}
 	return 0

@@ -192,6 +192,12 @@ var (
 		Summary: "the wait after a rehearsal has found an admission backend or an authorizer down",
 		Kinds:   Rehearsal.Kinds,
 	})
+	FinishedRehearsal = define(Check{
+		Name:          "FinishedRehearsal",
+		Summary:       "the wait after a rehearsal has lacked time, memory or room",
+		Kinds:         Rehearsal.Kinds,
+		IsWaivedAlone: true,
+	})
 )
 
 // These checks are slow, or wait for the cluster, so they come before the rollout slot.

@@ -218,6 +218,10 @@ func (r *WaitResult) formatLines() []string {
 	if len(r.Unseen) > 0 {
 		lines = append(lines, "not waited for: "+describeUnseenHosts(r.Unseen, "perch status"))
 	}
+	if len(r.Untested) > 0 {
+		lines = append(lines, "the change proceeded without a finished rehearsal on "+listNodes(r.Untested)+
+			"; run `perch history "+r.Untested[0]+"` for the reason")
+	}
 	return lines
 }
 

@@ -102,6 +102,9 @@ func printHistory(history state.History, width int, out io.Writer) error {
 				w.Printf("%s\n", truncateMiddle("     "+detail, width))
 			}
 		}
+		for _, pod := range e.Untested {
+			w.Printf("%s\n", truncateMiddle("     "+sanitize.OneLine("untested: Pod "+pod.Pod+": "+pod.Reason), width))
+		}
 		for _, override := range e.Overrides {
 			printUsedOverride(w, override, width)
 		}

@@ -104,7 +104,7 @@ func (v *view) findTrouble(j judge) Verdict {
 		newNodeFinding(v.Uncoordinated, "has no agent that takes part in rollouts", "have no agent that takes part in rollouts", "perch check"),
 		j.findNodes("has not fetched any commit yet", "have not fetched any commit yet", func(n Node) bool { return n.Target == "" }),
 		v.findSilentNodes(j),
-		// An inconclusive rehearsal is over, and its change has been judged by the health checks.
+		// An inconclusive rehearsal is over, and describeWellFleet names the change that has proceeded after it.
 		j.findWarning(func(kind state.WarningKind) bool { return kind != state.WarningRehearsal }),
 		j.findNodes("has an overdue backup", "have an overdue backup", j.hasOverdueBackup),
 	)
@@ -286,7 +286,12 @@ func (v *view) describeWellFleet(j judge) Verdict {
 	if absent := j.findUnreadyNodes(); absent.Reason != "" {
 		reason = absent.Reason + "; every other node"
 	}
-	reason += " is ready, runs the latest fetched commit, and reports no problem"
+	if untested := v.selectMembers(func(m fleet.Member) bool { return m.LastConfirmedChange().IsUntested }); untested != nil {
+		reason += " is ready and runs the latest fetched commit, but the last change on " + formatNodes(untested) +
+			" proceeded without a finished rehearsal"
+	} else {
+		reason += " is ready, runs the latest fetched commit, and reports no problem"
+	}
 	if names := j.selectNames(Node.CannotFetch); len(names) > 0 {
 		reason += "; the last fetch has failed on " + formatNodes(names)
 	}
@@ -295,20 +300,24 @@ func (v *view) describeWellFleet(j judge) Verdict {
 			reason += "; the Lease " + leader.Name + " was not checked"
 		}
 	}
-	var unwatched []string
-	for _, m := range v.Members {
-		if !m.WatchesPods {
-			unwatched = append(unwatched, m.Name)
-		}
-	}
-	if len(unwatched) > 0 {
-		slices.SortFunc(unwatched, rule.CompareNames)
+	if unwatched := v.selectMembers(func(m fleet.Member) bool { return !m.WatchesPods }); unwatched != nil {
 		reason += "; no agent watches the Pods of " + formatNodes(unwatched)
 	}
 	if len(v.Unseen) > 0 {
 		reason += "; this does not cover " + formatNames("host", v.Unseen)
 	}
 	return Verdict{State: VerdictWell, Reason: reason}
+}
+
+// selectMembers returns the sorted names of the matching members.
+func (v *view) selectMembers(matches func(fleet.Member) bool) (names []string) {
+	for _, m := range v.Members {
+		if matches(m) {
+			names = append(names, m.Name)
+		}
+	}
+	slices.SortFunc(names, rule.CompareNames)
+	return names
 }
 
 func (n Node) isInMaintenance() bool { return n.Slot != nil && n.Slot.Maintenance != nil }
