@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -44,51 +45,65 @@ func (r *Rehearser) await(ctx context.Context, pods ...*temppod.Pod) []temppod.R
 }
 
 // judgeTimeouts rehearses the current manifests in place of new ones that have timed out at the longest limit. If those
-// time out too, no wait can help. If they finish well within the limit, the commit is the cause. Otherwise the shortage
-// remains, and the commit keeps waiting.
-func (r *Rehearser) judgeTimeouts(ctx context.Context, lock *manifestdir.RehearsalLock, change Change, results Results) {
+// time out too, no wait can help. If they finish well within the limit, and the new ones then time out again, the commit
+// is the cause. Otherwise the shortage remains, and the commit keeps waiting.
+func (r *Rehearser) judgeTimeouts(ctx context.Context, lock *manifestdir.RehearsalLock, change Change, results Results) Results {
+	slow := results.listSlow(change)
+	if slow == nil {
+		return results
+	}
+	runAgain := func(change Change) Results {
+		_ = lock.RemoveAll() // The end of the rehearsal tries again, and reports the error.
+		return r.withTimeout(change.Timeout).runTests(ctx, lock, change)
+	}
 	current := change
-	current.Incoming = nil
+	current.Incoming = listPredecessors(change, lists.Map(slow, func(result *Result) string { return result.Pod })...)
 	current.Resulting = change.Installed
 	current.KeySearch = nil
-	var slow []*Result
-	for i, result := range results {
-		// The caller judges a container that its manifest may have kept from starting, by a start test.
-		isSlow := result.Shortage.Has(temppod.LacksTime) && !result.FailedStart.ImplicatesManifest()
-		if predecessors := listPredecessors(change, result.Pod); isSlow && predecessors != nil {
-			slow = append(slow, &results[i])
-			current.Incoming = append(current.Incoming, predecessors...)
+	baseline := runAgain(current)
+	excuse := func(reason string) {
+		for _, result := range slow {
+			result.Shortage &^= temppod.LacksTime
+			result.Message += "; " + reason
 		}
 	}
-	if slow == nil || results.Failure() != nil {
-		return
-	}
-	_ = lock.RemoveAll() // The end of the rehearsal tries again, and reports the error.
-	baseline := r.withTimeout(change.Timeout).runTests(ctx, lock, current)
-	limit := max(change.Timeout, temppod.Timeout)
-	isSlowOrUnfinished := func(result Result) bool {
-		hasFinished := result.Shortage == 0 && (result.Verdict == temppod.Passed || result.HasStarted())
-		return !hasFinished || TimeoutFactor*result.SlowestStart > limit
-	}
-	for _, result := range slow {
-		switch {
-		case baseline.Shortage().Has(temppod.LacksTime):
-			result.Shortage &^= temppod.LacksTime
-			result.Message += "; the current manifests time out too"
-		case change.mayNeedAbsentContainers():
-			result.Shortage &^= temppod.LacksTime
-			result.Message += "; it may need a container that a rehearsal does not run"
-		case len(baseline) > 0 && !slices.ContainsFunc(baseline, isSlowOrUnfinished):
+	switch {
+	case baseline.Shortage().Has(temppod.LacksTime):
+		excuse("the current manifests time out too")
+	case change.mayNeedAbsentContainers():
+		excuse("it may need a container that a rehearsal does not run")
+	case baseline.haveFinishedWithin(max(change.Timeout, temppod.Timeout) / TimeoutFactor):
+		results = runAgain(change) // The load on the node may have ended between the two.
+		for _, result := range results.listSlow(change) {
 			result.Verdict = temppod.Failed
 			result.Message += fmt.Sprintf("; the current manifests need only %s", baseline[0].SlowestStart.Round(time.Second))
 		}
 	}
+	return results
 }
 
-// listPredecessors returns the installed Pods that run a control plane program of an incoming Pod.
-func listPredecessors(change Change, pod string) (predecessors render.Manifests) {
+// listSlow returns the results that have timed out, and that can be compared with current manifests. The caller of a
+// rehearsal judges a container that its manifest may have kept from starting, by a start test.
+func (r Results) listSlow(change Change) (slow []*Result) {
+	for i, result := range r {
+		isSlow := result.Shortage.Has(temppod.LacksTime) && !result.FailedStart.ImplicatesManifest()
+		if isSlow && r.Failure() == nil && listPredecessors(change, result.Pod) != nil {
+			slow = append(slow, &r[i])
+		}
+	}
+	return slow
+}
+
+// haveFinishedWithin reports whether all programs have started within a duration, and no check has lacked anything.
+func (r Results) haveFinishedWithin(limit time.Duration) bool {
+	isUnstarted := func(result Result) bool { return result.Verdict != temppod.Passed && !result.HasStarted() }
+	return len(r) > 0 && r.Shortage() == 0 && !slices.ContainsFunc(r, isUnstarted) && r[0].SlowestStart <= limit
+}
+
+// listPredecessors returns the installed Pods that run a control plane program of some incoming Pods.
+func listPredecessors(change Change, pods ...string) (predecessors render.Manifests) {
 	for _, m := range change.Incoming {
-		if m.String() != pod {
+		if !slices.Contains(pods, m.String()) {
 			continue
 		}
 		for _, next := range temppod.ListComponents(m.Pod) {

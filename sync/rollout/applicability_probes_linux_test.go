@@ -156,6 +156,14 @@ var checkProbes = []checkProbe{
 			n.restart.Pods = []string{"kube-system/kube-apiserver"}
 		},
 	},
+	{
+		name: "FinishedRehearsal", objection: "did not finish",
+		pods: []string{serverWithFile + " -> " + serverWithFile + " --v=2"},
+		provoke: func(n *probedNode) {
+			n.useRehearsals("{}")
+			n.runtime.Impair(fakes.LowMemory, time.Hour)
+		},
+	},
 	{name: "Leaders", provoke: func(n *probedNode) {
 		n.ReadLease = func(context.Context, render.Manifest) (health.Lease, error) {
 			return health.Lease{}, errors.Join(n.noteRequest(), controlplane.ErrNoElection)

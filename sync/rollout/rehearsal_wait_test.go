@@ -28,7 +28,7 @@ func (h loadedHost) Get(ctx context.Context, address string) (int, error) {
 	for _, pod := range h.TakeTemporaryPods() {
 		n.attempts++
 		n.readyAt = time.Now().Add(n.currentStart)
-		if strings.Contains(string(pod.Data), slowFlag) {
+		if strings.Contains(string(pod.Data), slowFlag) && (n.loadEndsAt.IsZero() || time.Now().Before(n.loadEndsAt)) {
 			n.readyAt = time.Now().Add(n.nextStart)
 		}
 	}
@@ -43,6 +43,8 @@ type waitingNode struct {
 	*startTestNode
 	// nextStart is the start time of an API server with slowFlag, and currentStart that of any other.
 	currentStart, nextStart time.Duration
+	// loadEndsAt, if set, is the time after which every API server needs only currentStart.
+	loadEndsAt time.Time
 	// attempts counts the temporary API servers.
 	attempts int
 	readyAt  time.Time
@@ -295,6 +297,14 @@ func TestRollout_RepeatsATimeoutWithMoreTime(t *testing.T) {
 		wantErrorText(n.t, err, "the current manifests need only 1m30s")
 		next.Overrides = parsePrintedOverride(n.t, err)
 		n.mustApply(next, lifecycle.Confirmed)
+	})
+	runOnWaitingNode(t, "a load that ends just before the comparison gets no good commit refused", func(n *waitingNode) {
+		n.nextStart = time.Hour
+		next := n.addFlag("c2", slowFlag)
+		n.exhaustShorterLimits(next)
+		n.loadEndsAt = time.Now().Add(4 * time.Minute)
+		n.mustApply(next, lifecycle.Confirmed)
+		n.wantUntested(false)
 	})
 	runOnWaitingNode(t, "new manifests that finish just within the longest limit pass", func(n *waitingNode) {
 		n.nextStart = 290 * time.Second

@@ -10,7 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/headroom"
+	"github.com/perch-gitops/perch/render"
 )
 
 const (
@@ -30,15 +32,33 @@ const (
 // ErrNodeFull means that the node has no room for temporary Pods.
 var ErrNodeFull = errors.New("the node is full")
 
+// CheckRoom returns an error that wraps ErrNodeFull if the installed control plane could not be rehearsed now.
+func (r *Runner) CheckRoom(ctx context.Context, installed render.Manifests) error {
+	if err := r.checkPodCount(ctx, len(installed)); err != nil {
+		return err
+	}
+	if _, hasServer := FindComponent(installed, controlplane.APIServer); hasServer {
+		return r.CheckMemory("a second control plane needs", minAvailableBytes+minClientBytes)
+	}
+	if _, hasEtcd := FindComponent(installed, controlplane.Etcd); hasEtcd {
+		return r.CheckMemory("a second etcd needs", minEtcdBytes)
+	}
+	return nil
+}
+
+func (r *Runner) checkPodCount(ctx context.Context, added int) error {
+	count, err := r.Node.CountPods(ctx)
+	if err == nil && count+added+sparePods > r.MaxPods {
+		return fmt.Errorf("%w: it runs %d of at most %d Pods", ErrNodeFull, count, r.MaxPods)
+	}
+	return err
+}
+
 // checkCapacity returns an error if the temporary Pods could displace others. The kubelet treats every static Pod as
 // critical, and evicts Pods to admit it (pkg/kubelet/preemption). Without resource requests, only maxPods can cause that.
 func (r *Runner) checkCapacity(ctx context.Context, pods []*Pod) error {
-	count, err := r.Node.CountPods(ctx)
-	if err != nil {
+	if err := r.checkPodCount(ctx, len(pods)); err != nil {
 		return err
-	}
-	if count+len(pods)+sparePods > r.MaxPods {
-		return fmt.Errorf("%w: it runs %d of at most %d Pods", ErrNodeFull, count, r.MaxPods)
 	}
 	switch {
 	case slices.ContainsFunc(pods, func(pod *Pod) bool { return pod.readyzURL != "" }):

@@ -55,6 +55,9 @@ var targets = []target{
 		"FindBootstrappingMember",
 		// Backends that are down
 		"checkBackends", "findDelay", "renewDelay", "findAuthorizerFailure",
+		// Rehearsals that did not finish
+		"planAttempt", "recordAttempt", "selectUnfinished", "checkFinished", "predictWait", "findUnfinished", "mustFinish",
+		"mayBeUrgent", "changesProgram", "listUntested",
 		// The endpoint and lockouts
 		"checkAccessIsBack", "allowsEndpointLoss", "omitClientsOfMovedServer",
 		// Kills and soaks
@@ -99,8 +102,9 @@ var targets = []target{
 		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart",
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
-	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun"}},
-	{dir: "sync/rehearsal", conditions: []string{
+	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun", "HasConfirmingPeer"}},
+	{dir: "sync/rehearsal", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
+		"judgeTimeouts", "listSlow", "haveFinishedWithin", "excuseFailure", "isTimeout", "findBaselineShortage", "testArguments",
 		"judgeAdmission", "isBackendRefusal", "judgeStartTest", "listWorkingClients",
 		"judgeAuthorizers", "probeAuthorizers", "readAsOrdinaryUser",
 	}},

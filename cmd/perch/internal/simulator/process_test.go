@@ -25,6 +25,7 @@ type process struct {
 	skipsRehearsals bool
 	leftovers       []string     // These are the temporary files that the agent found at its start.
 	rehearsal       rehearsalRun // This is the last one.
+	attempt         rehearsalAttempt
 	// isWritingTemporaryPod is true if the last write to the manifest directory belongs to a rehearsal.
 	isWritingTemporaryPod bool
 }

@@ -42,12 +42,31 @@ type rehearsalRun struct {
 	mayContinue bool
 	// installed holds the Pods of a rehearsal of the current manifests.
 	installed render.Manifests
+	// compared holds the current Pods with which a timeout may be compared.
+	compared render.Manifests
 }
 
 // observedRehearser tells the rehearsals of the current manifests from those of a commit.
 type observedRehearser struct {
 	rollout.Rehearser
 	node *simNode
+}
+
+// Run marks the steps of one rehearsal, which may test only the arguments, or compare a timeout.
+func (r observedRehearser) Run(ctx context.Context, change rehearsal.Change) (rehearsal.Results, error) {
+	r.node.mutex.Lock()
+	p := r.node.process
+	r.node.mutex.Unlock()
+	if p != nil {
+		p.attempt = rehearsalAttempt{change: change}
+	}
+	return r.Rehearser.Run(ctx, change)
+}
+
+// rehearsalAttempt is the last call of Rehearser.Run.
+type rehearsalAttempt struct {
+	change     rehearsal.Change
+	hasStarted bool
 }
 
 func (r observedRehearser) StartInstalled(ctx context.Context, pods, installed render.Manifests) (rehearsal.Results, error) {
@@ -106,16 +125,21 @@ func (p *process) classifyWrite(path string) string {
 	return path
 }
 
-// checkRehearsalStart checks that a node rehearses only a new commit that it would be allowed to begin, and only once.
+// checkRehearsalStart checks that a node rehearses only a new commit that it would be allowed to begin, and only once,
+// unless it has waited after an attempt that did not finish.
 func (p *process) checkRehearsalStart(ctx context.Context) {
 	if p.isDead() {
 		return
 	}
 	n, w := p.node, p.node.world
-	if p.rehearsal.installed != nil {
+	if p.rehearsal.installed != nil || p.attempt.hasStarted {
 		p.rehearsal.isNodeFull = n.kubelet.IsImpaired(fakes.Full)
+		if p.attempt.change.HasLongestTimeout {
+			p.rehearsal.compared = p.attempt.change.Installed
+		}
 		return
 	}
+	p.attempt.hasStarted = true
 	stored := p.state()
 	previous := p.rehearsal
 	run := rehearsalRun{ctx: ctx, started: time.Now(), to: *p.store().LastSync().Desired, isNodeFull: n.kubelet.IsImpaired(fakes.Full)}
@@ -155,7 +179,9 @@ func (p *process) checkRehearsalStart(ctx context.Context) {
 	}
 	isRecorded := stored.Rehearsal != nil && stored.Rehearsal.Digest == run.to.Digest || stored.Rejection(run.to.Digest) != nil
 	isRepeated := previous.isComplete && previous.to.Digest == run.to.Digest && !mayRepeat && !w.hasOverriddenCommit()
-	if isRecorded || isRepeated {
+	unfinished := stored.Delays.Find(state.DelayRehearsal)
+	isDue := unfinished != nil && unfinished.Digest == run.to.Digest && !unfinished.IsPending()
+	if (isRecorded || isRepeated) && !isDue {
 		w.fault("rehearsed once: node %s rehearses revision %s again", n.name, run.to.Short())
 	}
 	// The rules for slots, groups and the blocks of other nodes are those of a change.
@@ -217,7 +243,7 @@ func (p *process) checkTemporaryPods() {
 		switch {
 		case run.started.IsZero() || run.isNodeFull:
 			w.fault("rehearsal evicts: node %s starts a temporary Pod without room for it", n.name)
-		case slices.ContainsFunc(run.installed, func(m render.Manifest) bool { return m.Name == pod }):
+		case slices.ContainsFunc(slices.Concat(run.installed, run.compared), func(m render.Manifest) bool { return m.Name == pod }):
 			continue // It mounts the files of the real Pod.
 		case version != w.names(run.to.Commit)[pod]:
 			w.fault("rehearsal turn: node %s rehearses %s %s, which its desired commit does not have", n.name, pod, version)

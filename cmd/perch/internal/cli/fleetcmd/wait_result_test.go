@@ -95,3 +95,11 @@ func TestWaitResult_PointsToTheOverrideOfARehearsal(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitResult_EndsWithTheUntestedNodes(t *testing.T) {
+	verdict := fleet.Verdict{Commit: "abc", Outcome: lifecycle.Confirmed, Nodes: 2, Running: 2, Untested: []string{"cp-2"}}
+	lines := (&WaitResult{Verdict: verdict}).formatLines()
+	if last := lines[len(lines)-1]; !strings.Contains(last, "without a finished rehearsal on cp-2; run `perch history cp-2`") {
+		t.Errorf("the last line is %q, want one about the untested node", last)
+	}
+}

@@ -22,3 +22,13 @@ func TestPrintHistory_ShowsOverrides(t *testing.T) {
 		}
 	}
 }
+
+func TestPrintHistory_NamesUntestedPods(t *testing.T) {
+	untested := []state.InconclusivePod{{Pod: "kube-system/etcd", Reason: "the node\nis full"}}
+	record := state.Record{Outcome: lifecycle.Confirmed, Untested: untested}
+	var text strings.Builder
+	err := printHistory(state.History{Revisions: []state.HistoryEntry{{Record: record}}}, 0, &text)
+	if want := "untested: Pod kube-system/etcd: the node is full\n"; err != nil || !strings.Contains(text.String(), want) {
+		t.Errorf("got %v, want %q in:\n%s", err, want, &text)
+	}
+}

@@ -27,6 +27,7 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
+	"github.com/perch-gitops/perch/sync/temppod"
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
@@ -75,6 +76,8 @@ type Node struct {
 	Agent *agent.Agent
 	// Report returns the current health of Pods. It is nil unless a real kubelet is checked.
 	Report status.Reporter
+	// Runner runs temporary Pods. It is nil if the Pods' health is not checked.
+	Runner *temppod.Runner
 	// reportLocally is like Report, but sends no request to the cluster.
 	reportLocally status.Reporter
 
@@ -165,6 +168,7 @@ func (n *Node) wire(r *rollout.Dependencies, a *agent.Dependencies) error {
 	}
 	rehearser := n.newRehearser(r.Dir, kubelet)
 	r.Node, r.NormalPods, r.Mirrors, r.Rehearser, a.Node = kubelet, kubelet, n.newMirrors(), rehearser, kubelet
+	n.Runner = &rehearser.Runner
 	r.Prober = kubelet
 	r.Host = n.newGuardHost()
 	if n.options.ReadOnly {

@@ -89,6 +89,7 @@ var checklist = []check{
 	{"commit-status", checkCommitStatus},
 	{"downtime", checkDowntime},
 	{"graceful", checkGraceful},
+	{"rehearsal", checkRehearsal},
 	{"next-sync", checkNextSync},
 	{NameAgent, checkAgent},
 }

@@ -80,6 +80,8 @@ type Node struct {
 	live *health.Report
 	// prober is set together with live. It needs no open connection.
 	prober clusterchecks.Prober
+	// roomErr is set together with live, if a rehearsal would find no room.
+	roomErr error
 }
 
 // Inspect reads the agent configuration, fetches and renders the newest commit, and observes the node. Failures are
@@ -169,6 +171,7 @@ func (n *Node) simulateSync(ctx context.Context) error {
 		if live, err := assembled.Report(ctx, n.installed); err == nil { // It fails only if the context is canceled.
 			n.live = &live
 			n.prober = assembled.Agent.Rollout.Prober()
+			n.roomErr = assembled.Runner.CheckRoom(ctx, n.listControlPlanePods())
 		}
 	}
 	return assembled.Close()
