@@ -141,7 +141,7 @@ func checkOverrides(c *comparison) {
 	file := c.after.File
 	fileErr, isInvalid := errors.AsType[strictyaml.FileError](c.after.FileErr)
 	if isInvalid { // All problems are reported at once.
-		strictyaml.DecodePartial(c.after.fileData, &file)
+		_ = strictyaml.DecodePartial(c.after.fileData, &file) // fileErr has its problems.
 	}
 	var problems strictyaml.Problems
 	for i, override := range file.Overrides {
