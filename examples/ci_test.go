@@ -189,7 +189,7 @@ func TestThePipelinesRunAsTheyAreWritten(t *testing.T) {
 			}
 			p.wantComment(t, "the nodes would refuse this change")
 			work.Revert()
-			work.Edit("base/kube-apiserver.yaml", "--allow-privileged=true", "--event-tll=2h")
+			work.Edit("base/kube-apiserver.yaml", "--allow-privileged=true", "--allow-privileged=true\n    - --event-tll=2h")
 			work.CommitAll("Misspell a flag")
 			if err := p.run(t, work.Dir); err == nil {
 				t.Error("a flag that the component rejects passes")
