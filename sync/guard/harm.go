@@ -75,10 +75,6 @@ func (c Change) findNewSettings(before render.Manifests, find settingFinder) []O
 	if read == nil {
 		read = ReadRenderedFile
 	}
-	objections := find(c.After, read)
-	if len(objections) == 0 {
-		return nil
-	}
 	var hasUnreadableFile bool
 	preexisting := find(before, func(m render.Manifest, container corev1.Container, file string) ([]byte, error) {
 		data, err := read(m, container, file)
@@ -90,7 +86,7 @@ func (c Change) findNewSettings(before render.Manifests, find settingFinder) []O
 	if hasUnreadableFile {
 		return nil
 	}
-	return slices.DeleteFunc(objections, func(o Objection) bool { return slices.ContainsFunc(preexisting, o.hasSameCause) })
+	return slices.DeleteFunc(find(c.After, read), func(o Objection) bool { return slices.ContainsFunc(preexisting, o.hasSameCause) })
 }
 
 // hasKnownFlags reports whether a node runs a component, and its manifests show all of the component's flags.

@@ -141,6 +141,11 @@ func TestCheckHarm_ComparesWithTheEarlierSetting(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { expectRules(t, CheckHarm(c.change), c.want) })
 	}
+	t.Run("a confirmed setting does not become new together with another one", func(t *testing.T) {
+		confirmed := strict("api")
+		confirmed[0].Pod.Spec.Containers[0].Args = []string{"--allow-privileged"}
+		expectRules(t, CheckHarm(Change{Before: privileged, Confirmed: confirmed, After: strict("api")}), PrivilegedPods)
+	})
 }
 
 // expectRules checks the rules of some objections. A nil rule stands for no objection.

@@ -69,27 +69,23 @@ func (pf *preflight) describeChange(p *plan) guard.Change {
 	}
 }
 
-// checkEtcdHost objects to a member with peers that becomes able to start empty. If the member is down, the commit may be meant
-// to create the cluster again.
+// checkEtcdHost objects to a member with peers that becomes able to start empty.
 func (pf *preflight) checkEtcdHost(ctx context.Context, change guard.Change) []guard.Objection {
 	objections := guard.CheckEtcdHost(change)
-	if len(objections) == 0 {
-		return nil
-	}
-	mayHavePeers := func(m render.Manifest) bool {
-		if !manifestset.RunsEtcd(m) {
-			return false
-		}
-		membership, err := pf.member.Membership(ctx, m.Pod)
-		if err != nil {
-			return !pf.member.IsDown(ctx, m)
-		}
-		return len(membership.Members) > 1
-	}
-	if !slices.ContainsFunc(change.Before, mayHavePeers) {
+	mayBeShared := func(m render.Manifest) bool { return manifestset.RunsEtcd(m) && pf.mayHaveEtcdPeers(ctx, m) }
+	if len(objections) == 0 || !slices.ContainsFunc(change.Before, mayBeShared) {
 		return nil
 	}
 	return objections
+}
+
+// mayHaveEtcdPeers returns false for a member that is down, because a commit may then be meant to create the cluster again.
+func (pf *preflight) mayHaveEtcdPeers(ctx context.Context, member render.Manifest) bool {
+	membership, err := pf.member.Membership(ctx, member.Pod)
+	if err != nil {
+		return !pf.member.IsDown(ctx, member)
+	}
+	return len(membership.Members) > 1
 }
 
 // findPortConflicts returns an objection for each new host port conflict with a Pod outside the revision. Rendering has

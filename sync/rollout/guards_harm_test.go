@@ -95,10 +95,20 @@ func TestRollout_StagesTheFirstIssuer(t *testing.T) {
 			has(t, m.apply(newRevision("b-a"), lifecycle.Refused), guard.FirstTokenIssuer.Name)
 		})
 	})
-	t.Run("a cluster that does not respond delays the commit", func(t *testing.T) {
+	t.Run("a member whose node has published its issuers counts once", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			first, second := newPair(t)
+			second.apply(newRevision("a-b"), lifecycle.Confirmed)
+			first.addPeers(t, "ok")
+			first.apply(newRevision("b-a"), lifecycle.Confirmed)
+		})
+	})
+	t.Run("a cluster that does not respond delays only a commit that needs a slot", func(t *testing.T) {
 		first, _ := newPair(t)
 		publishVersion(first, "", errors.New("timeout"))
 		has(t, first.apply(newRevision("b-a"), lifecycle.Held), "timeout")
+		first.AcquireSlot = nil
+		first.apply(newRevision("b-a"), lifecycle.Confirmed)
 	})
 }
 
