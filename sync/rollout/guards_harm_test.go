@@ -62,8 +62,8 @@ func TestRollout_StagesTheFirstIssuer(t *testing.T) {
 	newPair := func(t *testing.T) (first, second *machine) {
 		t.Helper()
 		first, second = newMachine(t), newMachine(t)
-		first.apply(newRevision("a"), lifecycle.Confirmed)
-		second.apply(newRevision("a"), lifecycle.Confirmed)
+		first.mustApply(newRevision("a"), lifecycle.Confirmed)
+		second.mustApply(newRevision("a"), lifecycle.Confirmed)
 		first.watchNode(second, nil)
 		second.watchNode(first, nil)
 		return first, second
@@ -72,14 +72,14 @@ func TestRollout_StagesTheFirstIssuer(t *testing.T) {
 		first, second := newPair(t)
 		override := guard.FirstTokenIssuer.Override("kube-system/kube-apiserver", "b")
 		has(t, first.apply(newRevision("b-a"), lifecycle.Refused), override.Of)
-		first.apply(withOverride(newRevision("b-a"), override), lifecycle.Confirmed)
-		second.apply(newRevision("b-a"), lifecycle.Confirmed)
+		first.mustApply(withOverride(newRevision("b-a"), override), lifecycle.Confirmed)
+		second.mustApply(newRevision("b-a"), lifecycle.Confirmed)
 	})
 	t.Run("two commits pass", func(t *testing.T) {
 		first, second := newPair(t)
 		for _, issuers := range []string{"a-b", "b-a"} {
-			first.apply(newRevision(issuers), lifecycle.Confirmed)
-			second.apply(newRevision(issuers), lifecycle.Confirmed)
+			first.mustApply(newRevision(issuers), lifecycle.Confirmed)
+			second.mustApply(newRevision(issuers), lifecycle.Confirmed)
 		}
 	})
 	t.Run("the only API server needs one commit", func(t *testing.T) {
@@ -98,9 +98,9 @@ func TestRollout_StagesTheFirstIssuer(t *testing.T) {
 	t.Run("a member whose node has published its issuers counts once", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			first, second := newPair(t)
-			second.apply(newRevision("a-b"), lifecycle.Confirmed)
+			second.mustApply(newRevision("a-b"), lifecycle.Confirmed)
 			first.addPeers(t, "ok")
-			first.apply(newRevision("b-a"), lifecycle.Confirmed)
+			first.mustApply(newRevision("b-a"), lifecycle.Confirmed)
 		})
 	})
 	t.Run("a cluster that does not respond delays only a commit that needs a slot", func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestRollout_StagesTheFirstIssuer(t *testing.T) {
 		publishVersion(first, "", errors.New("timeout"))
 		has(t, first.apply(newRevision("b-a"), lifecycle.Held), "timeout")
 		first.AcquireSlot = nil
-		first.apply(newRevision("b-a"), lifecycle.Confirmed)
+		first.mustApply(newRevision("b-a"), lifecycle.Confirmed)
 	})
 }
 
@@ -124,7 +124,7 @@ func TestRollout_WaitsForAMemberThatCanStartEmpty(t *testing.T) {
 		t.Helper()
 		m, other = newMachine(t), newMachine(t)
 		m.apply(local, lifecycle.Confirmed)
-		other.apply(local, lifecycle.Confirmed)
+		other.mustApply(local, lifecycle.Confirmed)
 		m.watchNode(other, newRevisionWithEtcd(t, "lone", loneMemberFlags).Manifests)
 		has(t, m.apply(shared, lifecycle.Held), guard.EmptyEtcdMember.Override().String())
 		return m, other
