@@ -13,8 +13,8 @@ import (
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
-// This file checks that a new API server still admits Pods. The check never fails, because a policy may deny the rehearsal's
-// Pod on purpose, and a backend may be down only for now.
+// This file checks that a new API server still admits Pods, and still gives them their defaults. A denial never fails the
+// check, because a policy may deny the rehearsal's Pod on purpose, and a backend may be down only for now.
 
 var newPodsCheck = check{name: CheckNewPods, probe: (*controlPlane).probeNewPods, success: "a new Pod is admitted"}
 
@@ -46,10 +46,17 @@ func (p *controlPlane) probeNewPods(ctx context.Context) error {
 		return err
 	}
 	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: objectName + "-new"}, Spec: newPodSpec()}
-	return p.create(ctx, namespacePath+"/pods?dryRun=All", "new Pod", pod)
+	pod.Spec.Tolerations = nil // A Pod that tolerates everything gets no default tolerations.
+	var admitted corev1.Pod
+	if err := p.post(ctx, namespacePath+"/pods?dryRun=All", "new Pod", pod, &admitted); err != nil {
+		return err
+	}
+	p.checker.missingDefaults.record(p, listMissingDefaults(admitted.Spec))
+	return nil
 }
 
-// judgeAdmission makes a denial inconclusive if the change has caused it, and adds what it has learned to the API server's result.
+// judgeAdmission fails the check for a lost default, and makes a denial inconclusive if the change has caused it. It adds what
+// it has learned to the API server's result.
 func (c *checker) judgeAdmission(ctx context.Context, results Results) {
 	server, _ := c.findOwner(newPodsCheck)
 	i := slices.IndexFunc(results, func(result Result) bool { return result.Pod == server.Manifest.String() })
@@ -62,6 +69,9 @@ func (c *checker) judgeAdmission(ctx context.Context, results Results) {
 		if isFailure(outcome) {
 			c.outcomes[CheckNewPods] = temppod.NewVerdictError(temppod.Inconclusive, "%v", outcome)
 		}
+		c.judgeDefects(ctx, defectComparison{
+			check: CheckNewPods, probe: newPodsCheck, problem: "a new Pod lacks", defects: &c.missingDefaults,
+		})
 		return
 	}
 	baseline := c.startControlPlane(ctx, c.change.baseline(), nil).probe(ctx, []check{newPodsCheck}, 0)[CheckNewPods]

@@ -105,6 +105,8 @@ func (c *scriptedCluster) ServeHTTP(w http.ResponseWriter, request *http.Request
 	case strings.HasSuffix(path, "/pods") && request.Method == http.MethodPost && admissionFaults[fault] != 0:
 		w.WriteHeader(admissionFaults[fault])
 		body = fmt.Sprintf(`{"message": %q}`, fault)
+	case strings.HasSuffix(path, "/pods") && request.URL.Query().Has("dryRun"):
+		body = admitPod(fault)
 	case path == "/api/v1/nodes" && request.URL.Query().Has("dryRun") && fault != CheckNodeRestriction:
 		w.WriteHeader(http.StatusForbidden)
 	case path == "/healthz" && fault == unhealthy:

@@ -27,10 +27,16 @@ func (p *controlPlane) create(ctx context.Context, collection, kind string, obje
 	if p.created[kind] {
 		return nil
 	}
-	err := p.server.Access.Admin.Post(ctx, collection, object, nil)
+	err := p.post(ctx, collection, kind, object, nil)
+	p.created[kind] = err == nil
+	return err
+}
+
+// post sends an object, and reads the admitted one into out, unless out is nil.
+func (p *controlPlane) post(ctx context.Context, collection, kind string, object, out any) error {
+	err := p.server.Access.Admin.Post(ctx, collection, object, out)
 	switch status := kubeapi.StatusCode(err); {
 	case err == nil, status == http.StatusConflict:
-		p.created[kind] = true
 		return nil
 	case status == http.StatusBadRequest, status == http.StatusForbidden, status == http.StatusUnprocessableEntity:
 		return &denialError{kind: kind, response: err}

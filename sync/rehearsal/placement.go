@@ -2,6 +2,8 @@ package rehearsal
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,21 +13,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
-	"github.com/perch-gitops/perch/internal/wait"
-	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
-// This file warns about a new scheduler that binds Pods which fit no Node. That is not one of the checks and changes no
-// verdict, because a profile may drop a filter on purpose.
+// This file checks that a new scheduler does not bind Pods which fit no Node. The check has a name of its own, so that the
+// override for a profile that drops a filter on purpose leaves the check scheduling in force.
 
-const (
-	// placementTimeout limits the wait for a scheduler that has already bound a Pod. It needs a few milliseconds for each.
-	placementTimeout  = 3 * time.Second
-	placementInterval = 50 * time.Millisecond
+const misfitLabel = "misfit"
 
-	misfitLabel = "misfit"
-)
+var placementCheck = check{
+	name: CheckPlacement, client: controlplane.Scheduler, probe: (*controlPlane).probePlacement,
+	success: "it respects taints, node selectors and resource requests wherever it did before",
+	impact:  "Pods would be bound to Nodes on which they must not or cannot run",
+}
 
 // nodeTaint is on every Node of a rehearsal. The taint that the API server gives a new Node would not do, because the
 // controller manager removes it.
@@ -53,52 +53,62 @@ var misfits = []misfit{
 	}},
 }
 
-// placements holds the plugins whose misfits the new and the current scheduler have bound.
-type placements struct{ next, current []string }
-
 // findNewScheduler returns the scheduler that the checks use, if the change replaces or adds it.
 func (c *checker) findNewScheduler() (temppod.Component, bool) {
 	scheduler, exists := c.rehearser.findClient(c.change, controlplane.Scheduler)
 	return scheduler, exists && c.change.Incoming.Of(scheduler.Manifest.File) != nil
 }
 
-// probePlacement records the misfits that a scheduler binds. It must have bound the ordinary Pod, which shows that it knows
-// the Node. A misfit that is not admitted, or not judged in time, counts as unbound.
-func (p *controlPlane) probePlacement(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
-	defer cancel()
-	var bound []string
-	for pending := p.createMisfits(ctx); pending > 0 && wait.Sleep(ctx, placementInterval); {
-		var pods corev1.PodList
-		if p.server.Access.Admin.Get(ctx, namespacePath+"/pods?labelSelector="+misfitLabel, &pods) != nil {
-			continue
-		}
-		bound = nil
-		for _, pod := range pods.Items {
-			if pod.Spec.NodeName != "" {
-				bound = append(bound, pod.Labels[misfitLabel])
-			}
-		}
-		pending = len(slices.DeleteFunc(pods.Items, hasSchedulingResult))
-	}
-	if isBaseline := len(p.change.Incoming) == 0; isBaseline {
-		p.checker.placements.current = bound
-	} else {
-		p.checker.placements.next = bound
+// planPlacement decides whether the control planes of a change try the misfits.
+func (c *checker) planPlacement() {
+	_, isNew := c.findNewScheduler()
+	switch {
+	case !isNew:
+	case c.change.isOverridden(CheckPlacement):
+		c.outcomes[CheckPlacement] = errOverridden
+	default:
+		c.checksPlacement = true
 	}
 }
 
-// createMisfits returns the number of Pods that the API server has admitted.
-func (p *controlPlane) createMisfits(ctx context.Context) (count int) {
+// awaitPlacement adds the outcome of the misfits to results, if the scheduler has bound the ordinary Pod. Only that shows that
+// it knows the Node.
+func (p *controlPlane) awaitPlacement(ctx context.Context, patience time.Duration, results outcomes) {
+	if outcome, wasProbed := results[CheckScheduling]; !wasProbed || outcome != nil || !p.checker.checksPlacement {
+		return
+	}
+	p.await(ctx, []check{placementCheck}, patience, results)
+	if outcome := results[CheckPlacement]; temppod.VerdictOf(outcome) == "" {
+		results[CheckPlacement] = temppod.NewShortageError(temppod.LacksTime, "%v", outcome)
+	}
+}
+
+// probePlacement records the constraints that a scheduler ignores, once it has decided on all misfits.
+func (p *controlPlane) probePlacement(ctx context.Context) error {
 	for _, m := range misfits {
 		meta := metav1.ObjectMeta{Name: strings.ToLower(m.plugin), Labels: map[string]string{misfitLabel: m.plugin}}
 		pod := corev1.Pod{ObjectMeta: meta, Spec: newPodSpec()}
 		m.edit(&pod.Spec)
-		if p.server.Access.Admin.Post(ctx, namespacePath+"/pods", pod, nil) == nil {
-			count++
+		if err := p.create(ctx, namespacePath+"/pods", "Pod for "+m.constraint, pod); err != nil {
+			return err
 		}
 	}
-	return count
+	var pods corev1.PodList
+	if err := p.server.Access.Admin.Get(ctx, namespacePath+"/pods?labelSelector="+misfitLabel, &pods); err != nil {
+		return err
+	}
+	var ignored []string
+	for _, m := range misfits {
+		i := slices.IndexFunc(pods.Items, func(pod corev1.Pod) bool { return pod.Labels[misfitLabel] == m.plugin })
+		if i < 0 || !hasSchedulingResult(pods.Items[i]) {
+			return errors.New("the scheduler has not decided on a Pod that fits no Node")
+		}
+		if pods.Items[i].Spec.NodeName != "" {
+			ignored = append(ignored, fmt.Sprintf("%s (plugin %s)", m.constraint, m.plugin))
+		}
+	}
+	p.checker.ignoredConstraints.record(p, ignored)
+	return nil
 }
 
 // hasSchedulingResult reports whether the scheduler has bound a Pod or has failed to. Either sets the condition
@@ -107,29 +117,14 @@ func hasSchedulingResult(pod corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodScheduled })
 }
 
-// judgePlacement adds a warning to the new scheduler's result, except for the misfits that the current one binds too. Only a
-// scheduler that has bound a misfit costs another control plane.
+// judgePlacement adds the check to the new scheduler's result. It fails for a constraint that the current scheduler respects.
 func (c *checker) judgePlacement(ctx context.Context, results Results) {
-	scheduler, _ := c.findNewScheduler()
-	i := slices.IndexFunc(results, func(result Result) bool { return result.Pod == scheduler.Manifest.String() })
-	if len(c.placements.next) == 0 || i < 0 || results.Failure() != nil {
+	if _, hasOutcome := c.outcomes[CheckPlacement]; !hasOutcome || results.Failure() != nil {
 		return
 	}
-	if _, hasCurrent := c.rehearser.findClient(c.change.baseline(), controlplane.Scheduler); hasCurrent {
-		c.startControlPlane(ctx, c.change.baseline(), nil).probe(ctx, []check{schedulingCheck}, 0)
-	}
-	var constraints, plugins []string
-	for _, m := range misfits {
-		if slices.Contains(c.placements.next, m.plugin) && !slices.Contains(c.placements.current, m.plugin) {
-			constraints = append(constraints, m.constraint)
-			plugins = append(plugins, m.plugin)
-		}
-	}
-	if len(plugins) > 0 {
-		results[i].Warning = lifecycle.Advice{
-			Problem: "the new scheduler in Pod " + results[i].Pod + " ignores " + strings.Join(constraints, " and "),
-			Detail:  "the rehearsal saw it bind Pods that had to stay unscheduled",
-			Fix:     "unless that is deliberate, enable " + strings.Join(plugins, " and ") + " in its profile",
-		}
-	}
+	c.judgeDefects(ctx, defectComparison{
+		check: CheckPlacement, probe: schedulingCheck, problem: "the scheduler ignores", defects: &c.ignoredConstraints,
+	})
+	scheduler, _ := c.findNewScheduler()
+	results.addCheck(scheduler.Manifest.String(), placementCheck, c.outcomes[CheckPlacement])
 }
