@@ -41,7 +41,7 @@ var fieldMistakes = []benchCommit{
 		}),
 	},
 	{
-		name: "a scheduler with only one filter", want: nodeConfirms, warning: "ignores taints and node selectors",
+		name: "a scheduler with only one filter", want: rehearsalRefuses, reason: "ignores taints",
 		edit: configures(schedulerPod, "--config", schedulerConfig(singleFilterProfile)),
 	},
 	{

@@ -95,6 +95,10 @@ func nodeShards() []Shard {
 			full: variant{nodes: 1, exclusive: true},
 		},
 		Shard{
+			Name: "node-commits-reported", tests: []string{"TestCommits_ReportedMistakesAndDeliberateChanges"},
+			full: variant{nodes: 1, exclusive: true},
+		},
+		Shard{
 			Name: "node-way-back", setup: []string{buildComponents + " sops"},
 			tests: []string{"TestWayBack_IsCheckedBeforeTheWrite", "TestWayBack_IsReportedTrulyAfterTheWrite"},
 			full:  variant{nodes: 1},
