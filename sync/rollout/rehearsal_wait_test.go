@@ -87,7 +87,7 @@ func (n *waitingNode) addFlag(hash, flag string) state.Revision {
 }
 
 // wantRehearsalWait applies a revision, and returns its wait.
-func (n *waitingNode) wantRehearsalWait(next state.Revision, cause string) *rollout.PreflightError {
+func (n *waitingNode) wantRehearsalWait(next state.Revision, cause string) state.Wait {
 	n.t.Helper()
 	wait, ok := errors.AsType[*rollout.PreflightError](n.apply(next, lifecycle.Held))
 	if !ok || wait.Check != lifecycle.CheckRehearsal || !strings.Contains(wait.Reason, cause) {
@@ -97,7 +97,7 @@ func (n *waitingNode) wantRehearsalWait(next state.Revision, cause string) *roll
 		n.t.Errorf("blocked = %v, want no blame", blocked)
 	}
 	n.wantReplaced()
-	return wait
+	return wait.Wait
 }
 
 // exhaustShorterLimits lets a revision time out until its next attempt has the longest limit.
@@ -244,7 +244,7 @@ func TestRollout_ProceedsWithoutAFinishedRehearsal(t *testing.T) {
 	runOnWaitingNode(t, "the printed override ends the wait", func(n *waitingNode) {
 		n.runtime.Impair(fakes.LowMemory, time.Hour)
 		next := n.addFlag("c2", "--v=2")
-		next.Overrides = parsePrintedOverride(n.t, n.wantRehearsalWait(next, "memory"))
+		next.Overrides = parsePrintedOverride(n.t, errors.New(n.wantRehearsalWait(next, "memory").Reason))
 		n.mustApply(next, lifecycle.Confirmed)
 	})
 	runOnWaitingNode(t, "the change of an unhealthy Pod gets only the usual limit", func(n *waitingNode) {

@@ -115,7 +115,7 @@ var (
 	})
 	CommitGuards = define(Check{
 		Name:    "CommitGuards",
-		Summary: "the guards against removing a client of the API server, and against flags that no rehearsal tests",
+		Summary: "the guards against harmful settings, flags that no rehearsal tests, and removing a client of the API server",
 		Kinds:   newCommits,
 	})
 	EndpointAddress = define(Check{
@@ -234,7 +234,7 @@ var (
 	})
 	ClusterSkew = define(Check{
 		Name:          "ClusterSkew",
-		Summary:       "the version skew with other nodes",
+		Summary:       "the version skew with other nodes, and the guards that need their token issuers and etcd members",
 		Kinds:         ordinaryCommits,
 		IsWaivedAlone: true,
 	})

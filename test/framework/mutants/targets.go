@@ -53,6 +53,8 @@ var targets = []target{
 		"checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
 		// Members without data
 		"FindBootstrappingMember",
+		// Harm that depends on other nodes
+		"checkOtherNodes", "mayHaveEtcdPeers",
 		// Backends that are down
 		"checkBackends", "findDelay", "renewDelay", "findAuthorizerFailure",
 		// Rehearsals that did not finish
@@ -89,6 +91,9 @@ var targets = []target{
 		"checkContainerCommands",
 		// Removals
 		"checkClientRemoval",
+		// Harmful settings
+		"selectIntroduced", "findNewSettings", "hasKnownFlags", "hasSameCause", "checkSharedMember", "CheckEtcdHost", "CheckOtherMembers",
+		"CheckFirstIssuer", "rejectsNewTokens", "isDependable",
 	}},
 	{dir: "sync/stopgate", testedBy: []string{"sync/stopgate", "sync/rollout"}, conditions: []string{
 		"WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",
