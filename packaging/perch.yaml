@@ -83,7 +83,7 @@ source:
 #   etcdutl: /usr/local/bin/etcdutl        # The program that restores snapshots. By default, it is taken from the etcd image.
 #   image: registry.k8s.io/etcd:3.7.0-0    # The etcd of rehearsals and drills on a node with an external etcd. `perch setup` sets it.
 #   defragment: false                      # Set to true to restart the member when much of its database is unused. `perch check` names the flag that etcd needs.
-#   allowBootstrap: true                   # Set to false, as `perch setup` does, to refuse an etcd that has no data and could create a new cluster.
+#   allowBootstrap: false                  # Set to true only while perch creates a new cluster. It lets the agent start an etcd that has no data.
 # backup:                                  # Backups of etcd, the CAs and the manifests, in /var/lib/perch/backups. See `perch etcd --help`.
 #   schedule: "0 */6 * * *"                # There is no default. The first `perch setup` on a node with etcd or an API server sets this value.
 #   retention: {count: 8, age: 30d}        # A backup is removed when it exceeds either limit. The default is a count of 8; 0 is no limit.

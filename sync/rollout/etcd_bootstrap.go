@@ -12,6 +12,9 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 )
 
+// BootstrapAdvice names both ways to let the agent create an etcd cluster.
+const BootstrapAdvice = "run `perch setup --bootstrap-etcd --start`, or set etcd.allowBootstrap to true in the agent configuration"
+
 // checkEtcdBootstrapAllowed enforces ForbidEtcdBootstrap. Unlike checkEtcdBootstrap, it does not depend on reaching the
 // cluster, and the fleet file cannot override it: an override from the day the cluster was created would otherwise also
 // apply to a replacement of its first node.
@@ -29,7 +32,7 @@ func (pf *preflight) checkEtcdBootstrapAllowed(_ context.Context, p *plan) error
 	}
 	return newRefusalError(lifecycle.CheckGuard, fmt.Errorf("no etcd data was found for Pod %s on this node, so it could bootstrap a new cluster, and etcd.allowBootstrap is false; "+
 		"nothing was changed on this node; to join an existing cluster, run `perch prepare-join` and `kubeadm join` first, or add the member and set --initial-cluster-state=existing; "+
-		"to create a new cluster, run `perch setup --bootstrap-etcd --start`", member))
+		"to create a new cluster, %s", member, BootstrapAdvice))
 }
 
 // AdviseOnMissingCluster explains why a member cannot start for which etcd.HasNoClusterToJoin is true.
@@ -40,7 +43,7 @@ func AdviseOnMissingCluster(member render.Manifest) lifecycle.Advice {
 		Fix: "to join an existing cluster, run `perch prepare-join` and `kubeadm join` first; " +
 			"to get a lost one back, run `perch etcd restore`; " +
 			"to create a new one, push a commit without that flag, which the graceful component adds, " +
-			"and run `perch setup --bootstrap-etcd --start`",
+			"and then " + BootstrapAdvice,
 	}
 }
 

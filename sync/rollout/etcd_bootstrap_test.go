@@ -21,7 +21,7 @@ func TestRollout_ForbidEtcdBootstrap(t *testing.T) {
 		m.rebuild()
 		overridden := first
 		overridden.Overrides = []nodeselect.Override{{Guard: nodeselect.EtcdQuorum, Of: "a new cluster of kube-system/etcd"}}
-		has(t, m.apply(overridden, lifecycle.Refused), refusal, "--bootstrap-etcd")
+		has(t, m.apply(overridden, lifecycle.Refused), refusal, "--bootstrap-etcd", "set etcd.allowBootstrap to true")
 		m.wantFiles("")
 	})
 

@@ -12,10 +12,12 @@ import (
 // Header is the beginning of every agent configuration.
 const Header = "apiVersion: perch/v1alpha1\nkind: AgentConfiguration\n"
 
-// defaults describes a node without a kubelet, and keeps the agent away from one on this machine.
+// defaults describes a node without a kubelet, and keeps the agent away from one on this machine. Such a node has no
+// data of etcd, so the agent may create a cluster.
 const defaults = `node: {name: cp-1}
 kubelet: {config: $DIR/none, flags: [], staticPodPath: $DIR/manifests, rootDir: $DIR/kubelet}
 health: {mode: none}
+etcd: {allowBootstrap: true}
 state: {dir: $DIR/state}
 `
 

@@ -8,7 +8,6 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"When something goes wrong": {"console": 2},
 	},
 	"docs/disaster.md": {
-		"All machines are lost": {"yaml": 1},
 		"Move etcd's data":      {"sh": 1},
 		"Quorum is lost":        {"sh": 1},
 		"Restore without perch": {"sh": 2},

@@ -78,7 +78,7 @@ func startAgent(t *testing.T, c *cluster.Cluster, m *cluster.Member, r *cluster.
 	if err != nil {
 		t.Fatal(err)
 	}
-	config, err := m.Configure(cluster.AgentConfiguration{Source: r.URL, Kubernetes: "kubeconfig: " + kubeconfig})
+	config, err := m.Configure(cluster.AgentConfiguration{Source: r.URL, Kubernetes: "kubeconfig: " + kubeconfig, More: "etcd: {allowBootstrap: true}\n"})
 	if err != nil {
 		t.Fatal(err)
 	}

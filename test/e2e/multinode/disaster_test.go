@@ -51,7 +51,7 @@ func (d *disaster) foundsNothing(m *cluster.Member) {
 	if err := m.Agent().Restart(); err != nil {
 		d.t.Fatal(err)
 	}
-	d.await(time.Minute, m.Name+" refuses to found a cluster", func() bool { return strings.Contains(d.agentLog(m), "would bootstrap a new cluster") })
+	d.await(time.Minute, m.Name+" refuses to found a cluster", func() bool { return strings.Contains(d.agentLog(m), "etcd.allowBootstrap is false") })
 	if written, _ := filepath.Glob(filepath.Join(m.ManifestDir, "*.yaml")); len(written) > 0 {
 		d.t.Errorf("all the same there are %v", written)
 	}

@@ -23,6 +23,7 @@ import (
 
 const backupConfiguration = agenttest.Header + `source: {url: %q, schedule: "@every 2s", jitter: 100ms, auth: {tokenFile: /etc/perch/token, caFile: /etc/perch/ca.crt}}
 health: {soak: 1s}
+etcd: {allowBootstrap: true}
 notifications: [{url: %q}]
 backup:
   schedule: "@every 5s"

@@ -20,6 +20,7 @@ import (
 
 const downgradeConfiguration = agenttest.Header + `source: {url: %q, schedule: "@every 2s", jitter: 100ms, auth: {tokenFile: /etc/perch/token, caFile: /etc/perch/ca.crt}}
 health: {deadline: 90s, soak: 3s}
+etcd: {allowBootstrap: true}
 certificates: {restart: true}
 `
 

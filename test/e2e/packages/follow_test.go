@@ -18,6 +18,7 @@ const configuration = agenttest.Header + `source:
   jitter: 100ms
   auth: {tokenFile: token, caFile: /etc/perch/ca.crt}
 health: {deadline: 90s, soak: 3s}
+etcd: {allowBootstrap: true}
 metrics: {textfile: /var/lib/prometheus/node-exporter/perch.prom}
 `
 

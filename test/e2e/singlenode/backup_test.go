@@ -346,8 +346,8 @@ func (s *backupStage) testMissingKey(r *rig) {
 }
 
 func (s *backupStage) testOwnEtcdutl(r *rig) {
-	setting := "etcd: {etcdutl: " + r.etcdutl() + "}\n"
-	r.reconfigure("state: {", setting+"state: {")
+	setting := "etcdutl: " + r.etcdutl() + ", "
+	r.reconfigure("etcd: {", "etcd: {"+setting)
 	pods := r.watchTemporaryPods(func() { r.wantDrill("Passed", "an API server read a Node") })
 	r.reconfigure(setting, "")
 	for _, pod := range pods {

@@ -67,7 +67,7 @@ func TestAccidents_WithExternalEtcd(t *testing.T) {
 		return []byte(disguise.Replace(string(manifest)))
 	})
 	r.sub("Trust", s.refuses(trustAccidents[1]))
-	r.reconfigure("state: {", "etcd: {image: '"+node.Etcd37+"'}\nstate: {")
+	r.reconfigure("etcd: {", "etcd: {image: '"+node.Etcd37+"', ")
 	r.sub("Certificate", s.accepts(goodChange{"a client certificate that only another node can judge", trustAccidents[0].edit, "became ready with an empty etcd"}))
 }
 

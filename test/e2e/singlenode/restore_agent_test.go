@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -17,7 +16,7 @@ import (
 func TestRestore_BesideAnEarlyAgent(t *testing.T) {
 	r, s := newBackupStage(t, node.Options{Name: "earlyagent"})
 	r.reconfigure("node: {", "node: {name: "+r.n.Name+", ") // A real machine has it as its host name.
-	r.reconfigure("state: {", manual.Blocks(t, "docs/disaster.md", "All machines are lost", "yaml")[0]+"state: {")
+	r.reconfigure("etcd: {allowBootstrap: true}\n", "")
 	r.sub("WithKubeadmsFlags", func(r *rig) { s.restoreBesideAgent(r, "plain", "etcd.allowBootstrap is false") })
 	r.sub("WithExistingClusterState", func(r *rig) {
 		r.startAgent()

@@ -72,6 +72,7 @@ kubelet:
   api: {clientCertificate: %q, clientKey: %q}
 runtime: {endpoint: %q}
 health: {%s}
+etcd: {allowBootstrap: true}
 state: {dir: %q, volumes: %q}
 `, r.git.url, r.n.KubeletConfig, r.n.KubeadmFlags, r.kubeletRestarter(), r.n.KubeletClientCert, r.n.KubeletClientKey, r.n.CRIEndpoint, health, r.state, r.n.VolumesDir())
 	if r.n.Standalone && r.n.KubeletClientCert == "" {

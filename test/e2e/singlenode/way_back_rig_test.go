@@ -60,7 +60,8 @@ func newWayBackNode(t *testing.T, name string) (*rig, *wayBackNode) {
 	})
 	r.state = filepath.Join(w.disk, "state")
 	r.configure("deadline: 20s, soak: 2s")
-	r.reconfigure("state: {", fmt.Sprintf("etcd: {mode: none}\nsecrets: {identities: [%q]}\nstate: {", r.ageKey()))
+	r.reconfigure("etcd: {", "etcd: {mode: none, ")
+	r.reconfigure("state: {", fmt.Sprintf("secrets: {identities: [%q]}\nstate: {", r.ageKey()))
 	testutil.Run(r, "install", "-m", "600", "../../../internal/sops/testdata/keys/age.txt", r.ageKey()).Want(0)
 	cutOffRegistries(r)
 	var err error

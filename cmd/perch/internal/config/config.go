@@ -199,9 +199,8 @@ type Etcd struct {
 	Image string `json:"image,omitempty"`
 	// Defragment lets the agent restart the member when much of its database is unused.
 	Defragment bool `json:"defragment,omitempty"`
-	// AllowBootstrap lets the agent start an etcd member that could create a new cluster. It defaults to true, but
-	// `perch setup` sets it to false.
-	AllowBootstrap *bool `json:"allowBootstrap,omitempty"`
+	// AllowBootstrap lets the agent start an etcd member that could create a new cluster.
+	AllowBootstrap bool `json:"allowBootstrap,omitempty"`
 }
 
 // State configures where the agent stores its data.
@@ -357,7 +356,6 @@ func (c *AgentConfiguration) setDefaults() {
 	setDefault(&c.Etcd.Mode, HealthFull)
 	setDefault(&c.Etcd.Snapshots, filepath.Join(c.State.Dir, "etcd"))
 	setDefault(&c.Etcd.Keep, 3)
-	setDefault(&c.Etcd.AllowBootstrap, new(true))
 	setDefault(&c.Kubernetes.Namespace, DefaultNamespace)
 	if c.Kubernetes.IsEnabled() {
 		setDefault(&c.Kubernetes.Coordination, CoordinationRequired)

@@ -27,7 +27,6 @@ import (
 var simulateMaintenance = flag.Int("simulate.maintenance", 3, "number of seeds with backups, defragmentation and commits that lock the kubelet out")
 
 const maintenanceConfiguration = `backup: {schedule: "@every 20m"}
-etcd: {defragment: true}
 `
 
 const (

@@ -161,7 +161,7 @@ func startAgent(t *testing.T, repo *gittest.Repo, name, kubeletVersion string) *
 		t.Fatal(err)
 	}
 	file := writeTempFile(t, fmt.Sprintf(`{apiVersion: perch/v1alpha1, kind: AgentConfiguration, source: {url: %q}, node: {name: %s},
-  kubelet: {staticPodPath: %q, restart: []}, runtime: {pullImages: false}, health: {mode: none}, etcd: {mode: none},
+  kubelet: {staticPodPath: %q, restart: []}, runtime: {pullImages: false}, health: {mode: none}, etcd: {mode: none, allowBootstrap: true},
   kubernetes: {coordination: none}, state: {dir: %q, volumes: %q}}`, repo.Dir, name, manifests, dir+"/state", dir+"/volumes"))
 	c, err := config.Check(file, nil) // Unlike Load, this ignores any kubelet on this machine.
 	if err != nil {

@@ -195,7 +195,7 @@ func newRolloutSettings(c config.AgentConfiguration) rollout.Settings {
 		UsesSlots:           c.Kubernetes.IsEnabled() && c.Kubernetes.Coordination == config.CoordinationRequired,
 		SkipRehearsals:      !*c.Health.Rehearse,
 		KubeletPullsImages:  !*c.Runtime.PullImages,
-		ForbidEtcdBootstrap: !*c.Etcd.AllowBootstrap,
+		ForbidEtcdBootstrap: !c.Etcd.AllowBootstrap,
 	}
 	if c.Health.Mode != config.HealthNone {
 		settings.InterruptAPIServer = c.Runtime.InterruptAPIServer

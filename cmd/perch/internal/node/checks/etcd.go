@@ -138,10 +138,10 @@ func checkEtcdBootstrap(_ context.Context, n *Node) Result {
 	if len(filterByComponent(n.revision.Manifests, controlplane.Etcd)) == 0 {
 		return skip("the repository defines no etcd member for this node")
 	}
-	const forbidFix = "once the cluster exists, run `perch setup` without --bootstrap-etcd"
+	const forbidFix = "once the cluster exists, run `perch setup` without --bootstrap-etcd, or set etcd.allowBootstrap to false"
 	member := n.findBootstrappingMember()
 	joining := slices.IndexFunc(n.revision.Manifests, func(m render.Manifest) bool { return etcd.MustJoinCluster(m.Pod) })
-	switch isAllowed := *n.Config.Etcd.AllowBootstrap; {
+	switch isAllowed := n.Config.Etcd.AllowBootstrap; {
 	case n.IsBootstrapImpossible():
 		advice := rollout.AdviseOnMissingCluster(*member)
 		return fail(advice.Problem, strings.ReplaceAll(advice.Fix, "; ", "\n"))
@@ -150,7 +150,7 @@ func checkEtcdBootstrap(_ context.Context, n *Node) Result {
 	case member != nil:
 		return fail(fmt.Sprintf("Pod %s has no data on this node and could create a new etcd cluster, so the agent refuses to start it", member),
 			"to join an existing cluster, run `perch prepare-join` and `kubeadm join` first, or add the member and set --initial-cluster-state=existing\n"+
-				"to create a new cluster, run `perch setup --bootstrap-etcd --start`")
+				"to create a new cluster, "+rollout.BootstrapAdvice)
 	case isAllowed && joining >= 0:
 		return warn(fmt.Sprintf("Pod %s has no data on this node, and with %s, etcd can only join a cluster",
 			n.revision.Manifests[joining], controlplane.ExistingClusterArgument),
@@ -163,7 +163,7 @@ func checkEtcdBootstrap(_ context.Context, n *Node) Result {
 
 // IsBootstrapRefused reports whether the agent would refuse the newest commit because it could create an etcd cluster.
 func (n *Node) IsBootstrapRefused() bool {
-	return n.findBootstrappingMember() != nil && !*n.Config.Etcd.AllowBootstrap
+	return n.findBootstrappingMember() != nil && !n.Config.Etcd.AllowBootstrap
 }
 
 // IsBootstrapImpossible reports whether the newest commit would start an etcd member that can neither create a cluster nor

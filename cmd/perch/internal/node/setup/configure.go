@@ -26,7 +26,8 @@ const (
 	ageKeyFile = "age.txt"
 )
 
-// newBootstrapSetting returns the setting that determines whether the agent may create an etcd cluster.
+// newBootstrapSetting returns the setting that determines whether the agent may create an etcd cluster. It is
+// written even if it is false, because release 0.11.0, to which a node may go back, defaults to true.
 func newBootstrapSetting(isAllowed bool) setting { return newSetting("etcd.allowBootstrap", isAllowed) }
 
 // buildConfig returns the existing configuration with the values of the flags and the detected settings.
