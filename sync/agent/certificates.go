@@ -119,6 +119,13 @@ func (c *certificateWatch) findRenewedPods() (pods []string, obstacle string) {
 	return pods, obstacle
 }
 
+// isRestartOverdue reports whether one of the Pods of findRenewedPods has loaded a certificate that is about to expire.
+func (c *certificateWatch) isRestartOverdue() bool {
+	return slices.ContainsFunc(c.outdated, func(outdated certificates.OutdatedPod) bool {
+		return outdated.IsOverdue && c.restartsAutomatically(outdated)
+	})
+}
+
 func (c *certificateWatch) restartsAutomatically(outdated certificates.OutdatedPod) bool {
 	return c.settings.RestartAfterRenewal && c.rollout.OwnsPod(outdated.Pod) && !outdated.AwaitsRotation
 }

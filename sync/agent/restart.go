@@ -60,6 +60,7 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 		result = a.delayRestart(renewedPods, state.Wait{Reason: "the restart is waiting until this node is healthy"})
 	default:
 		restart := rollout.Restart{Pods: renewedPods, Trigger: state.Trigger{Kind: state.TriggerCertificates}}
+		restart.IsOverdue = a.certificates.isRestartOverdue()
 		result = a.runRestart(ctx, req, restart, false)
 		if next := a.planDefragmentation(synced); next != nil && result.isWaitingForHostFiles() { // That wait may last for weeks.
 			result = a.runRestart(ctx, req, *next, false)

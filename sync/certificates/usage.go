@@ -120,6 +120,8 @@ type OutdatedPod struct {
 	// AwaitsRotation is true if only an operator may restart the Pod, because a CA of the cluster has changed and a rotation has an
 	// order that perch does not know. It ends when a replaced leaf that the Pod has loaded is due for renewal.
 	AwaitsRotation bool
+	// IsOverdue is true if a replaced leaf that the Pod has loaded is due for renewal.
+	IsOverdue bool
 }
 
 // ReadUsage reads the usage from a state directory. A missing or corrupt file yields an empty result, and modification
@@ -161,7 +163,7 @@ func (u Usage) Observe(manifests render.Manifests, starts map[string]Start, now 
 func (previous podUsage) observe(manifest render.Manifest, start Start, now time.Time) (podUsage, OutdatedPod) {
 	usage := podUsage{StartedAt: start.Time.UTC(), ContainerID: start.ID, Files: map[string]fileUsage{}}
 	pod := OutdatedPod{Pod: manifest.String()}
-	var hasChangedCA, hasOverdueLeaf bool
+	var hasChangedCA bool
 	for _, certificate := range Find(render.Manifests{manifest}) {
 		before, isKnown := previous.Files[certificate.File]
 		current, modifiedAt := readVersion(certificate)
@@ -187,7 +189,7 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 		usage.Files[certificate.File] = file
 		if file.isOutdated() && certificate.Problem == "" {
 			hasChangedCA = hasChangedCA || file.hasChangedCA(certificate, start)
-			hasOverdueLeaf = hasOverdueLeaf || file.hasOverdueLeaf(certificate, now)
+			pod.IsOverdue = pod.IsOverdue || file.hasOverdueLeaf(certificate, now)
 		}
 		switch invalidity := certificate.DescribeInvalidity(now); {
 		case certificate.Problem != "":
@@ -204,7 +206,7 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 			pod.Obstacle = path + " is missing"
 		}
 	}
-	pod.AwaitsRotation = hasChangedCA && !hasOverdueLeaf
+	pod.AwaitsRotation = hasChangedCA && !pod.IsOverdue
 	slices.Sort(pod.Files)
 	return usage, pod
 }

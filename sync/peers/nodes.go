@@ -88,10 +88,12 @@ func (r *record) apiServerNodes() etcd.Membership {
 }
 
 // dropEtcdHosts omits the results of members that have joined the cluster as etcd hosts, such as a third member beside two
-// control-plane nodes. The Nodes are read only for a member on which no API server has ever been seen.
+// control-plane nodes. The Nodes are read only for a member on which no API server has ever been seen, or whose API
+// server is gone, because a commit may have removed it.
 func (t *Tracker) dropEtcdHosts(ctx context.Context, results []peerResult, nodesInterval time.Duration) []peerResult {
 	lacksAPIServer := func(result peerResult) bool {
-		return result.problem != "" && t.record.findPeer(result.member.ID).LastReadyURL == ""
+		known := t.record.findPeer(result.member.ID)
+		return result.problem != "" && (known.LastReadyURL == "" || known.isGone())
 	}
 	if t.record.Nodes != nil || !slices.ContainsFunc(results, lacksAPIServer) {
 		t.record.EtcdHosts = nil

@@ -4,7 +4,8 @@
 // The peers of a node are the other members of its etcd cluster, each of which is expected to run an API server on the
 // same port. A node stops its API server or etcd only at the start of its member's time slice, and only while every
 // peer's API server is ready. The slices are far enough apart for the next node to observe the restart. A peer that has
-// been unready for UnreadyTimeout is ignored, so that a dead node does not block the others indefinitely.
+// been unready for UnreadyTimeout is ignored, so that a dead node does not block the others indefinitely. That must
+// not cost the cluster its last API server, so a Verdict also says if no other one is ready.
 //
 // Every stop also takes the restart lock in etcd. Among agents that all do so, the lock can replace the time slices.
 //
@@ -106,6 +107,7 @@ func New(config Config) *Tracker {
 }
 
 // Verdict is the result of Check. A node may stop its API server or etcd if Unready is empty and Wait is zero.
+// Lost is left to the caller, because a repair may stop even the last API server.
 type Verdict struct {
 	// Unready describes each peer that has to become ready first.
 	Unready []string
@@ -113,6 +115,9 @@ type Verdict struct {
 	Wait time.Duration
 	// Gone names the peers that have been unready for UnreadyTimeout.
 	Gone []string
+	// Lost names the peers that have once been ready, provided that no peer is ready now. This node then has the last
+	// working API server.
+	Lost []string
 	// OverlapRisk explains why the restart may overlap with that of another API server. It is empty if all peers are
 	// accounted for.
 	OverlapRisk string
@@ -151,8 +156,9 @@ func (t *Tracker) Check(ctx context.Context, installed, next []*corev1.Pod) Verd
 	if len(verdict.Gone) > 0 {
 		verdict.OverlapRisk = describeGone(verdict.Gone...)
 	}
-	mustWait := len(verdict.Unready) > 0 || verdict.Wait > 0
-	if mustWait && t.isLocalDown(ctx, localURL) {
+	verdict.Lost = t.record.listLostPeers()
+	mayWait := len(verdict.Unready) > 0 || len(verdict.Lost) > 0 || verdict.Wait > 0
+	if mayWait && t.isLocalDown(ctx, localURL) {
 		verdict = Verdict{}
 	}
 	t.record.HasWaiter = len(verdict.Unready) > 0

@@ -52,6 +52,7 @@ type cluster struct {
 	t        *testing.T
 	servers  network
 	kubelets []*fakes.Kubelet
+	members  *fakes.Etcd
 	inPlace  render.Manifests
 	config   peers.Config
 	tracker  *peers.Tracker
@@ -72,7 +73,7 @@ func runCluster(t *testing.T, name string, nodes int, test func(*testing.T, *clu
 		synctest.Test(t, func(t *testing.T) {
 			c := &cluster{t: t, servers: network{local: 200, second: 200, third: 200}}
 			c.inPlace = render.Manifests{manifest(t, "etcd", "--listen-client-urls=http://127.0.0.1:2379"), manifest(t, "kube-apiserver", "--v=1")}
-			members := &fakes.Etcd{}
+			c.members = &fakes.Etcd{}
 			for range nodes {
 				dir := t.TempDir()
 				if err := os.WriteFile(filepath.Join(dir, "etcd.yaml"), c.inPlace[0].Data, 0o600); err != nil {
@@ -80,10 +81,10 @@ func runCluster(t *testing.T, name string, nodes int, test func(*testing.T, *clu
 				}
 				kubelet := fakes.NewKubelet(dir)
 				kubelet.CountStaticPods()
-				members.Add(kubelet, "etcd.yaml")
+				c.members.Add(kubelet, "etcd.yaml")
 				c.kubelets = append(c.kubelets, kubelet)
 			}
-			c.config = peers.Config{Etcd: etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: members.Connect(0)}), Transport: c.servers, File: filepath.Join(t.TempDir(), "peers.json")}
+			c.config = peers.Config{Etcd: etcd.New(etcd.Config{Dial: fakes.RefuseConnection, Connect: c.members.Connect(0)}), Transport: c.servers, File: filepath.Join(t.TempDir(), "peers.json")}
 			c.restart()
 			time.Sleep(2*sliceRound - time.Duration(time.Now().UnixNano())%sliceRound)
 			test(t, c)

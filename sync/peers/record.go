@@ -13,7 +13,7 @@ import (
 // unready at two distant points in time may have been ready in between.
 const maxObservationGap = 2 * time.Minute
 
-// record holds a Tracker's observations. Losing it is safe, because the timeouts simply restart.
+// record holds a Tracker's observations. If it is lost, the timeouts restart, and no peer is known to have been ready.
 type record struct {
 	Membership etcd.Membership `json:"membership"`
 	Peers      []peer          `json:"peers,omitempty"`
@@ -46,6 +46,20 @@ func (r *record) findPeer(id uint64) peer {
 		return r.Peers[i]
 	}
 	return peer{}
+}
+
+// listLostPeers returns the names of the peers that have once been ready, or nil if any peer is ready now. A member on
+// which no API server has ever been seen may not be meant to have one.
+func (r *record) listLostPeers() (names []string) {
+	if slices.ContainsFunc(r.Peers, peer.isReady) {
+		return nil
+	}
+	for _, p := range r.Peers {
+		if p.LastReadyURL != "" {
+			names = append(names, p.Name)
+		}
+	}
+	return names
 }
 
 // update replaces the peers with the results of one round of probes.
@@ -103,5 +117,5 @@ func (t *Tracker) save() {
 	if t.config.ReadOnly || reflect.DeepEqual(t.record, loadRecord(t.config.File)) {
 		return
 	}
-	durable.WriteJSONNoSync(t.config.File, t.record) //nolint:errcheck // The record stays in memory, and losing it only restarts the timeouts.
+	durable.WriteJSONNoSync(t.config.File, t.record) //nolint:errcheck // The record stays in memory, and the next observation tries again.
 }

@@ -30,10 +30,14 @@ func (t *Tracker) Warnings(ctx context.Context, installed []*corev1.Pod) []state
 	if t.record.Nodes != nil {
 		fix = "repair that node, or delete its Node"
 	}
+	effect := ", so this node restarts its own API server without waiting for it"
+	if len(t.record.listLostPeers()) > 0 {
+		effect = ", and no other peer is ready, so this node holds back changes of its own API server while that works"
+	}
 	for _, p := range t.record.Peers {
 		if p.isGone() {
 			warnings = append(warnings, state.NewWarnings(state.WarningPeers, lifecycle.Advice{
-				Problem: describeGone(p.Name) + ", so this node restarts its own API server without waiting for it",
+				Problem: describeGone(p.Name) + effect,
 				Fix:     fix,
 			})...)
 		}

@@ -16,7 +16,7 @@ import (
 //
 //	Verdict    Cause of the rollback                            Decided by                   The revision then
 //	Blameless  An operator's request                            Rollout.RollBack             may start again at once
-//	           A wait for etcd, or another tool's edit          a ledger.BlamelessError
+//	           A wait for etcd or a peer, another tool's edit   a ledger.BlamelessError
 //	(neither)  A full disk, a lost image, a crashing agent      other errors                 backs off
 //	           Unhealthy Pods while etcd had no quorum          outageWatch.excuse
 //	           The first failure of the endpoint or admission   package clusterchecks

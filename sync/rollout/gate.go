@@ -7,10 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/safeguard"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/stopgate"
@@ -21,6 +23,8 @@ import (
 const (
 	// peersRetryInterval is the delay before a waiting revision checks the peers again.
 	peersRetryInterval = 10 * time.Second
+	// lastServerRetryInterval replaces it once all peers are gone, which may last for days.
+	lastServerRetryInterval = 30 * time.Second
 	// quorumRetryInterval is the delay before a waiting revision checks the quorum again. An election takes only seconds,
 	// whereas the next poll may be a day away.
 	quorumRetryInterval = 30 * time.Second
@@ -40,8 +44,8 @@ func newStop(change manifestdir.Change) stopgate.Stop {
 
 func isAPIServerStop(change manifestdir.Change) bool { return newStop(change).StopsAPIServer() }
 
-// waitToWrite waits until a change may stop the Pod that it replaces or removes. If etcd can no longer spare its member, the
-// change is given up, and retried once etcd allows it.
+// waitToWrite waits until a change may stop the Pod that it replaces or removes. If etcd can no longer spare its member, or
+// the cluster its API server, the change is given up, and retried once they allow it.
 func (ins *installer) waitToWrite(ctx context.Context, in installation, change manifestdir.Change) error {
 	t := in.Change
 	stop := newStop(change)
@@ -49,6 +53,8 @@ func (ins *installer) waitToWrite(ctx context.Context, in installation, change m
 	stop.Overrides = t.Overrides
 	stop.HasSlot = in.options.Fleet.HasSlots() && in.needs(safeguard.Slot)
 	stop.IsAlone = func() bool { return !in.needs(safeguard.Peers) }
+	stop.KeepsLastServer = keepsLastServer(t.Kind, in.options)
+	stop.CannotGiveUp = ins.wouldRollbackStopAPIServer(t)
 	stop.SaveData = func(ctx context.Context) bool { return ins.etcd.TakeMissingSnapshot(ctx, t, *change.Old) }
 	var err error
 	if t.Policy().WaitsBeforeWrite {
@@ -59,7 +65,32 @@ func (ins *installer) waitToWrite(ctx context.Context, in installation, change m
 	if errors.As(err, new(*stopgate.QuorumError)) {
 		return &ledger.BlamelessError{Reason: fmt.Sprintf("Pod %s was not changed, because %v", change.Old, err)}
 	}
+	if errors.As(err, new(*stopgate.LastServerError)) {
+		return &peersLostError{&ledger.BlamelessError{Reason: fmt.Sprintf("Pod %s was not changed, because %v", change.Old, err)}}
+	}
 	return err
+}
+
+// peersLostError ends a change during which all other API servers have gone.
+type peersLostError struct{ *ledger.BlamelessError }
+
+func (e *peersLostError) Unwrap() error { return e.BlamelessError }
+
+// keepsLastServer reports whether a change must not stop the last working API server.
+func keepsLastServer(kind state.ChangeKind, o Options) bool {
+	return ledger.PolicyFor(kind).KeepsLastAPIServer && !o.isOverdue
+}
+
+// wouldRollbackStopAPIServer reports whether a change has already replaced etcd or an API server. To give the change up
+// would then interrupt the API just like its next write.
+func (ins *installer) wouldRollbackStopAPIServer(t *ledger.Change) bool {
+	if t.Policy().CanBeAbandoned {
+		return false
+	}
+	scan, err := ins.dir.Scan()
+	return err != nil || slices.ContainsFunc(t.FromManifests, func(m render.Manifest) bool {
+		return stopgate.Stop{Old: m.Pod}.StopsAPIServer() && !manifestset.Contains(scan.Pods(), m)
+	})
 }
 
 // findFirstStop describes the first Pod that a plan stops among those that run etcd or an API server. Without one, its Old
@@ -74,17 +105,30 @@ func (p *plan) findFirstStop() (stop stopgate.Stop) {
 	}
 	stop.Desired = p.next.Manifests.ListPods()
 	stop.IsAlone = func() bool { return !p.needs(safeguard.Peers) }
+	stop.KeepsLastServer = keepsLastServer(p.kind, p.Options)
 	return stop
 }
 
 // checkPeers delays a revision while the API server of a peer is not ready.
 func (pf *preflight) checkPeers(ctx context.Context, p *plan) error {
 	err := pf.gate.CheckPeers(ctx, p.findFirstStop())
-	if errors.As(err, new(*stopgate.UnreadyError)) {
-		reason := fmt.Sprintf("%s is waiting because it interrupts this node's API server and %v", p.subject(), err)
-		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckPeers, RetryAt: time.Now().Add(peersRetryInterval), Reason: reason}}
+	last, isLast := errors.AsType[*stopgate.LastServerError](err)
+	if !isLast && !errors.As(err, new(*stopgate.UnreadyError)) {
+		return err
 	}
-	return err
+	reason := fmt.Sprintf("%s is waiting because it interrupts this node's API server and %v", p.subject(), err)
+	if !isLast {
+		return newPeersWaitError(reason, peersRetryInterval)
+	}
+	command := "perch sync"
+	if p.kind == state.KindRestart {
+		command = "perch restart"
+	}
+	return newPeersWaitError(reason+"; "+last.Advise(command), lastServerRetryInterval)
+}
+
+func newPeersWaitError(reason string, retryInterval time.Duration) error {
+	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckPeers, RetryAt: time.Now().Add(retryInterval), Reason: reason}}
 }
 
 // awaitTimeSlice makes a change without a rollout slot wait for its time slice, because all nodes may have received it at

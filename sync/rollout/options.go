@@ -20,6 +20,8 @@ type Options struct {
 
 	// replans counts how often an edit of the manifest directory has outdated the plan.
 	replans int
+	// isOverdue holds Restart.IsOverdue.
+	isOverdue bool
 }
 
 // Standalone returns the options of a change that consults neither other nodes nor Git.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,7 +36,9 @@ type stackedNode struct {
 	first, next state.Revision
 
 	// These fields describe the rest of the cluster.
-	isPeerDown  bool
+	isPeerDown bool
+	// downHosts lists further hosts whose API server is down.
+	downHosts   []string
 	peerVersion string
 	regression  string
 	regularPod  *standin.Observation
@@ -97,7 +100,7 @@ func (n *stackedNode) connectPeers() {
 }
 
 func (n *stackedNode) RoundTrip(request *http.Request) (*http.Response, error) {
-	if n.isPeerDown && request.URL.Hostname() == "192.0.2.2" {
+	if host := request.URL.Hostname(); (n.isPeerDown && host == "192.0.2.2") || slices.Contains(n.downHosts, host) {
 		return nil, syscall.ECONNREFUSED
 	}
 	return versionServers("{}").RoundTrip(request)

@@ -32,6 +32,9 @@ type Restart struct {
 	RequestedAt time.Time
 	// Windows lists the maintenance windows in which the restart may start. If it is empty, it may start at any time.
 	Windows window.Windows
+	// IsOverdue is true if a Pod has loaded a certificate that is about to expire. The restart then does not wait for
+	// peers that are gone, because the expiry would cause a longer outage.
+	IsOverdue bool
 	// OnStart, if not nil, is called once the restart is recorded and would therefore survive a crash.
 	OnStart func()
 }
@@ -41,6 +44,7 @@ type Restart struct {
 // its rehearsal, and waits for lifecycle.CheckHostFiles if no other remains.
 func (r *Rollout) Restart(ctx context.Context, restart Restart, o Options) (lifecycle.Outcome, error) {
 	defer r.waiter.useCaller(o.Caller)()
+	o.isOverdue = restart.IsOverdue
 	p, err := r.planner.planRestart(restart, o)
 	if err != nil {
 		return lifecycle.Failed, err
@@ -172,7 +176,7 @@ func (pf *preflight) checkRestartable(_ context.Context, p *plan) error {
 // checkNoPeerIsGone keeps a failed restart from spreading, even among nodes without rollout slots. Unlike a commit, a
 // restart cannot be the fix for another node, so it does not stop waiting for a peer.
 func (pf *preflight) checkNoPeerIsGone(ctx context.Context, p *plan) error {
-	if !slices.ContainsFunc(p.changes, isAPIServerStop) {
+	if p.isOverdue || !slices.ContainsFunc(p.changes, isAPIServerStop) {
 		return nil
 	}
 	gone, err := pf.gate.ListGonePeers(ctx, p.next.Manifests.ListPods())

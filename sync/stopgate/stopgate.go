@@ -71,6 +71,10 @@ type Stop struct {
 	AwaitsThirdVoter bool
 	// RenewsLock is true if the node may extend its own restart lock, instead of waiting for it to expire.
 	RenewsLock bool
+	// KeepsLastServer keeps the last working API server running, however long the others have been down.
+	KeepsLastServer bool
+	// CannotGiveUp makes Wait continue to wait instead of returning a LastServerError.
+	CannotGiveUp bool
 	// IsAlone reports whether an operator has requested that the node not wait for its peers. It may be nil, and its result
 	// may change during a wait.
 	IsAlone func() bool
@@ -95,7 +99,7 @@ func (s Stop) isAlone() bool { return s.isRemedy || (s.IsAlone != nil && s.IsAlo
 
 // Wait returns nil once a Pod may be stopped. That requires ready API servers on all peers, an etcd that can spare the
 // member, and the certainty that no other node stops either at the same moment. It returns a QuorumError if etcd cannot
-// spare the member for a minute.
+// spare the member for a minute, and a LastServerError once all peers are gone.
 //
 // A rollout slot does not give that certainty, because drift repairs and operator rollbacks take no slot. Every stop
 // therefore takes the restart lock and waits for the node's time slice. The holder of a slot skips the time slice if all
@@ -226,7 +230,7 @@ func (w *waiter) recheck(ctx context.Context, hasLock bool) (bool, error) {
 	stopsEtcd := w.stop.StopsEtcd()
 	if (hasLock || stopsEtcd) && !w.stop.isAlone() {
 		verdict, err := w.gate.probePeers(ctx, w.stop.Desired)
-		if err != nil || len(verdict.Unready) > 0 {
+		if err != nil || w.stop.checkVerdict(verdict) != nil {
 			return false, err
 		}
 	}

@@ -11,22 +11,26 @@ type Policy struct {
 	// WaitsBeforeWrite repeats the checks of etcd's quorum and of the peers before each write that stops etcd or the API
 	// server. The preflight checks run them for every kind. Without it, a write only counts etcd's votes, as a rollback does.
 	WaitsBeforeWrite bool
+	// KeepsLastAPIServer makes the change wait without a limit while all other API servers are down, and that of this node
+	// works. The other kinds are the way back from a bad revision, or start the first API server.
+	KeepsLastAPIServer bool
 	// CanUpdateInPlace lets the kubelet keep a Pod if only its images change.
 	CanUpdateInPlace bool
 	// CanRollBack makes a failed change return to the revision from which it started.
 	canRollBack bool
-	// CanBeAbandoned ends the change without a result if it has to wait for etcd or an image halfway. It starts again later.
+	// CanBeAbandoned ends the change without a result if it has to wait for etcd, a peer or an image halfway. It starts again later.
 	CanBeAbandoned bool
 }
 
 // policies holds the policy of each kind of change.
 var policies = map[state.ChangeKind]Policy{
 	state.KindUpdate: {
-		RequiresSnapshot: true,
-		NeedsBaseline:    true,
-		WaitsBeforeWrite: true,
-		CanUpdateInPlace: true,
-		canRollBack:      true,
+		KeepsLastAPIServer: true,
+		RequiresSnapshot:   true,
+		NeedsBaseline:      true,
+		WaitsBeforeWrite:   true,
+		CanUpdateInPlace:   true,
+		canRollBack:        true,
 	},
 	state.KindBootstrap: {
 		RequiresSnapshot: true,
@@ -38,8 +42,9 @@ var policies = map[state.ChangeKind]Policy{
 	// A drift repair is urgent, and the edit has already happened, so it takes no baseline. It always
 	// replaces the Pod, because the running containers may differ from the edited file.
 	state.KindDriftRepair: {
-		WaitsBeforeWrite: true,
-		CanBeAbandoned:   true,
+		KeepsLastAPIServer: true,
+		WaitsBeforeWrite:   true,
+		CanBeAbandoned:     true,
 	},
 	state.KindRollback: {
 		RequiresSnapshot: true,
@@ -57,9 +62,10 @@ var policies = map[state.ChangeKind]Policy{
 	},
 	// A restart changes no manifest, so there is nothing to roll back.
 	state.KindRestart: {
-		NeedsBaseline:    true,
-		WaitsBeforeWrite: true,
-		CanBeAbandoned:   true,
+		KeepsLastAPIServer: true,
+		NeedsBaseline:      true,
+		WaitsBeforeWrite:   true,
+		CanBeAbandoned:     true,
 	},
 	// A revert completes a rollback, and a rollback does not wait for other API servers.
 	state.KindRevert: {
