@@ -46,6 +46,9 @@ type Config struct {
 	// Verify verifies signatures. It runs on every Fetch, even for a previously accepted commit, because the trusted
 	// keys may have changed. If it is nil, signatures are not verified.
 	Verify *signature.Verifier
+	// AllowedPlainHTTP lists the results of ListUnauthenticatedURLs that may be used, by their field URL. Any other such
+	// mirror is ignored, and any other such primary URL makes Fetch return a *Refusal without a request.
+	AllowedPlainHTTP []string
 	// Meter, if set, is called with the number of bytes transferred by each request to a server.
 	Meter func(sent, received int64)
 	// Progress, if set, is called during a download with the number of objects received so far and the total, starting

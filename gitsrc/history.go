@@ -48,12 +48,16 @@ type Accepted struct {
 type Refusal struct {
 	// Reason is one of the Reason constants of this package or of package signature.
 	Reason string
+	// Commit is empty if no commit was requested.
 	Commit string
 	// Text describes the problem and how to fix it.
 	Text string
 }
 
 func (r *Refusal) Error() string {
+	if r.Commit == "" {
+		return "nothing was fetched or changed on this node: " + r.Text
+	}
 	return fmt.Sprintf("commit %s was rejected: %s; nothing was changed on this node", sanitize.ShortHash(r.Commit), r.Text)
 }
 
@@ -71,6 +75,8 @@ const (
 	ReasonNotACommit = "not-a-commit"
 	// ReasonTagName means that the name in the signed tag does not match the ref.
 	ReasonTagName = "tag-name"
+	// ReasonPlainHTTP means that nothing would authenticate a commit from the primary URL.
+	ReasonPlainHTTP = "plain-http"
 )
 
 // checkHistory applies MinimumCommit and the History policy to a candidate commit. It returns a *Refusal if the commit

@@ -55,7 +55,10 @@ func New(cfg Config) (*Source, error) {
 	s := &Source{cfg: cfg, reclonePacks: minPacks + rand.IntN(maxPacks-minPacks+1)} //nolint:gosec // The threshold is not security-sensitive.
 	// Validate has already checked the target.
 	s.target, _ = cfg.parseTarget()
-	for _, m := range cfg.allRemotes() {
+	for i, m := range cfg.allRemotes() {
+		if _, isForbidden := cfg.findForbiddenURL(i); isForbidden {
+			continue
+		}
 		e, err := newEndpoint(m, cfg)
 		if err != nil {
 			return nil, err
@@ -87,6 +90,9 @@ func (s *Source) Follows() string { return s.target.name }
 // signature policy, and the context's error if the context is done. For any other error, the caller should retry later.
 // With mirrors, the error may wrap several of these. A damaged cache is not an error; Fetch clones it again.
 func (s *Source) Fetch(ctx context.Context, after Accepted) (*Commit, error) {
+	if err := s.cfg.checkPrimaryAllowed(); err != nil {
+		return nil, err
+	}
 	c, err := s.fetch(ctx, after)
 	if errors.Is(err, ErrDamagedCache) {
 		// Retry without the damaged cache.

@@ -37,6 +37,7 @@ source:
   #   openPGPKeyrings: [/etc/perch/keys.asc]
   #   allowedSigners: /etc/perch/allowed_signers   # See ssh-keygen(1) for the format.
   #   principals: []                       # If set, only these principals are trusted.
+  # insecureHTTP: false                    # Set to true to follow unsigned commits over plain HTTP. Whoever can answer at that URL is then root.
   # history: ff-only                       # How to handle a commit that does not descend from the last accepted one (ff-only, warn or allow).
   # minimumCommit: ""                      # Every commit must have this commit in its history. This applies even if the node's state is lost.
   # alarms:

@@ -147,6 +147,8 @@ type Settings struct {
 	OtherCertificates []certificates.ExtraFile
 	// KubeletKubeconfig shows whether a worker has joined its cluster if the node is Unobserved.
 	KubeletKubeconfig string
+	// SourceWarnings holds the problems of the source that the agent configuration shows.
+	SourceWarnings []state.Warning
 	// Alarms are the limits beyond which the newest commit counts as stale.
 	Alarms Alarms
 	// Faults, if not nil, is shared with the services around the agent, whose faults then become warnings too.

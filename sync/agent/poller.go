@@ -45,6 +45,8 @@ type Poller struct {
 	// ManifestDir is the kubelet's staticPodPath. The Poller reads it to find the place of a new node in the history, and
 	// to warn about unrecognized control planes.
 	ManifestDir string
+	// PlainHTTP lists the unauthenticated URLs that Source may use. They are recorded with each accepted commit.
+	PlainHTTP []string
 	// Render replaces render.OverlaysWithVariables if it is not nil.
 	Render Renderer
 	// DescribeGraph defaults to the Describer of Path.
@@ -200,9 +202,11 @@ func (p *Poller) accept(fetch fetchResult) error {
 			log.Warn(commit.warning)
 		}
 		log.WithField("signer", commit.signer).WithField("subject", commit.subject).Debug("new commit")
-		if err := p.Store.SaveAccepted(commit.accepted); err != nil {
+		if err := p.Store.SaveAccepted(commit.accepted, p.PlainHTTP...); err != nil {
 			return err
 		}
+	} else if !p.Store.HasRecordedPlainHTTP(p.PlainHTTP) {
+		p.Store.SaveAccepted(commit.accepted, p.PlainHTTP...) //nolint:errcheck // The next poll tries again, and a full disk must not fail this one.
 	}
 	if commit.lastChange == p.cache.revision.Commit {
 		p.cache.isAccepted = true

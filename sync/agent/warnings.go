@@ -101,7 +101,8 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 	}
 	a.pods.warn()
 	a.warnAboutFaults(ctx)
-	a.syncWarnings.replace(fetchWarnings(a.record.last.FetchFailure), a.Rollout.Warnings(ctx, desired), a.barriers.warnings(), a.scopeWarnings(), a.restartWarnings())
+	a.syncWarnings.replace(fetchWarnings(a.record.last.FetchFailure), a.settings.SourceWarnings,
+		a.Rollout.Warnings(ctx, desired), a.barriers.warnings(), a.scopeWarnings(), a.restartWarnings())
 	a.imageWarnings.replace(a.Rollout.Images().Warnings())
 	a.certificates.warn()
 	a.files.check(ctx)

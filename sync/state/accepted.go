@@ -23,6 +23,9 @@ const maxAcceptedRefs = 32
 // following another branch does not make old commits of the first branch acceptable again.
 type acceptedCommits struct {
 	Accepted []gitsrc.Accepted `json:"accepted"`
+	// PlainHTTP lists the unauthenticated URLs that the node follows. It is nil, rather than empty, if a release up to
+	// 0.11.0 has written the file.
+	PlainHTTP []string `json:"plainHTTP"`
 }
 
 // allVersionsRef is the ref of the record whose Tag field lists all accepted versions. It is not a valid branch name.
@@ -33,7 +36,7 @@ const allVersionsRef = "all versions"
 // in a separate file, so that removing a corrupt state.json does not make old commits acceptable. LoadAccepted only
 // reads files, because another goroutine polls Git during a rollback.
 func (s *Store) LoadAccepted(ref string) (gitsrc.Accepted, error) {
-	all, err := s.readAccepted()
+	all, err := readAccepted(s.dir)
 	if err != nil {
 		return gitsrc.Accepted{}, err
 	}
@@ -72,8 +75,8 @@ func (a acceptedCommits) versions() string {
 	return strings.Join(all, " ")
 }
 
-func (s *Store) readAccepted() (all acceptedCommits, err error) {
-	path := filepath.Join(s.dir, acceptedFile)
+func readAccepted(dir string) (all acceptedCommits, err error) {
+	path := filepath.Join(dir, acceptedFile)
 	data, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -88,9 +91,10 @@ func (s *Store) readAccepted() (all acceptedCommits, err error) {
 	return all, nil
 }
 
-// SaveAccepted durably records an accepted commit. It must be called before the commit is acted on.
-func (s *Store) SaveAccepted(accepted gitsrc.Accepted) error {
-	all, err := s.readAccepted()
+// SaveAccepted durably records an accepted commit, and the unauthenticated URLs that the node now follows. It must be
+// called before the commit is acted on.
+func (s *Store) SaveAccepted(accepted gitsrc.Accepted, plainHTTP ...string) error {
+	all, err := readAccepted(s.dir)
 	if err != nil {
 		return err
 	}
@@ -101,6 +105,7 @@ func (s *Store) SaveAccepted(accepted gitsrc.Accepted) error {
 	}
 	others := slices.DeleteFunc(all.Accepted, func(a gitsrc.Accepted) bool { return a.Follows == accepted.Follows || a.Follows == allVersionsRef })
 	all.Accepted = append(newest, others[:min(len(others), maxAcceptedRefs-len(newest))]...)
+	all.PlainHTTP = append([]string{}, plainHTTP...)
 	if err := durable.WriteJSON(filepath.Join(s.dir, acceptedFile), all); err != nil {
 		return fmt.Errorf("record the accepted commit: %w", err)
 	}

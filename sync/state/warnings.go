@@ -56,6 +56,7 @@ type WarningKind string
 // These are the kinds of warnings. Each needs a line in docs/monitoring.md.
 var (
 	WarningSource       = newWarningKind("source")       // The node cannot fetch from Git.
+	WarningTransport    = newWarningKind("transport")    // A URL of the repository uses plain HTTP without signatures.
 	WarningAgent        = newWarningKind("agent")        // A part of the agent keeps failing, such as a server or a notification target.
 	WarningCoordination = newWarningKind("coordination") // A control-plane node changes without a rollout slot.
 	WarningPeers        = newWarningKind("peers")        // This node no longer waits for a peer's unavailable API server.

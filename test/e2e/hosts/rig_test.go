@@ -27,8 +27,8 @@ import (
 const (
 	page        = "docs/external-etcd.md"
 	secretsPath = "/api/v1/namespaces/default/secrets"
-	// quickSettings shortens the waits between two changes.
-	quickSettings = agenttest.Header + "source: {schedule: \"@every 5s\"}\nhealth: {soak: 5s}\n"
+	// quickSettings shortens the waits between two changes, and accepts the Git server of the test, which has no TLS.
+	quickSettings = agenttest.Header + "source: {schedule: \"@every 5s\", insecureHTTP: true}\nhealth: {soak: 5s}\n"
 )
 
 // rig is a cluster with a fleet repository. The methods fail the test or subtest in t.

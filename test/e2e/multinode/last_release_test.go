@@ -4,8 +4,10 @@ package multinode
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +48,13 @@ func TestFleet_WorksBesideTheLastRelease(t *testing.T) {
 func (f *mixedFleet) switchAgent(t *testing.T, m *cluster.Member, program string) {
 	ctx := limit(t, 5*time.Minute)
 	before := f.describeContainers(ctx)
-	if err := m.Agent().SwitchProgram(program); err != nil {
+	// The last release does not know this setting. After the upgrade, the node must follow its URL without it.
+	config, err := os.ReadFile(m.Agent().Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config = []byte(strings.Replace(string(config), cluster.InsecureHTTPSetting, "", 1))
+	if err := errors.Join(os.WriteFile(m.Agent().Config, config, 0o600), m.Agent().SwitchProgram(program)); err != nil {
 		t.Fatal(err)
 	}
 	var build struct{ Version string }

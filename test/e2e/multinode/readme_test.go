@@ -188,6 +188,12 @@ func (a *adoption) prepareNode(ctx context.Context, m *cluster.Member) {
 		"sleep infinity > /dev/null 2>&1 & echo $! > "+filepath.Join(a.laptop, m.Name+".pid"))
 }
 
+// replaceURL points documented commands at the Git server of the test, which has no TLS.
+func (a *adoption) replaceURL(commands string) string {
+	const setup = "perch setup --url "
+	return strings.NewReplacer(setup+exampleURL, setup+a.url+" --insecure-http", exampleURL, a.url).Replace(commands)
+}
+
 // runOnLaptop runs commands outside of the nodes, in a directory that is relative to the operator's home.
 func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) string {
 	a.t.Helper()
@@ -199,7 +205,7 @@ func (a *adoption) runOnLaptop(ctx context.Context, dir, commands string) string
 `
 	laptop := testutil.Isolated(a.t, filepath.Join(a.laptop, dir), "HOME="+a.laptop, "KUBECONFIG="+a.Kubeconfig, testutil.Path(a.bin[a.Nodes[0]]),
 		"GIT_AUTHOR_NAME=ada", "GIT_COMMITTER_NAME=ada", "EMAIL=ada@example.com")
-	output := laptop.WithContext(ctx).Script(prelude + strings.ReplaceAll(commands, exampleURL, a.url)).Want(0)
+	output := laptop.WithContext(ctx).Script(prelude + a.replaceURL(commands)).Want(0)
 	a.Say("laptop$ %s\n%s", strings.TrimSpace(commands), output)
 	return output
 }
@@ -224,7 +230,7 @@ func (a *adoption) runOnNode(ctx context.Context, m *cluster.Member, commands st
 
 func (a *adoption) tryOnNode(ctx context.Context, m *cluster.Member, commands string) (string, error) {
 	prelude := "PATH=" + a.bin[m] + `:$PATH; sudo() { "$@"; }` + "\n"
-	return m.Do(ctx, "bash", "-euo", "pipefail", "-c", prelude+strings.ReplaceAll(commands, exampleURL, a.url))
+	return m.Do(ctx, "bash", "-euo", "pipefail", "-c", prelude+a.replaceURL(commands))
 }
 
 // awaitCommit waits until every Node reports that it runs a commit.

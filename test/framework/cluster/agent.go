@@ -34,6 +34,10 @@ type AgentConfiguration struct {
 	More       string // further sections
 }
 
+// InsecureHTTPSetting is what Configure adds to the section source for a Git server with plain HTTP, which the nodes cannot
+// reach on loopback.
+const InsecureHTTPSetting = ", insecureHTTP: true"
+
 // Configure writes a configuration and returns its path. The node's state.dir stays the same from call to call, and outlives its agent.
 func (m *Member) Configure(a AgentConfiguration) (string, error) {
 	if a.Schedule == "" {
@@ -42,7 +46,11 @@ func (m *Member) Configure(a AgentConfiguration) (string, error) {
 	if a.Health == "" {
 		a.Health = "deadline: 5m, soak: 3s"
 	}
-	config := fmt.Sprintf(agenttest.Header+`source: {url: %q, schedule: %q}
+	source := fmt.Sprintf("url: %q, schedule: %q", a.Source, a.Schedule)
+	if strings.HasPrefix(a.Source, "http://") {
+		source += InsecureHTTPSetting
+	}
+	config := fmt.Sprintf(agenttest.Header+`source: {%s}
 node: {name: %s, labels: {node-role.kubernetes.io/control-plane: ""}}
 kubelet:
   config: %q
@@ -51,7 +59,7 @@ kubelet:
 runtime: {endpoint: %q}
 health: {%s}
 state: {dir: %q, volumes: %q}
-`, a.Source, a.Schedule, m.Name, m.KubeletConfig, m.KubeadmFlags, m.KubeletRestart(), m.CRIEndpoint, a.Health, m.stateDir(), m.VolumesDir())
+`, source, m.Name, m.KubeletConfig, m.KubeadmFlags, m.KubeletRestart(), m.CRIEndpoint, a.Health, m.stateDir(), m.VolumesDir())
 	if a.Kubernetes != "" {
 		config += "kubernetes: {" + a.Kubernetes + "}\n"
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -65,7 +66,8 @@ func TestSettingsOfTheKubeletAreDefaults(t *testing.T) {
 			want: func(c AgentConfiguration, _ string) map[string]string {
 				return map[string]string{"/etc/kubernetes/manifests": c.Kubelet.StaticPodPath, "http://127.0.0.1:10248/healthz": c.Kubelet.Healthz,
 					"/data/kubelet": c.Kubelet.RootDir, "cp-1": c.Node.Name, "unix:///run/containerd/containerd.sock": c.Runtime.Endpoint,
-					"main": c.Source.Ref, "@every 30s": c.Source.Schedule, "5m0s": c.Health.Deadline.Duration.String(), "30s": c.Health.Soak.Duration.String()}
+					"main": c.Source.Ref, "@every 30s": c.Source.Schedule, "5m0s": c.Health.Deadline.Duration.String(), "30s": c.Health.Soak.Duration.String(),
+					"false": strconv.FormatBool(c.Etcd.AllowBootstrap)}
 			}},
 		{name: "flags win over the file and a later file over an earlier one",
 			config: "source: {url: /x}\nkubelet: {config: FILES/config.yaml, flags: [FILES/a, FILES/missing, FILES/b]}\n",

@@ -38,6 +38,8 @@ type Source struct {
 
 	// Verify specifies the trusted signers.
 	Verify signature.Config `json:"verify,omitempty"`
+	// InsecureHTTP lets the node follow unsigned commits over plain HTTP.
+	InsecureHTTP bool `json:"insecureHTTP,omitempty"`
 	// History is the policy for a commit that does not descend from the previous one: ff-only, warn or allow.
 	History gitsrc.History `json:"history,omitempty"`
 	// MinimumCommit is a commit that must be in the history of every accepted commit.
@@ -89,7 +91,8 @@ func (s *Source) setDefaults() {
 	}
 }
 
-// GitConfig converts the source to a gitsrc.Config that uses cacheDir as its cache.
+// GitConfig converts the source to a gitsrc.Config that uses cacheDir as its cache. It reads the state
+// directory if a URL uses plain HTTP.
 func (c AgentConfiguration) GitConfig(cacheDir string) gitsrc.Config {
 	s := c.Source
 	g := gitsrc.Config{
@@ -109,6 +112,7 @@ func (c AgentConfiguration) GitConfig(cacheDir string) gitsrc.Config {
 	if s.Verify.Mode == signature.ModeRequired {
 		g.Verify = signature.New(s.Verify)
 	}
+	g.AllowedPlainHTTP = c.listAllowedPlainHTTP(g)
 	return g
 }
 

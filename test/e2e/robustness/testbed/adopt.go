@@ -27,7 +27,7 @@ const (
 	ProxyConfig = "proxy/haproxy.cfg"
 
 	// agentSettings shortens the waits between two changes, and lets a long fault outlast the health deadline.
-	agentSettings = agenttest.Header + "source: {schedule: \"@every 20s\"}\nhealth: {soak: 3s, deadline: 75s, rehearse: %t}\n"
+	agentSettings = agenttest.Header + "source: {schedule: \"@every 20s\", insecureHTTP: true}\nhealth: {soak: 3s, deadline: 75s, rehearse: %t}\n"
 )
 
 // slowerChecks makes the load balancer leave the CPUs to the jobs.

@@ -89,6 +89,7 @@ Exit codes:
 	for _, flag := range setup.ConfigFlags {
 		flags.Var(&configValue{flag: flag, values: options.Values}, flag.Name, flag.Usage)
 	}
+	flags.BoolVar(&options.InsecureHTTP, "insecure-http", false, "follow unsigned commits over plain HTTP; whoever can answer at that URL is then root on this node")
 	flags.StringVar(&options.AdminKubeconfig, "kubeconfig", "", "admin kubeconfig `file` with which to enroll the node (default admin.conf next to the kubelet's kubeconfig)")
 	flags.BoolVar(&options.Start, "start", false, "start the agent even if the first sync would change Pods or a check fails")
 	flags.BoolVar(&options.NoStart, "no-start", false, "do not start the agent")

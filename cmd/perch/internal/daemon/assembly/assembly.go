@@ -105,7 +105,7 @@ func (n *Node) assemble() (err error) {
 	if n.schedule, err = c.Schedule(); err != nil {
 		return &ConfigError{err}
 	}
-	source, fetchTimeout, err := n.openSource()
+	source, repository, err := n.openSource()
 	if err != nil {
 		return err
 	}
@@ -128,6 +128,7 @@ func (n *Node) assemble() (err error) {
 		DirWatcher: &agent.Inotify{Path: c.Kubelet.StaticPodPath, Log: o.Log, Faults: o.Faults},
 		Heartbeat:  n.heartbeatWithin,
 	}
+	forAgent.Poller.PlainHTTP = repository.AllowedPlainHTTP
 	if watch := o.Dependencies.WatchManifests; watch != nil {
 		forAgent.DirWatcher = watch
 	}
@@ -139,12 +140,13 @@ func (n *Node) assemble() (err error) {
 	}
 	forAgent.Rollout = rollout.New(forRollout, newRolloutSettings(c))
 	n.Agent = agent.New(forAgent, agent.Settings{
-		MaxPollDuration:     fetchTimeout + renderTimeout,
+		MaxPollDuration:     repository.LongestFetch() + renderTimeout,
 		ReportDrift:         c.Drift == config.DriftReport,
 		RestartAfterRenewal: c.Certificates.Restart,
 		RenewalDir:          certificates.RenewalDir,
 		KubeletKubeconfig:   c.Kubelet.KubeconfigPath,
 		OtherCertificates:   listOtherCertificates(c),
+		SourceWarnings:      warnAboutPlainHTTP(c.Source, repository),
 		Faults:              o.Faults,
 		Alarms:              agent.Alarms{Unverified: c.Source.Alarms.Unverified.Duration, Age: c.Source.Alarms.Age.Duration},
 	})
@@ -226,20 +228,20 @@ func (n *Node) Close() error {
 	return errors.Join(errs...)
 }
 
-// openSource returns the Git source and the longest time that a fetch may take.
-func (n *Node) openSource() (agent.Source, time.Duration, error) {
+// openSource returns the Git source and its settings.
+func (n *Node) openSource() (agent.Source, gitsrc.Config, error) {
 	cacheParent := n.config.State.Dir
 	if n.options.ReadOnly { // Only the holder of the lock may use the cache in the state directory.
 		temporary, err := os.MkdirTemp("", "perch-plan-")
 		if err != nil {
-			return nil, 0, err
+			return nil, gitsrc.Config{}, err
 		}
 		n.closers = append(n.closers, func() error { return os.RemoveAll(temporary) })
 		cacheParent = temporary
 	}
 	repository := n.config.GitConfig(filepath.Join(cacheParent, "git"))
 	if source := n.options.Dependencies.Source; source != nil {
-		return source, repository.LongestFetch(), nil
+		return source, repository, nil
 	}
 	repository.Meter = n.options.OnTransfer
 	repository.Progress = n.options.OnFetchProgress
@@ -248,13 +250,13 @@ func (n *Node) openSource() (agent.Source, time.Duration, error) {
 	}
 	source, err := gitsrc.New(repository)
 	if err != nil {
-		return nil, 0, &ConfigError{err}
+		return nil, repository, &ConfigError{err}
 	}
 	n.closers = append(n.closers, func() error {
 		source.Close()
 		return nil
 	})
-	return source, repository.LongestFetch(), nil
+	return source, repository, nil
 }
 
 func (n *Node) openStore() (*state.Store, error) {

@@ -32,9 +32,9 @@ var (
 	SyncOutcomes = []string{string(lifecycle.Unchanged), string(lifecycle.Confirmed), string(lifecycle.RolledBack), string(lifecycle.Refused),
 		string(lifecycle.Degraded), string(lifecycle.Held), string(lifecycle.Failed), string(lifecycle.Interrupted)}
 	// RefusalReasons lists the reasons for refusing a commit or tag. The first nine concern its signature, and the rest
-	// concern its history or content.
+	// concern its history, transport or content.
 	RefusalReasons = []string{"unsigned", "unknown-key", "expired", "revoked", "not-yet-valid", "broken", "not-allowed", "unsupported", "keys",
-		"rewind", "diverged", "tag-moved", "tag-name", "below-minimum", "not-a-commit",
+		"rewind", "diverged", "tag-moved", "tag-name", "below-minimum", "not-a-commit", "plain-http",
 		state.ReasonLimit, state.ReasonCorrupt, state.ReasonNoRef, state.ReasonContent, state.ReasonBlockedElsewhere}
 	// PollResults lists the possible results of a Git poll.
 	PollResults = []string{"unchanged", "new", "refused", "failed"}

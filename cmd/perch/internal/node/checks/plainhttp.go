@@ -5,22 +5,20 @@ import (
 	"net/url"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/gitsrc/access"
 )
 
-// checkUnsignedSources warns about the sources that nothing authenticates unless signatures are required. That includes a mirror
-// that is not in use, because an attacker can also make the primary URL fail.
-func checkUnsignedSources(source config.Source) (problems []Result) {
-	check := func(field, address string) {
-		if host, isPlain := findPlainHTTPHost(address); isPlain {
-			problems = append(problems, warn(
-				fmt.Sprintf("%s uses plain HTTP and signatures are not required, so whoever can answer at %s is root on this node", field, host),
-				"use an https or ssh URL, or require signatures with `perch setup --allowed-signers FILE`"))
+// checkUnsignedSources fails for each URL of the source that nothing authenticates. It only warns if the operator has
+// accepted the risk.
+func checkUnsignedSources(c config.AgentConfiguration) (problems []Result) {
+	for _, source := range c.ListUnauthenticatedURLs() {
+		problem := source.DescribeRisk() + "; " + source.DescribeUse()
+		if c.Source.InsecureHTTP {
+			problems = append(problems, warn(problem, "use an https or ssh URL, or require signatures with `perch setup --allowed-signers FILE`"))
+		} else {
+			problems = append(problems, fail(problem, gitsrc.PlainHTTPAdvice))
 		}
-	}
-	check("source.url", source.URL)
-	for i, mirror := range source.Mirrors {
-		check(fmt.Sprintf("source.mirrors[%d].url", i), mirror.URL)
 	}
 	return problems
 }

@@ -23,10 +23,13 @@ const requiresCommit = "requires a commit from the repository"
 
 func checkGit(_ context.Context, n *Node) Result {
 	url := n.Config.Source.URL
+	refusal, isRefused := errors.AsType[*gitsrc.Refusal](n.fetchErr)
 	switch {
+	case isRefused && refusal.Reason == gitsrc.ReasonPlainHTTP:
+		return skip("requires a source that is authenticated; see the check signature")
 	case isSignatureRefusal(n.fetchErr):
 		return pass("%s is reachable", url)
-	case errors.As(n.fetchErr, new(*gitsrc.Refusal)):
+	case isRefused:
 		return failWithError(n.fetchErr, "push a commit that this node accepts, or review source.history and source.minimumCommit")
 	case errors.Is(n.fetchErr, gitsrc.ErrNoRef):
 		return failWithError(n.fetchErr, "push the branch, or select another one with `perch setup --ref BRANCH`")
@@ -54,7 +57,7 @@ func isSignatureRefusal(err error) bool {
 func checkSignature(_ context.Context, n *Node) Result {
 	switch {
 	case n.Config.Source.Verify.Mode != signature.ModeRequired:
-		return combine(checkUnsignedSources(n.Config.Source), skip("signatures are not required (source.verify)"))
+		return combine(checkUnsignedSources(n.Config), skip("signatures are not required (source.verify)"))
 	case isSignatureRefusal(n.fetchErr):
 		return failWithError(n.fetchErr, "push a commit that is signed by a trusted key, or add the signer's key to source.verify")
 	case n.commit == nil:

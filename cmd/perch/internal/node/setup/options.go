@@ -33,6 +33,8 @@ type Options struct {
 	NoStart bool
 	// BootstrapEtcd allows the agent to create an etcd cluster.
 	BootstrapEtcd bool
+	// InsecureHTTP sets source.insecureHTTP. If it is false, that field stays as it is.
+	InsecureHTTP bool
 	// DryRun only reports what would be done.
 	DryRun bool
 
@@ -151,6 +153,9 @@ func (o Options) deriveSettings(d *document, givenByGroup map[string]ConfigFlag)
 	}
 	if len(o.Values["allowed-signers"])+len(o.Values["openpgp-keyring"]) > 0 {
 		settings = append(settings, newSetting("source.verify.mode", signature.ModeRequired))
+	}
+	if o.InsecureHTTP {
+		settings = append(settings, newSetting("source.insecureHTTP", true))
 	}
 	return settings
 }
