@@ -97,6 +97,11 @@ func TestRollout_KeepsTheLastAPIServer(t *testing.T) {
 		n.lose(bothPeers...)
 		n.mustApply(next, lifecycle.Confirmed)
 	})
+	runStacked(t, "the revert of an unfinished change proceeds", func(_ *testing.T, n *stackedNode) {
+		n.interruptAt(withPods(n.newFlagRevision("c2", "3.6.16"), "web=web:1"), "web:1")
+		n.lose(bothPeers...)
+		n.mustApply(n.first, lifecycle.Confirmed)
+	})
 	runStacked(t, "a fix proceeds", func(_ *testing.T, n *stackedNode) {
 		n.interruptAt(withPods(n.first, "web=web:1"), "web:1")
 		n.lose(bothPeers...)
