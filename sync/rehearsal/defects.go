@@ -15,7 +15,7 @@ import (
 // defects holds what such a probe has found with the new and with the current manifests.
 type defects struct{ next, current []string }
 
-// record stores the findings of a control plane.
+// record stores the findings of a control plane whose probe has passed.
 func (d *defects) record(p *controlPlane, found []string) {
 	if isBaseline := len(p.change.Incoming) == 0; isBaseline {
 		d.current = found
@@ -38,7 +38,7 @@ type defectComparison struct {
 // manifests with a defect cost another control plane.
 func (c *checker) judgeDefects(ctx context.Context, comparison defectComparison) {
 	d := comparison.defects
-	if c.outcomes[comparison.check] != nil || len(d.next) == 0 {
+	if len(d.next) == 0 {
 		return
 	}
 	newFailure := func(found []string) error {

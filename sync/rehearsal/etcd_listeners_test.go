@@ -63,6 +63,14 @@ func TestRehearser_AdvertisesEtcdOnlyIfTheRealMemberCan(t *testing.T) {
 	}
 }
 
+func TestRehearser_GivesEtcdPortsInPlaceOfItsSockets(t *testing.T) {
+	pod := newTemporaryMember(t, "--listen-client-urls=unix://client:0 --listen-peer-urls=unix://peer:0")
+	got := controlplane.ParseSettings(pod.Object.Spec.Containers[0])
+	if got.Get("listen-client-urls") != "http://127.0.0.2:40000" || got.Get("listen-peer-urls") != "http://127.0.0.3:40000" {
+		t.Errorf("flags = %v, want a loopback address for clients and one for peers", got.All())
+	}
+}
+
 func TestRehearser_BlamesOnlyTheMembersOwnCollision(t *testing.T) {
 	pod := newTemporaryMember(t, "--listen-client-urls=https://10.0.0.1:2379 --listen-metrics-urls=http://10.0.0.1:2379")
 	for address, tt := range map[string]struct {

@@ -52,7 +52,7 @@ func (e extender) isRequired() bool {
 func (r *Rehearser) checkExtenders(ctx context.Context, change Change, results Results) {
 	next, _ := r.findClient(change, controlplane.Scheduler)
 	current, hasCurrent := r.findClient(change.baseline(), controlplane.Scheduler)
-	if !hasCurrent || change.Incoming.Of(next.Manifest.File) == nil {
+	if !hasCurrent { // A node that joins or creates a cluster introduces nothing.
 		return
 	}
 	known := r.listRequiredExtenders(current)
@@ -84,7 +84,7 @@ func (r *Rehearser) listRequiredExtenders(scheduler temppod.Component) (prefixes
 	return prefixes
 }
 
-// probeExtenders returns the first failure, or else the last outcome without a verdict.
+// probeExtenders returns the worst outcome: a failure, or else one that a later attempt may decide, or else any other.
 func (r *Rehearser) probeExtenders(ctx context.Context, change Change, scheduler temppod.Component, prefixes []string) (outcome error) {
 	for _, prefix := range prefixes {
 		err := r.probeExtender(ctx, change, scheduler, prefix)

@@ -26,6 +26,14 @@ func listenOnLoopback(t *testing.T) net.Listener {
 	return listener
 }
 
+// formatWildcard returns the unspecified address with the port of a listener.
+func formatWildcard(listener net.Listener) string {
+	return fmt.Sprintf("0.0.0.0:%d", listener.Addr().(*net.TCPAddr).Port)
+}
+
+// addProxy holds the old and new text that gives a scheduler a proxy.
+var addProxy = []string{"    command:", "    env: [{name: HTTP_PROXY, value: proxy}]\n    command:"}
+
 // parseScheduler returns a scheduler whose configuration file has the given name and extenders.
 func (c *scriptedCluster) parseScheduler(file, extenders string, replacements ...string) render.Manifest {
 	c.writeFile(file, "clientConnection: {kubeconfig: /files/client.conf}\nextenders: ["+extenders+"]\n")
@@ -35,6 +43,8 @@ func (c *scriptedCluster) parseScheduler(file, extenders string, replacements ..
 func TestRehearser_ConnectsToNewExtenders(t *testing.T) {
 	const dead = "{urlPrefix: 'http://DEAD/secret', filterVerb: filter}"
 	const sidecar = "  - {name: extender, image: \"extender:1\"}\n  volumes:"
+	// A proxy applies to this local address, unlike to loopback.
+	const proxied = "{urlPrefix: 'http://ANY', filterVerb: filter}"
 	with := func(field string) string { return strings.Replace(dead, "}", ", "+field+"}", 1) }
 	for _, tt := range []struct {
 		name, before, after string
@@ -63,6 +73,11 @@ func TestRehearser_ConnectsToNewExtenders(t *testing.T) {
 		{name: "another Pod of the commit may run it", after: dead, addsPod: true, verdict: temppod.Inconclusive},
 		{name: "a sidecar may run it", after: dead, edit: []string{"  volumes:", sidecar}, verdict: temppod.Inconclusive},
 		{
+			name: "one that answers does not vouch for another", after: proxied + ", {urlPrefix: 'http://LIVE', bindVerb: bind}",
+			edit: addProxy, verdict: temppod.Inconclusive, message: "another way",
+		},
+		{name: "one behind a proxy excuses no other", after: dead + ", " + proxied, edit: addProxy, verdict: temppod.Failed},
+		{
 			name: "the scheduler has its own network", after: dead, edit: []string{"hostNetwork: true", "hostNetwork: false"},
 			verdict: temppod.Inconclusive, message: "another way",
 		},
@@ -73,7 +88,7 @@ func TestRehearser_ConnectsToNewExtenders(t *testing.T) {
 			if err := closed.Close(); err != nil {
 				t.Fatal(err)
 			}
-			addresses := strings.NewReplacer("LIVE", live.Addr().String(), "DEAD", closed.Addr().String())
+			addresses := strings.NewReplacer("LIVE", live.Addr().String(), "DEAD", closed.Addr().String(), "ANY", formatWildcard(live))
 			change := c.newChange(c.parseScheduler("next.yaml", addresses.Replace(tt.after), tt.edit...))
 			change.Installed[2] = c.parseScheduler("current.yaml", addresses.Replace(tt.before))
 			if tt.addsPod {
@@ -96,8 +111,10 @@ func TestRehearser_ConnectsToNewExtenders(t *testing.T) {
 		r, c := newScriptedCluster(t)
 		ctx, cancel := context.WithDeadline(t.Context(), time.Now())
 		defer cancel()
-		scheduler, _ := temppod.FindComponent(render.Manifests{c.parseClient()}, controlplane.Scheduler)
-		outcome := r.probeExtenders(ctx, Change{}, scheduler, []string{"http://" + listenOnLoopback(t).Addr().String()})
+		scheduler, _ := temppod.FindComponent(render.Manifests{c.parseClient(addProxy...)}, controlplane.Scheduler)
+		live := listenOnLoopback(t)
+		// The second extender, which is behind the proxy, must not hide the shortage.
+		outcome := r.probeExtenders(ctx, Change{}, scheduler, []string{"http://" + live.Addr().String(), "http://" + formatWildcard(live)})
 		if temppod.VerdictOf(outcome) != temppod.Inconclusive || temppod.ShortageOf(outcome) != temppod.LacksTime {
 			t.Errorf("outcome = %#v, want a lack of time", outcome)
 		}

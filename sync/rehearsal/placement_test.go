@@ -80,10 +80,6 @@ func TestRehearser_ComparesPlacement(t *testing.T) {
 			name: "the override keeps the check of scheduling", faults: []string{CheckScheduling, "", CheckScheduling},
 			override: CheckPlacement, verdict: temppod.Failed, message: "check scheduling failed", wantAttempts: 3,
 		},
-		{
-			name: "the override of scheduling suffices for a scheduler that binds nothing", faults: []string{CheckScheduling},
-			override: CheckScheduling, verdict: temppod.Passed, wantAttempts: 1,
-		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r, c := newScriptedCluster(t, tt.faults...)
@@ -116,12 +112,16 @@ func TestRehearser_ComparesPlacement(t *testing.T) {
 			t.Errorf("requests = %q, want no list of Pods", c.requests)
 		}
 	})
+	t.Run("without the check of scheduling, nothing is claimed about the placement", func(t *testing.T) {
+		r, c := newScriptedCluster(t)
+		change := c.newChange(c.parseClient("--v=1", "--v=2"))
+		change.OverriddenChecks = []string{CheckScheduling}
+		wantCheck(t, runChecks(t, r, change), CheckPlacement, "", "")
+	})
 	t.Run("another failure saves the comparison", func(t *testing.T) {
 		r, c := newScriptedCluster(t, CheckNewTokens, "")
 		result := runChecks(t, r, c.newChange(c.parseClient("--v=1", "--v=2"), parse(t, apiServerYAML)))
-		if slices.ContainsFunc(result.Checks, func(check CheckResult) bool { return check.Name == CheckPlacement }) {
-			t.Errorf("checks = %+v, want none of the placement", result.Checks)
-		}
+		wantCheck(t, result, CheckPlacement, "", "")
 	})
 }
 

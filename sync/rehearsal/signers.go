@@ -21,11 +21,13 @@ var signersCheck = check{
 // signers lists the signers as the flags name them. It omits legacy-unknown, for which the API accepts no new requests.
 var signers = []string{"kubelet-client", "kubelet-serving", "kube-apiserver-client"}
 
-// checkSigners adds its check to the result of an incoming controller manager, if the node has a signer to lose.
+// checkSigners adds its check to the result of each incoming controller manager, if the node has a signer to lose.
 func checkSigners(change Change, results Results) {
-	manager, isIncoming := temppod.FindComponent(change.Incoming, controlplane.ControllerManager)
 	current := listSigners(change.Installed)
-	if isIncoming && len(current) > 0 {
+	if len(current) == 0 {
+		return
+	}
+	for _, manager := range listComponents(change.Incoming, controlplane.ControllerManager) {
 		results.addCheck(manager.Manifest.String(), signersCheck, compareSigners(change, current))
 	}
 }
@@ -41,7 +43,7 @@ func compareSigners(change Change, current []string) error {
 		return temppod.NewVerdictError(temppod.Skipped, "--controllers turns the signing controller off")
 	}
 	next := listSigners(change.Resulting)
-	lost := slices.DeleteFunc(current, func(signer string) bool { return slices.Contains(next, signer) })
+	lost := slices.DeleteFunc(slices.Clone(current), func(signer string) bool { return slices.Contains(next, signer) })
 	if len(lost) > 0 {
 		return temppod.NewVerdictError(temppod.Failed, "its --cluster-signing-* flags no longer name a key pair for %s", strings.Join(lost, ", "))
 	}
