@@ -15,7 +15,7 @@ const unreachableURL = `"http://127.0.0.1:0"`
 func disconnectExtenders(list json.RawMessage) (json.RawMessage, error) {
 	var extenders []map[string]json.RawMessage
 	if json.Unmarshal(list, &extenders) != nil {
-		return list, nil // The scheduler cannot decode it either, and exits.
+		return list, nil //nolint:nilerr // The scheduler cannot decode it either, and exits.
 	}
 	for i, extender := range extenders {
 		if extender == nil {
