@@ -32,6 +32,13 @@ func (n *stackedNode) losePeersDuringChange() {
 	}
 }
 
+// goAloneAfter passes --alone after a delay, which ends any wait for the peers, and returns that time.
+func (n *stackedNode) goAloneAfter(delay time.Duration) time.Time {
+	aloneAt := time.Now().Add(delay)
+	n.IsAlone = func() bool { return time.Now().After(aloneAt) }
+	return aloneAt
+}
+
 func (n *stackedNode) newFlagRevision(commit, etcdVersion string) state.Revision {
 	return n.newRevision(newAPIServerRevision(n.t, commit, "v1.37.2", "--emulated-version=1.36", "--event-ttl=2h"), etcdVersion, "")
 }
@@ -112,6 +119,8 @@ func TestRollout_KeepsTheLastAPIServer(t *testing.T) {
 func TestRollout_KeepsTheLastAPIServerDuringAChange(t *testing.T) {
 	runStacked(t, "an update that has stopped nothing yet is given up without blame", func(t *testing.T, n *stackedNode) {
 		next := n.newFlagRevision("c2", "3.6.17")
+		n.write("dns.yaml", string(manifestOf(t, "dns.yaml", dns("dns:edited", "")).Bytes(1))) // To restore this Pod stops no server.
+		n.goAloneAfter(time.Hour)
 		n.duringSnapshot(func() { n.downHosts = bothPeers })
 		before := n.stat("etcd.yaml")
 		n.mustApply(next, lifecycle.RolledBack, "the last one that works")
@@ -124,12 +133,21 @@ func TestRollout_KeepsTheLastAPIServerDuringAChange(t *testing.T) {
 	})
 	runStacked(t, "an update that has replaced etcd waits, because its rollback would stop the server too", func(t *testing.T, n *stackedNode) {
 		n.losePeersDuringChange()
-		aloneAt := time.Now().Add(time.Hour)
-		n.IsAlone = func() bool { return time.Now().After(aloneAt) }
+		aloneAt := n.goAloneAfter(time.Hour)
 		n.mustApply(n.newFlagRevision("c2", "3.6.17"), lifecycle.Confirmed)
 		if time.Now().Before(aloneAt) {
 			t.Error("the update has ended before the operator allowed it")
 		}
+	})
+	runStacked(t, "a drift repair is postponed halfway", func(t *testing.T, n *stackedNode) {
+		member := manifestOf(t, "etcd.yaml", strings.Replace(peerEtcdYAML, "[etcd,", "[etcd, --log-level=debug,", 1))
+		n.write(member.File, string(member.Bytes(1)))
+		server := n.newFlagRevision("c2", "3.6.16").Manifests.Of("kube-apiserver.yaml")
+		n.write(server.File, string(server.Bytes(1)))
+		n.losePeersDuringChange()
+		n.goAloneAfter(time.Hour)
+		_, err := n.Heal(t.Context())
+		n.wantPeersWait(err, "kube-apiserver was not changed")
 	})
 	runStacked(t, "a restart is postponed halfway", func(_ *testing.T, n *stackedNode) {
 		n.losePeersDuringChange()
