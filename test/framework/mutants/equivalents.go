@@ -9,10 +9,12 @@ const (
 
 // equivalents maps the name of each mutant that cannot change the behavior to the reason. These mutants run too, and must survive.
 var equivalents = map[string]string{
-	policy + "Bootstrap.NeedsBaseline is false": noOldPods,
-	policy + "DriftRepair.canRollBack is true":  sameEnds,
-	policy + "Revert.canRollBack is true":       sameEnds,
-	policy + "Restart.canRollBack is true":      sameEnds,
+	policy + "Bootstrap.NeedsBaseline is false":                    noOldPods,
+	policy + "Bootstrap.KeepsLastAPIServer is true":                "A bootstrap starts on a node without an API server.",
+	"sync/rollout wouldRollbackStopAPIServer: err != nil is false": "The scan of an unreadable directory has no Pods, so every server counts as replaced.",
+	policy + "DriftRepair.canRollBack is true":                     sameEnds,
+	policy + "Revert.canRollBack is true":                          sameEnds,
+	policy + "Restart.canRollBack is true":                         sameEnds,
 
 	check + "Leaders applies to bootstrap":      noOldPods,
 	check + "Snapshot exempts bootstrap":        noOldPods,

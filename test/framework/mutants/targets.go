@@ -51,6 +51,8 @@ var targets = []target{
 		"checkSpaceToStart", "explainFailedWrites",
 		// Checks that ask the node
 		"checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
+		// The last API server
+		"keepsLastServer", "wouldRollbackStopAPIServer",
 		// Members without data
 		"FindBootstrappingMember",
 		// Harm that depends on other nodes
@@ -76,7 +78,7 @@ var targets = []target{
 	{dir: "sync/state", testedBy: []string{"sync/state", "sync/rollout"}, conditions: []string{
 		"SaveNewChange", "HasStarted", "CancelRestart", "Retried", "IsRepaired",
 		"IsPending", "ClearDelays", "saveDelays", "deriveDelays", "copyDelays",
-		"isReturn", "isAbandonedBy", "RecordSuspects",
+		"ListFollowedPlainHTTP", "isReturn", "isAbandonedBy", "RecordSuspects",
 	}},
 	{dir: "sync/certificates", conditions: []string{"hasChangedCA", "isOutsideTrust"}},
 	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
@@ -96,8 +98,10 @@ var targets = []target{
 		"CheckFirstIssuer", "rejectsNewTokens", "isDependable",
 	}},
 	{dir: "sync/stopgate", testedBy: []string{"sync/stopgate", "sync/rollout"}, conditions: []string{
-		"WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",
+		"checkVerdict", "WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",
 	}},
+	{dir: "sync/peers", conditions: []string{"listLostPeers"}},
+	{dir: "gitsrc", conditions: []string{"ListUnauthenticatedURLs", "findForbiddenURL", "checkPrimaryAllowed"}},
 	{dir: "sync/etcd", conditions: []string{
 		"CheckRestart", "checkRestart", "checkQuorum", "CountVotes", "countVotesLocally", "describeVotes", "NeedsMember",
 		"LacksQuorum", "LacksExternalQuorum", "probeEndpoints", "isLocalMemberCutOff", "inspectWithoutMember",
@@ -112,10 +116,13 @@ var targets = []target{
 		"judgeTimeouts", "listSlow", "haveFinishedWithin", "excuseFailure", "isTimeout", "findBaselineShortage", "testArguments",
 		"judgeAdmission", "isBackendRefusal", "judgeStartTest", "listWorkingClients",
 		"judgeAuthorizers", "probeAuthorizers", "readAsOrdinaryUser",
+		"judgeDefects", "listMissingDefaults", "planPlacement", "awaitPlacement", "judgePlacement",
+		"checkSigners", "compareSigners", "hasSigner",
+		"checkExtenders", "isRequired", "probeExtenders", "probeExtender", "isAbsentServer", "connectsLikeAgent", "mayProvideExtender",
 	}},
 	{dir: "sync/temppod", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
 		"findClientPanic", "ImplicatesManifest", "classifyError", "needsMoreTime", "leavesHostNetwork", "mayDifferInStart", "needsMountPoint",
-		"HasStartTest",
+		"HasStartTest", "placeOnLoopback", "needSameSocket", "isRejectedName", "findCollision", "replaceSigningFlags",
 	}},
 	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},

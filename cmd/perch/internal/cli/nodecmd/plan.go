@@ -176,7 +176,6 @@ func (p *Preview) addObjection(failure *rollout.PreflightError) {
 func (p *Preview) addRehearsal(rehearsed rollout.RehearsalPreview) {
 	results := rehearsed.Results
 	p.Rehearsal = results
-	p.Warnings = append(p.Warnings, state.NewWarnings(state.WarningRehearsal, results.ListWarnings()...)...)
 	p.Warnings = append(p.Warnings, rehearsed.Warnings...)
 	if objection := rehearsed.Objection; objection != nil { // The node is at fault, whatever the results say.
 		p.addObjection(objection)
