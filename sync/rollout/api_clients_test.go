@@ -98,7 +98,8 @@ func TestRollout_ChecksTheEndpointOfAMovedAPIServerBeforeItsClients(t *testing.T
 			return c.checkHealth(ctx, want)
 		}
 		next := newUsedRevision(t, "c2", map[string]string{"kube-apiserver": movesServer})
-		text := string(next.Manifests[0].Data) + "  - {name: scheduler, image: 'kube-scheduler:v1.36.3', command: [kube-scheduler]}\n"
+		text := string(next.Manifests[0].Data) + "  - {name: scheduler, image: 'kube-scheduler:v1.36.3', " +
+			"command: [kube-scheduler, --leader-elect-resource-name=second]}\n"
 		next.Manifests[0] = revisionOfText(t, "c2", "kube-apiserver", text).Manifests[0]
 		next.Digest = next.Manifests.Digest()
 		if c.mustApply(next, lifecycle.Confirmed); !slices.Equal(checked, []string{"kube-apiserver.yaml", "vip.yaml"}) {
