@@ -123,4 +123,5 @@ const RuntimeAdvice = "check that the container runtime has its pause image or c
 
 // RehearsalAdvice accompanies the wait for a rehearsal that did not finish.
 const RehearsalAdvice = "perch tries again every few minutes, with more time after a timeout; relieve the node and run " +
-	"`perch retry`, or run `perch sync --alone` to apply the commit untested on this node"
+	"`perch retry`; `perch sync --alone` applies the commit untested without regard to other nodes, so run it on one node " +
+	"at a time; with rollout slots, those with the same role then follow"

@@ -31,7 +31,7 @@ func (p *controlPlane) probeAuthorizers(ctx context.Context) error {
 		"subjects": []map[string]string{{"kind": "User", "name": temppod.OrdinaryUser}},
 	})
 	if isFailure(err) { // The administrator bypasses the authorizers, so this says nothing about them.
-		return temppod.NewVerdictError(temppod.Inconclusive, "%v", err)
+		return temppod.NewStartError(err)
 	} else if err != nil {
 		return err
 	}

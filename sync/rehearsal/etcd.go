@@ -99,7 +99,7 @@ func (r *Rehearser) probeCurrentMember(ctx context.Context, lock *manifestdir.Re
 	current := r.newMember(component, change.baseline())
 	if current.err == nil {
 		if err := r.Start(ctx, lock, []*temppod.Pod{current.pod}); err != nil {
-			current.err = temppod.NewShortageError(temppod.ShortageOf(err), "%v", err)
+			current.err = temppod.NewStartError(err)
 		}
 	}
 	return r.probeMember(ctx, current)

@@ -37,6 +37,17 @@ func TestRehearser_ReportsShortages(t *testing.T) {
 	}
 }
 
+func TestRehearser_GivesAServerWithAHelperTheLongestLimit(t *testing.T) {
+	for hasLongestTimeout, want := range map[bool]temppod.Shortage{false: temppod.LacksTime, true: 0} {
+		r, c := newScriptedCluster(t, CheckScheduling)
+		change := c.newChange(parse(t, apiServerYAML), parse(t, pluginYAML))
+		change.HasLongestTimeout = hasLongestTimeout
+		if result := runChecks(t, r, change); result.Shortage != want || result.Verdict != temppod.Inconclusive {
+			t.Errorf("result = %s with shortage %b, want shortage %b: %s", result.Verdict, result.Shortage, want, result.Message)
+		}
+	}
+}
+
 func TestChange_ExcusesAFailureAtTheLongestLimit(t *testing.T) {
 	denial := temppod.NewVerdictError(temppod.Failed, "the request got 403")
 	timeout := errors.New("a Pod got no node")

@@ -192,8 +192,16 @@ func listPrograms(set render.Manifests) (programs []program) {
 // maxUntestedBytes limits the reason for which a Pod has proceeded untested, as the history stores it.
 const maxUntestedBytes = 300
 
-// listUntested returns the Pods of a plan whose rehearsal has had no verdict, for the history.
+// listUntested returns the Pods of a plan whose rehearsal has had no verdict or is overridden, for the history.
 func (rs *rehearsals) listUntested(p *plan) (untested []state.InconclusivePod) {
+	if p.needs(safeguard.Rehearsal) && guard.HasOverride(p.next.Overrides, guard.Rehearsal.OverrideFor(p.next.ContentID)) {
+		for _, m := range p.rehearsalChange().Incoming {
+			if temppod.HasTest(m) {
+				untested = append(untested, state.InconclusivePod{Pod: m.String(), Reason: "the fleet file overrides its rehearsal"})
+			}
+		}
+		return untested
+	}
 	last := rs.store.State().Rehearsal
 	if last == nil || last.Digest != p.next.Digest || !rs.isSubjectToRehearsal(p) {
 		return nil

@@ -10,9 +10,11 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
+	kubeletclient "github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
+	"github.com/perch-gitops/perch/sync/temppod"
 )
 
 const slowFlag = "--v=9"
@@ -36,6 +38,29 @@ func (h loadedHost) Get(ctx context.Context, address string) (int, error) {
 		return http.StatusInternalServerError, nil
 	}
 	return h.Kubelet.Get(ctx, address)
+}
+
+// overloadedKubelet fails one request, or kills each temporary API server.
+type overloadedKubelet struct {
+	temppod.Node
+	countErr    error
+	killsServer bool
+}
+
+func (k *overloadedKubelet) CountPods(ctx context.Context) (int, error) {
+	if err := k.countErr; err != nil {
+		k.countErr = nil
+		return 0, err
+	}
+	return k.Node.CountPods(ctx)
+}
+
+func (k *overloadedKubelet) ExitedContainers(ctx context.Context, m render.Manifest) (map[string]kubeletclient.Exit, error) {
+	exits, err := k.Node.ExitedContainers(ctx, m)
+	if k.killsServer && len(exits) > 0 {
+		exits["kube-apiserver"] = kubeletclient.Exit{Code: 137, Reason: "Error"}
+	}
+	return exits, err
 }
 
 // waitingNode is a control plane node with the default health deadline.
@@ -139,6 +164,14 @@ func TestRollout_WaitsForAFinishedRehearsal(t *testing.T) {
 		requireNoError(n.t, err)
 		time.AfterFunc(45*time.Second, func() { n.rehearser.Release(lock) })
 		n.wantRehearsalWait(n.addFlag("c2", "--v=2"), "another rehearsal is running")
+	})
+	runOnWaitingNode(t, "a single timeout of the runtime delays the commit", func(n *waitingNode) {
+		n.rehearser.Node = &overloadedKubelet{Node: n.rehearser.Node, countErr: context.DeadlineExceeded}
+		n.wantRehearsalWait(n.addFlag("c2", "--v=2"), "deadline exceeded")
+	})
+	runOnWaitingNode(t, "a server that is killed without a message delays the commit", func(n *waitingNode) {
+		n.rehearser.Node = &overloadedKubelet{Node: n.rehearser.Node, killsServer: true}
+		n.wantRehearsalWait(n.addFlag("c2", "--v=2"), "exited with code 137")
 	})
 	runOnWaitingNode(t, "a retry repeats the rehearsal at once", func(n *waitingNode) {
 		n.runtime.Impair(fakes.LowMemory, time.Hour)
@@ -246,6 +279,13 @@ func TestRollout_ProceedsWithoutAFinishedRehearsal(t *testing.T) {
 		next := n.addFlag("c2", "--v=2")
 		next.Overrides = parsePrintedOverride(n.t, errors.New(n.wantRehearsalWait(next, "memory").Reason))
 		n.mustApply(next, lifecycle.Confirmed)
+		n.wantUntested(true)
+
+		n.confirmed = next
+		untestable := n.commit("c2", podEdit{name: balancerName})
+		untestable.Overrides = next.Overrides
+		n.mustApply(untestable, lifecycle.Confirmed)
+		n.wantUntested(false)
 	})
 	runOnWaitingNode(t, "the change of an unhealthy Pod gets only the usual limit", func(n *waitingNode) {
 		n.nextStart = time.Hour

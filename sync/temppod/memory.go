@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -60,8 +59,7 @@ func (pod *Pod) findExceededLimit(s Step, exit kubelet.Exit) string {
 	}
 	limit := pod.Object.Spec.Containers[i].Resources.Limits.Memory()
 	// A runtime can miss the kernel's notification, and then reports only the signal. The kubelet sends that at the deadline.
-	isEarly := time.Since(pod.startedAt) < time.Duration(*pod.Object.Spec.ActiveDeadlineSeconds)*time.Second
-	isLikely := exit.Code == killedExitCode && isEarly && limit.Value() < ampleMemoryBytes
+	isLikely := exit.Code == killedExitCode && !pod.isPastDeadline() && limit.Value() < ampleMemoryBytes
 	isStarved := starvedRuntimePattern.MatchString(exit.Message) && limit.Value() < runtimeMemoryBytes
 	wasKilled := exit.Reason == "OOMKilled" || strings.Contains(exit.Message, "OOM-killed") || isLikely || isStarved
 	if !wasKilled || !slices.Contains(pod.loweredLimits, limit.Value()) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"time"
 
 	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -15,7 +16,7 @@ type Shortage uint8
 
 // These are the members of a Shortage.
 const (
-	// LacksRoom stands for the lock, for memory, and for a place among the kubelet's Pods.
+	// LacksRoom stands for the lock, for memory, for a place among the kubelet's Pods, and for a kubelet that answers in time.
 	LacksRoom Shortage = 1 << iota
 	// LacksTime means that the test has timed out, or that its program has ended as it does on an overloaded node.
 	LacksTime
@@ -26,11 +27,17 @@ const (
 // Has reports whether the set has one of the given members.
 func (s Shortage) Has(members Shortage) bool { return s&members != 0 }
 
-// ShortageOf returns the shortage that has caused an error, which may be nil.
-func ShortageOf(err error) Shortage {
-	if errors.Is(err, ErrNodeFull) || errors.Is(err, manifestdir.ErrRehearsalRunning) {
-		return LacksRoom
+// NewStartError returns the inconclusive outcome of a test that could not be set up.
+func NewStartError(cause error) error {
+	isFull := errors.Is(cause, ErrNodeFull) || errors.Is(cause, manifestdir.ErrRehearsalRunning)
+	if isFull || SuggestsOverload(cause.Error()) {
+		return NewShortageError(LacksRoom, "%v", cause)
 	}
+	return NewVerdictError(Inconclusive, "%v", cause)
+}
+
+// ShortageOf returns the shortage in the outcome of a check, which may be nil.
+func ShortageOf(err error) Shortage {
 	if final, ok := errors.AsType[*VerdictError](err); ok {
 		return final.Shortage
 	}
@@ -51,10 +58,15 @@ var overloadPattern = regexp.MustCompile(`(?i)cannot allocate memory|out of memo
 // SuggestsOverload reports whether an error message may have been caused by a lack of CPU time or memory.
 func SuggestsOverload(message string) bool { return overloadPattern.MatchString(message) }
 
-// findShortage returns the shortage that an exit without a verdict suggests, given the program's error message.
-func findShortage(exit kubelet.Exit, text string) Shortage {
-	if SuggestsOverload(exit.Reason + "\n" + exit.Message + "\n" + text) {
+// findShortage returns the shortage that an exit without a verdict suggests, given the program's error message. A killer
+// of processes that use too much memory leaves no message, and neither does the kubelet at the Pod's deadline.
+func (pod *Pod) findShortage(exit kubelet.Exit, text string) Shortage {
+	if exit.Code == killedExitCode || pod.isPastDeadline() || SuggestsOverload(exit.Reason+"\n"+exit.Message+"\n"+text) {
 		return LacksTime
 	}
 	return 0
+}
+
+func (pod *Pod) isPastDeadline() bool {
+	return time.Since(pod.startedAt) >= time.Duration(*pod.Object.Spec.ActiveDeadlineSeconds)*time.Second
 }

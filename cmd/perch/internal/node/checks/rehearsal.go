@@ -18,7 +18,7 @@ func checkRehearsal(_ context.Context, n *Node) Result {
 		return skip("this node runs no control plane")
 	case errors.Is(n.roomErr, temppod.ErrNodeFull):
 		return warn("this node is too small to rehearse, so a change of the control plane's flags or files will wait; "+n.roomErr.Error(),
-			"free up memory or Pods, or let a larger control plane node go first; `perch sync --alone` applies one commit untested")
+			"free up memory or Pods, or let a larger control plane node go first; a waiting commit prints its override")
 	case n.live == nil, n.roomErr != nil:
 		return skip("requires a kubelet that answers")
 	default:
