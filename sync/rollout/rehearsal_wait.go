@@ -193,11 +193,11 @@ func listPrograms(set render.Manifests) (programs []program) {
 const maxUntestedBytes = 300
 
 // listUntested returns the Pods of a plan whose rehearsal has had no verdict or is overridden, for the history.
-func (rs *rehearsals) listUntested(p *plan) (untested []state.InconclusivePod) {
+func (rs *rehearsals) listUntested(p *plan) (untested []state.UntestedPod) {
 	if p.needs(safeguard.Rehearsal) && guard.HasOverride(p.next.Overrides, guard.Rehearsal.OverrideFor(p.next.ContentID)) {
 		for _, m := range p.rehearsalChange().Incoming {
 			if temppod.HasTest(m) {
-				untested = append(untested, state.InconclusivePod{Pod: m.String(), Reason: "the fleet file overrides its rehearsal"})
+				untested = append(untested, state.UntestedPod{Pod: m.String(), Reason: "the fleet file overrides its rehearsal"})
 			}
 		}
 		return untested
@@ -207,7 +207,7 @@ func (rs *rehearsals) listUntested(p *plan) (untested []state.InconclusivePod) {
 		return nil
 	}
 	for _, pod := range last.Inconclusive {
-		untested = append(untested, state.InconclusivePod{Pod: pod.Pod, Reason: sanitize.Message(pod.Reason, maxUntestedBytes)})
+		untested = append(untested, state.UntestedPod{Pod: pod.Pod, Reason: sanitize.Message(pod.Reason, maxUntestedBytes)})
 	}
 	return untested
 }

@@ -29,9 +29,15 @@ type Record struct {
 	Downtime *Downtime `json:"away,omitempty"`
 	// Overrides lists the overrides that the change has used, each under the name of its rule.
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
-	// Untested lists the Pods that were changed although their rehearsal had no verdict. It has no output of programs.
-	Untested []InconclusivePod `json:"untested,omitempty"`
+	// Untested lists the Pods that were changed although their rehearsal had no verdict.
+	Untested []UntestedPod `json:"untested,omitempty"`
 	Trigger
+}
+
+// UntestedPod explains why a Pod was changed without the verdict of a rehearsal.
+type UntestedPod struct {
+	Pod    string `json:"pod"`
+	Reason string `json:"reason"`
 }
 
 // isReached reports whether the change made its revision the confirmed revision.

@@ -54,7 +54,7 @@ type Transaction struct {
 	// UsedOverrides is the value of Record.Overrides. It is never modified.
 	UsedOverrides []nodeselect.Override `json:"usedOverrides,omitempty"`
 	// Untested is the value of Record.Untested. It is never modified.
-	Untested []InconclusivePod `json:"untested,omitempty"`
+	Untested []UntestedPod `json:"untested,omitempty"`
 	Inherited
 	// KubeletView is what the kubelet got from this node's API server before the change, and must still get afterward.
 	KubeletView *kubeapi.KubeletView `json:"kubeletView,omitempty"`

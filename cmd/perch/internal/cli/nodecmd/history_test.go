@@ -24,7 +24,7 @@ func TestPrintHistory_ShowsOverrides(t *testing.T) {
 }
 
 func TestPrintHistory_NamesUntestedPods(t *testing.T) {
-	untested := []state.InconclusivePod{{Pod: "kube-system/etcd", Reason: "the node\nis full"}}
+	untested := []state.UntestedPod{{Pod: "kube-system/etcd", Reason: "the node\nis full"}}
 	record := state.Record{Outcome: lifecycle.Confirmed, Untested: untested}
 	var text strings.Builder
 	err := printHistory(state.History{Revisions: []state.HistoryEntry{{Record: record}}}, 0, &text)
