@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/guard"
 	kubeletclient "github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -303,6 +305,25 @@ func TestRollout_ProceedsWithoutAFinishedRehearsal(t *testing.T) {
 		n.runtime.Impair(fakes.LowMemory, time.Hour)
 		n.mustApply(n.commit("c3"), lifecycle.Confirmed)
 		n.wantUntested(true)
+		n.mustApply(n.commit("c4", podEdit{name: balancerName}), lifecycle.Confirmed)
+		n.wantUntested(false)
+	})
+	runOnWaitingNode(t, "a program that is new to the node does not wait", func(n *waitingNode) {
+		n.runtime.Impair(fakes.Full, time.Hour)
+		n.mustApply(n.commit("c2", podEdit{name: "kube-controller-manager"}), lifecycle.Confirmed)
+	})
+	runOnWaitingNode(t, "the check command of another Pod may time out", func(n *waitingNode) {
+		n.confirmed = n.addFlag("c2", "--v=2")
+		next := n.edit("c2", balancerName, "namespace: kube-system", "namespace: kube-system, annotations: {perch/check-command: etcd}")
+		n.mustApply(next, lifecycle.Confirmed)
+		n.wantUntested(true)
+	})
+	runOnWaitingNode(t, "a rollback with the override is not marked, because none is rehearsed", func(n *waitingNode) {
+		next := n.addFlag("c2", "--v=2")
+		next.Source = state.SourceOperator
+		next.Overrides = []nodeselect.Override{guard.Rehearsal.OverrideFor(next.ContentID)}
+		n.mustApply(next, lifecycle.Confirmed)
+		n.wantUntested(false)
 	})
 	runOnWaitingNode(t, "no wait can cure an init container", func(n *waitingNode) {
 		n.mustApply(n.edit("c2", schedulerName,
@@ -326,6 +347,26 @@ func TestRollout_RepeatsATimeoutWithMoreTime(t *testing.T) {
 		n.replaced = nil
 		n.nextStart = time.Hour
 		n.wantRehearsalWait(n.addFlag("c5", slowFlag), "no result after 30s")
+	})
+	runOnWaitingNode(t, "a rehearsal that starts no server does not shorten the limit", func(n *waitingNode) {
+		n.currentStart = 50 * time.Second
+		next := n.addFlag("c2", "--v=2")
+		time.Sleep(time.Until(n.wantRehearsalWait(next, "no result after 30s").RetryAt))
+		n.mustApply(next, lifecycle.Confirmed)
+		n.confirmed = next
+		n.confirmed = n.commit("c3", podEdit{name: schedulerName})
+		n.mustApply(n.confirmed, lifecycle.Confirmed)
+		withInit := n.edit("c4", "kube-apiserver", "  containers:", "  initContainers: [{name: i, image: 'i:1'}]\n  containers:")
+		n.mustApply(withInit, lifecycle.Confirmed)
+		n.mustApply(n.addFlag("c5", "--v=5"), lifecycle.Confirmed)
+		n.wantUntested(false)
+	})
+	runOnWaitingNode(t, "a node that goes alone is not refused for a timeout", func(n *waitingNode) {
+		n.nextStart = time.Hour
+		next := n.addFlag("c2", slowFlag)
+		n.exhaustShorterLimits(next)
+		n.IsAlone = alwaysAlone
+		n.mustApply(next, lifecycle.Confirmed)
 	})
 	runOnWaitingNode(t, "a timeout of only the new manifests is refused, until the override", func(n *waitingNode) {
 		n.currentStart = 90 * time.Second
