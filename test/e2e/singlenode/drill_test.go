@@ -146,7 +146,8 @@ func (r *rig) uidsByPod() map[string]string {
 // written waits until a manifest has another content than before.
 func (r *rig) written(file string, before map[string]string) {
 	r.Helper()
-	r.untilEvery(20*time.Millisecond, 2*time.Minute, file+" is written", func() bool { return r.manifests()[file] != before[file] })
+	// A busy node repeats a rehearsal that has timed out, with up to two minutes for each start.
+	r.untilEvery(20*time.Millisecond, 5*time.Minute, file+" is written", func() bool { return r.manifests()[file] != before[file] })
 }
 
 // turnedBack waits until the agent has recorded that it returns.

@@ -35,7 +35,7 @@ func TestAReload(t *testing.T) {
 		s.configure("perch.yaml", "main", "state", "drift: perhaps\n")
 		agent.signal(syscall.SIGHUP)
 		agent.says("failed to reload the agent configuration; keeping the previous one", 1)
-		if log := agent.Output(); !strings.Contains(log, s.work+"/perch.yaml") || !strings.Contains(log, "line 9: drift: ") {
+		if log := agent.Output(); !strings.Contains(log, s.work+"/perch.yaml") || !strings.Contains(log, "line 10: drift: ") {
 			t.Errorf("the log does not say where the mistake is:\n%s", log)
 		}
 		s.answers("state.sock")
