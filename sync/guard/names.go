@@ -101,7 +101,7 @@ func hasEffectOf(override, wanted nodeselect.Override) bool {
 	if override.Of != wanted.Of || wanted.Of == "" {
 		return false
 	}
-	if rule := findRule(wanted.Guard); rule != nil && !isAlias(wanted.Guard) {
+	if rule := findRule(wanted.Guard); rule != nil {
 		return rule.acceptsName(override.Guard)
 	}
 	return override.Guard == wanted.Guard

@@ -45,6 +45,9 @@ func TestTokenOverrides_OutlastAnUpgrade(t *testing.T) {
 			if !IsRevived(printed, one, both) || len(OverrideWarnings([]nodeselect.Override{printed}, both)) != 1 {
 				t.Errorf("the value of %s comes back unnoticed", printed)
 			}
+			if IsRevived(shortened, one, both) {
+				t.Errorf("%s is reported, although it lifts nothing", shortened)
+			}
 			if IsRevived(printed, both, both) || IsRevived(printed, nil, both) || IsRevived(versioned, one, both) {
 				t.Error("a harmless change is reported")
 			}

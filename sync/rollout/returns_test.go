@@ -3,8 +3,11 @@ package rollout_test
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sirupsen/logrus"
 
@@ -29,7 +32,14 @@ func (n returnNode) failSince(name string, lastSeen state.Tick) {
 	n.t.Helper()
 	for _, update := range n.Store.State().RecentUpdates() {
 		if update.Commit == name {
-			requireNoError(n.t, n.Store.RecordSuspects([]state.FailingPod{{File: "web.yaml", Update: update.Tick, LastSeen: lastSeen}}))
+			failing := []state.FailingPod{{File: "web.yaml", Update: update.Tick, LastSeen: lastSeen}}
+			requireNoError(n.t, n.Store.RecordSuspects(failing))
+			stateFile := filepath.Join(n.Store.Dir(), "state.json")
+			requireNoError(n.t, os.Chtimes(stateFile, time.Time{}, time.Unix(1, 0)))
+			requireNoError(n.t, errors.Join(n.Store.RecordSuspects(failing), n.Store.RecordSuspects(nil)))
+			if info, err := os.Stat(stateFile); err != nil || info.ModTime().Unix() != 1 {
+				n.t.Errorf("the state was written again without news: %v", err)
+			}
 		}
 	}
 }

@@ -90,6 +90,7 @@ func TestDelays_KeepACommitWaitingAfterADowngrade(t *testing.T) {
 func TestStore_ClearsDelays(t *testing.T) {
 	for check, isKept := range map[state.DelayCheck]bool{
 		state.DelayAdmissionBackend: false, state.DelayAuthorizer: false, state.DelayStartTest: true,
+		state.DelayRehearsal: false,
 	} {
 		store := openWithFields(t, `"rehearsal": {"digest": "next"}`)
 		if err := errors.Join(store.SaveDelay(check, state.NewDelay(check, "it is down", time.Hour)), store.ClearDelays()); err != nil {
@@ -100,6 +101,14 @@ func TestStore_ClearsDelays(t *testing.T) {
 		if err != nil || delay.IsPending() || (delay != nil) != isKept || (stored.Rehearsal != nil) != isKept {
 			t.Errorf("after a delay of %s, Read() = %+v, %v", check, stored, err)
 		}
+	}
+}
+
+func TestStore_KeepsTheRehearsalAfterADelayOfTheFleet(t *testing.T) {
+	store := openWithFields(t, `"rehearsal": {"digest": "next"}`)
+	delay := state.NewDelay(state.DelayFleet, "cp-2 has blocked it", time.Minute)
+	if err := errors.Join(store.SaveDelay(state.DelayFleet, delay), store.ClearDelays()); err != nil || store.State().Rehearsal == nil {
+		t.Errorf("ClearDelays() = %v, and the state is %+v", err, store.State())
 	}
 }
 
