@@ -106,8 +106,12 @@ func TestStore_ClearsDelays(t *testing.T) {
 
 func TestStore_KeepsTheRehearsalAfterADelayOfTheFleet(t *testing.T) {
 	store := openWithFields(t, `"rehearsal": {"digest": "next"}`)
-	delay := state.NewDelay(state.DelayFleet, "cp-2 has blocked it", time.Minute)
-	if err := errors.Join(store.SaveDelay(state.DelayFleet, delay), store.ClearDelays()); err != nil || store.State().Rehearsal == nil {
+	for _, check := range []state.DelayCheck{state.DelayFleet, state.DelayStartTest} { // The second one causes a write.
+		if err := store.SaveDelay(check, state.NewDelay(check, "it is down", time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := store.ClearDelays(); err != nil || store.State().Rehearsal == nil {
 		t.Errorf("ClearDelays() = %v, and the state is %+v", err, store.State())
 	}
 }
