@@ -66,7 +66,7 @@ var (
 	WarningVolumes      = newWarningKind("volumes")      // Files that a Pod mounts cannot be restored.
 	WarningFiles        = newWarningKind("files")        // The agent cannot write to a directory, or a file that a Pod needs has disappeared.
 	WarningImages       = newWarningKind("images")       // A stand-in or a rollback depends on a registry.
-	WarningRehearsal    = newWarningKind("rehearsal")    // A recent rehearsal was inconclusive, or found a harmful change.
+	WarningRehearsal    = newWarningKind("rehearsal")    // A recent rehearsal was inconclusive, or a start test has failed.
 	WarningCertificates = newWarningKind("certificates") // A certificate expires, a renewal had a problem, or a Pod started before it.
 	WarningBackup       = newWarningKind("backup")       // A backup, its copy or its drill has failed, or is overdue.
 	WarningEtcd         = newWarningKind("etcd")         // etcd's database is nearly full or has an alarm, or a member is lost.
