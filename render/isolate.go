@@ -118,7 +118,7 @@ func isOutOfMemory(stderr string) bool {
 // tailWriter keeps the end of its input, because kustomize may print many warnings before the error.
 type tailWriter struct {
 	buf []byte
-	// sawOutOfMemory outlasts its text. Since Go 1.27, a fatal error is followed by the stacks of all goroutines.
+	// sawOutOfMemory outlasts its text. A fatal error is followed by the stacks of all goroutines.
 	sawOutOfMemory bool
 }
 

@@ -13,13 +13,12 @@ import (
 )
 
 // kustomize adds the keys of labels and generators without quotes, and converts an object to JSON to apply a JSON patch
-// (kyaml/yaml/rnode.go, MarshalJSON). Before Go 1.27, that fails for a key such as 9000. Since then, it fails only for
-// some types, and writes integers and dates in their usual form, which renames a key such as 007.
+// (kyaml/yaml/rnode.go, MarshalJSON). That fails for keys of some types, and writes
+// integers and dates in their usual form, which renames a key such as 007.
 
 // explainNonStringKey finds the key that kustomize has failed to convert.
 func (w *walker) explainNonStringKey(err error) (at location, message string) {
-	text := err.Error()
-	if !strings.Contains(text, "unsupported type: map[interface {}]") && !strings.Contains(text, "object member name must be a string") {
+	if !strings.Contains(err.Error(), "object member name must be a string") {
 		return location{}, ""
 	}
 	return w.findAddedKey(needsQuotes, needsQuotes)

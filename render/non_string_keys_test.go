@@ -1,16 +1,12 @@
 package render
 
 import (
-	"go/version"
-	"runtime"
 	"strings"
 	"testing"
 )
 
-// Before Go 1.27, encoding/json refuses the numeric keys that kustomize passes to it for a JSON patch. Later versions
-// convert them to text, which must not rename a key.
+// encoding/json converts the numeric keys that kustomize passes to it for a JSON patch to text, which must not rename a key.
 func TestOverlays_KeepsOrRefusesAKeyThatIsNoStringBesideAJSONPatch(t *testing.T) {
-	acceptsNumbers := version.Compare(version.Lang(runtime.Version()), "go1.27") >= 0
 	for _, key := range []string{"9000", "1.5", "1.10", "0x1F", "007", "1e3", "1_000", "true", "True", "null", "2001-01-01"} {
 		for _, tt := range []struct{ name, tree, wantLocation string }{
 			{
@@ -29,7 +25,7 @@ func TestOverlays_KeepsOrRefusesAKeyThatIsNoStringBesideAJSONPatch(t *testing.T)
 				manifests, err := overlays(t, treeOf(tt.tree), "o")
 				if err != nil {
 					want := tt.wantLocation + `: kustomize cannot apply a JSON patch to an object with the key "` + key + `"`
-					if !strings.Contains(err.Error(), want) || (acceptsNumbers && key == "9000") {
+					if !strings.Contains(err.Error(), want) || key == "9000" {
 						t.Errorf("got %v, want %s", err, want)
 					}
 					return

@@ -49,7 +49,7 @@ pyflakes3 "${python_files[@]}" || status=1
 # Ansible has no type stubs.
 mypy --strict --ignore-missing-imports --no-error-summary --cache-dir=/dev/null "${python_files[@]}" || status=1
 
-golangci_lint=$(install_linter golangci-lint 2.12.2 github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
+golangci_lint=$(install_linter golangci-lint 2.16.0 github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
 config=$PWD/.golangci.yaml
 for module in . test test/conformance/parity; do
   (cd "$module" && "$golangci_lint" run --config "$config" --build-tags "$tags" --new-from-rev "$baseline" ./...) || status=1

@@ -113,11 +113,11 @@ func (c Component) etcdListeners() (listeners []Listener, isKnown bool) {
 func ParseEndpoint(address string) (Endpoint, bool) {
 	scheme, rest, _ := strings.Cut(address, "://")
 	port, err := strconv.Atoi(urlPort(rest))
-	separator := strings.LastIndexByte(rest, ':')
-	if (scheme != "http" && scheme != "https") || err != nil || separator < 0 {
+	host, _, hasPort := strings.CutLast(rest, ":")
+	if (scheme != "http" && scheme != "https") || err != nil || !hasPort {
 		return Endpoint{}, false
 	}
-	return Endpoint{Host: cmp.Or(strings.Trim(rest[:separator], "[]"), "0.0.0.0"), Port: port}, true
+	return Endpoint{Host: cmp.Or(strings.Trim(host, "[]"), "0.0.0.0"), Port: port}, true
 }
 
 // NetworkProbe is a probe that connects to a port.

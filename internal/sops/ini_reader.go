@@ -27,12 +27,12 @@ func readINI(text []byte) ([]*node, error) {
 			pendingComments.WriteString(line)
 			continue
 		case '[':
-			end := strings.LastIndexByte(line, ']')
-			if end < 0 {
+			name, _, isClosed := strings.CutLast(line[1:], "]")
+			if !isClosed {
 				return nil, r.syntaxError()
 			}
 			section = &node{}
-			root.entries = append(root.entries, entry{key: line[1:end], value: section, line: r.lineNumber})
+			root.entries = append(root.entries, entry{key: name, value: section, line: r.lineNumber})
 		default:
 			keyLine := r.lineNumber
 			key, value, err := r.readKeyValue(line)
@@ -100,11 +100,11 @@ func (r *iniReader) readKeyValue(line string) (key, value string, err error) {
 	}
 	var text strings.Builder
 	for line = value[len(quote):]; ; line = r.nextLine() {
-		if end := strings.LastIndex(line, quote); end >= 0 {
-			text.WriteString(line[:end])
+		part, _, isClosed := strings.CutLast(line, quote)
+		text.WriteString(part)
+		if isClosed {
 			return key, text.String(), nil
 		}
-		text.WriteString(line)
 		if r.rest == "" {
 			return "", "", r.syntaxError()
 		}

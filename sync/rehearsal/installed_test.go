@@ -37,12 +37,12 @@ func TestRehearser_StartsInstalledPods(t *testing.T) {
 		unreachable                    error
 		want                           string
 	}{
-		"all start":                                  {want: "Passed Passed Passed"},
-		"etcd exits":                                 {etcdFlags: "--bad", want: "Failed Passed Passed"},
-		"etcd cannot be isolated":                    {etcdFlags: "--config-file=@a", want: "Inconclusive Passed Passed"},
-		"the API server exits":                       {exiting: server, want: "Passed Failed Inconclusive"},
-		"the scheduler exits":                        {exiting: scheduler, faults: noScheduling, want: "Passed Passed Failed"},
-		"the scheduler is slow":                      {faults: noScheduling, want: "Passed Passed Inconclusive"},
+		"all start":               {want: "Passed Passed Passed"},
+		"etcd exits":              {etcdFlags: "--bad", want: "Failed Passed Passed"},
+		"etcd cannot be isolated": {etcdFlags: "--config-file=@a", want: "Inconclusive Passed Passed"},
+		"the API server exits":    {exiting: server, want: "Passed Failed Inconclusive"},
+		"the scheduler exits":     {exiting: scheduler, faults: noScheduling, want: "Passed Passed Failed"},
+		"the scheduler is slow":   {faults: noScheduling, want: "Passed Passed Inconclusive"},
 		"a malformed kubeconfig needs no API server": {exiting: server, kubeconfig: "[", want: "Passed Failed Failed"},
 		"a kubeconfig is empty":                      {kubeconfig: "\n", want: "Passed Passed Failed"},
 		"the kubelet is down":                        {unreachable: errors.New("down"), want: "Inconclusive Inconclusive Inconclusive"},

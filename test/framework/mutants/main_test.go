@@ -57,7 +57,7 @@ func TestRun_FailsUnlessEveryMutantIsAccountedFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := project{root: t.TempDir(), targets: []target{{dir: "gate", conditions: []string{"canSkip"}}}, equivalents: test.equivalents}
 			err := os.CopyFS(p.root, fstest.MapFS{
-				"go.mod":            {Data: []byte("module github.com/perch-gitops/perch\ngo 1.26\n")},
+				"go.mod":            {Data: []byte("module github.com/perch-gitops/perch\ngo 1.27\n")},
 				"gate/gate.go":      {Data: []byte("package gate\n" + test.source + "\n")},
 				"gate/gate_test.go": {Data: []byte(`package gate; import "testing"; func TestOldWorker(t *testing.T) { if canSkip(false, true) { t.Fail() } }`)},
 			})

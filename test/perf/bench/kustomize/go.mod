@@ -1,7 +1,7 @@
 // The kustomize command that perch is measured against; built with `go build`, never imported.
 module perch.test/bench/kustomize
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/kustomize/kustomize/v5
 

@@ -73,15 +73,13 @@ func formatReplaced(value string) string {
 
 // cutReplaced splits a comment into the last replaced value that it records and the text before that.
 func cutReplaced(comment string) (rest, value string, found bool) {
-	at := strings.LastIndex(comment, replacesPrefix)
-	if at < 0 {
+	if rest, value, found = strings.CutLast(comment, replacesPrefix); !found {
 		return comment, "", false
 	}
-	value = comment[at+len(replacesPrefix):]
 	if unquoted, err := strconv.Unquote(value); err == nil {
 		value = unquoted
 	}
-	return strings.TrimSpace(comment[:at]), value, true
+	return strings.TrimSpace(rest), value, true
 }
 
 // readReplacedValues returns the recorded values that a node's variables still replace.
