@@ -10,10 +10,10 @@ updates:
       patterns: [k8s.io/*]
     # These libraries determine the rendered manifests. An update must not change a digest, which would restart Pods.
     rendering:
-      patterns: [sigs.k8s.io/*, go.yaml.in/*]
+      patterns: [sigs.k8s.io/*, go.yaml.in/*, gopkg.in/ini.v1]
     other:
       patterns: ["*"]
-      exclude-patterns: [k8s.io/*, sigs.k8s.io/*, go.yaml.in/*]
+      exclude-patterns: [k8s.io/*, sigs.k8s.io/*, go.yaml.in/*, gopkg.in/ini.v1]
   ignore:
   # A new Kubernetes minor version changes the kubelet's validation rules, and needs a change to render/podcheck.
   - dependency-name: k8s.io/*

@@ -71,6 +71,7 @@ func newProxiedNode(t *testing.T) *proxiedNode {
 		urls[name] = strings.Replace(proxy.URL, "://", "://user:hunter2@", 1)
 	}
 	n.variables = strings.NewReplacer("$SERVICE", urls["service"], "$SHELL", urls["shell"], "$DIR", n.dir)
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

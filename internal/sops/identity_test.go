@@ -108,6 +108,7 @@ func writeKey(t *testing.T, text string) string {
 }
 
 func TestReadIdentities_NamesLineAndCause(t *testing.T) {
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	check(t, err)
 	key := identity.String()

@@ -15,6 +15,7 @@ import (
 
 func TestParseIdentities_AsksForAPassphrase(t *testing.T) {
 	const passphrase = "correct horse"
+	//lint:ignore SA1019 Most users have such keys.
 	identity, identityErr := age.GenerateX25519Identity()
 	recipient, recipientErr := age.NewScryptRecipient(passphrase)
 	block, blockErr := ssh.MarshalPrivateKeyWithPassphrase(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), "", []byte(passphrase))

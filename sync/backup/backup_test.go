@@ -126,6 +126,7 @@ func newNode(t *testing.T) *node {
 	etcdserverpb.RegisterClusterServer(server, n.member)
 	go server.Serve(listener) //nolint:errcheck // Stop ends it.
 	t.Cleanup(server.Stop)
+	//lint:ignore SA1019 Most users have such keys.
 	n.identity, err = age.GenerateX25519Identity()
 	check(t, err)
 	log := logrus.New()

@@ -155,9 +155,11 @@ func parseRecipient(text string) (age.Recipient, error) {
 	if strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-") || strings.Contains(text, "PRIVATE KEY") {
 		return nil, errors.New("is a private key, which must not be on this node; use its public key, which `age-keygen -y` prints")
 	}
+	//lint:ignore SA1019 Existing keys must keep working, although they are not post-quantum.
 	if recipient, err := agessh.ParseRecipient(text); err == nil {
 		return recipient, nil
 	}
+	//lint:ignore SA1019 Existing keys must keep working, although they are not post-quantum.
 	if recipients, err := age.ParseRecipients(strings.NewReader(text)); err == nil && len(recipients) == 1 {
 		return recipients[0], nil
 	}

@@ -42,6 +42,7 @@ func unpackBytes(t *testing.T, m *Manager, data []byte, identities ...age.Identi
 }
 
 func TestManager_UnpacksWhatOtherJobsWrite(t *testing.T) {
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	check(t, err)
 	newAge := func(w io.Writer) (io.WriteCloser, error) { return age.Encrypt(w, identity.Recipient()) }

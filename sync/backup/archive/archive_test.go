@@ -49,6 +49,7 @@ func writeExample(t *testing.T) []byte {
 
 func encrypt(t *testing.T, data []byte) ([]byte, age.Identity) {
 	t.Helper()
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	check(t, err)
 	var file bytes.Buffer

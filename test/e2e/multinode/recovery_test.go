@@ -82,6 +82,7 @@ func TestRecovery_OnThreeNodes(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(share, syscall.MNT_DETACH) }) // The removal of the directory reports a failure.
 	r := &recovery{disaster: &disaster{world: newEncryptedWorld(t, true)}, share: share, identity: filepath.Join(t.TempDir(), "key.txt")}
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	if err = errors.Join(err, os.WriteFile(r.identity, []byte(identity.String()), 0o600)); err != nil {
 		t.Fatal(err)

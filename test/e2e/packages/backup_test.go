@@ -95,6 +95,7 @@ func (s *backupStory) configure(r *rig) {
 	}
 	receiver.Start()
 	r.Cleanup(receiver.Close)
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		r.Fatal(err)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestCheck_ValidatesBackups(t *testing.T) {
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

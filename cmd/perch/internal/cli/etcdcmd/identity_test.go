@@ -24,6 +24,7 @@ func check(t *testing.T, err error) {
 }
 
 func TestIdentityFlag_ReadsKeysThatAreNotStoredOnTheNode(t *testing.T) {
+	//lint:ignore SA1019 Most users have such keys.
 	identity, err := age.GenerateX25519Identity()
 	check(t, err)
 	key := identity.String() + "\n"
