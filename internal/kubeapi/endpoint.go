@@ -139,7 +139,7 @@ func (e Endpoint) Check(ctx context.Context) error {
 		return fmt.Errorf("read the CA of %s: %w", e.Kubeconfig, err)
 	}
 	trust.ServerName = cmp.Or(cluster.TLSServerName, e.Host())
-	trust.InsecureSkipVerify = cluster.InsecureSkipTLSVerify
+	trust.InsecureSkipVerify = cluster.InsecureSkipTLSVerify //nolint:gosec // The kubeconfig asks for it.
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

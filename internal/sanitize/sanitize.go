@@ -39,8 +39,8 @@ var jsonStringPattern = regexp.MustCompile(`(?s)"(\\.|[^"\\])*"`)
 func JSON(data []byte, clean func(string) string) []byte {
 	return jsonStringPattern.ReplaceAllFunc(data, func(literal []byte) []byte {
 		var text string
-		_ = json.Unmarshal(literal, &text) // An invalid string becomes empty.
-		literal, _ = json.Marshal(clean(text))
+		_ = json.Unmarshal(literal, &text)     // An invalid string becomes empty.
+		literal, _ = json.Marshal(clean(text)) //nolint:errchkjson // Every string can be encoded.
 		return literal
 	})
 }

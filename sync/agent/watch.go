@@ -101,7 +101,7 @@ func (w *Inotify) forwardEvents(ctx context.Context, onChange func()) {
 			if !isHidden && debounce == nil {
 				debounce = time.After(debounceDelay)
 			}
-		case <-w.inotify.Errors: // The event queue has overflowed, so something has changed.
+		case <-w.inotify.Errors: //nolint:errcheck // The event queue has overflowed, so something has changed.
 			debounce = time.After(debounceDelay)
 		case <-debounce:
 			debounce = nil

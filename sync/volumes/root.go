@@ -47,7 +47,7 @@ func (d *Dir) restoreMode() (wasExposed bool, err error) {
 	}
 	// The group bits are also the mask of an access control list (acl(5)), so this revokes the entries of such a list,
 	// too.
-	if err := os.Chmod(d.path, rootMode); err != nil {
+	if err := os.Chmod(d.path, rootMode); err != nil { //nolint:gosec // A directory needs its execute bit.
 		return false, fmt.Errorf("change the mode of the volumes directory from %04o to %04o: %w", mode, rootMode, err)
 	}
 	return mode&^rootMode != 0, nil

@@ -68,7 +68,7 @@ func PodList(pods ...*corev1.Pod) http.HandlerFunc {
 			list.Items = append(list.Items, *pod)
 		}
 		if r.URL.Path == "/pods" {
-			json.NewEncoder(w).Encode(list) //nolint:errcheck // A failed write fails the request under test.
+			json.NewEncoder(w).Encode(list) //nolint:errcheck,errchkjson // A failed write fails the request under test.
 		}
 	}
 }

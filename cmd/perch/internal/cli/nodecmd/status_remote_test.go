@@ -48,7 +48,11 @@ func serveStatusFile(t *testing.T, respond func() (code int, body string)) {
 	node.Labels = map[string]string{fleet.LabelStep: "c1"}
 	node.Annotations = map[string]string{fleet.AnnotationDesired: "c1", fleet.AnnotationRoute: "c1", fleet.AnnotationPath: "production"}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /api/v1/nodes/cp-1", func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(node) })
+	mux.HandleFunc("GET /api/v1/nodes/cp-1", func(w http.ResponseWriter, _ *http.Request) {
+		if err := json.NewEncoder(w).Encode(node); err != nil {
+			t.Error(err)
+		}
+	})
 	mux.HandleFunc("GET /api/v1/nodes/cp-1/proxy/logs/perch/status", func(w http.ResponseWriter, request *http.Request) {
 		code, body := respond()
 		if request.Header.Get("Accept") != "*/*" { // A real kubelet does the same.

@@ -34,7 +34,9 @@ func serveKubeadmConfig(t *testing.T, address, user, configuration string) *atom
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(map[string]any{"data": map[string]string{"ClusterConfiguration": configuration}})
+		if err := json.NewEncoder(w).Encode(map[string]any{"data": map[string]string{"ClusterConfiguration": configuration}}); err != nil {
+			t.Error(err)
+		}
 	}))
 	server.TLS = &tls.Config{Certificates: pair.TLS()}
 	server.StartTLS()

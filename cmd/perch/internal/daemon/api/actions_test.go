@@ -157,7 +157,7 @@ func TestStoppingTheAgentEndsWatch(t *testing.T) {
 	<-seen
 	s.stop()
 	select {
-	case <-ended:
+	case <-ended: //nolint:errcheck // Only the end matters.
 	case <-time.After(2 * time.Minute):
 		t.Error("it is still watched")
 	}

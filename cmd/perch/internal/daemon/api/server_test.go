@@ -94,7 +94,7 @@ func TestTheAgentIsToldToSkipTheRolloutSlot(t *testing.T) {
 		t.Errorf("alone %d times", s.alone.Load())
 	}
 	cancel()
-	<-asked
+	<-asked //nolint:errcheck // The request was canceled.
 }
 
 func TestSyncWithoutWaitIsAccepted(t *testing.T) {

@@ -49,7 +49,7 @@ func (m *Metrics) ReadinessHandler() http.Handler {
 		if !response.Ready {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
-		json.NewEncoder(w).Encode(response) //nolint:errcheck // The client may have disconnected.
+		json.NewEncoder(w).Encode(response) //nolint:errcheck,errchkjson // The client may have disconnected.
 	})
 }
 

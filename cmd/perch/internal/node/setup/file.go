@@ -65,7 +65,7 @@ func (f configFile) parse() (*document, error) {
 // replace atomically replaces the file, and keeps its owner and mode. It fails if the file was edited in the meantime.
 func (f configFile) replace(content []byte) error {
 	dir := filepath.Dir(f.path)
-	if err := os.MkdirAll(dir, configDirMode); err != nil {
+	if err := os.MkdirAll(dir, configDirMode); err != nil { //nolint:gosec // The files have their own modes.
 		return err
 	}
 	mode := fs.FileMode(configFileMode)
