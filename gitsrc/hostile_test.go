@@ -109,9 +109,9 @@ func TestCommitsThatAreRefusedDoNotFillTheDisk(t *testing.T) {
 	s, cfg := source(t, r.Dir, signedBy(allowed), func(c *gitsrc.Config) { c.Limits.FetchBytes = limit })
 	accepted := fetch(t, s).Accepted
 	r.Git("config", "commit.gpgsign", "false")
-	for i := range 12 { // of 9 KB each, so that all of them would be too much
+	for i := range 12 { // of 9 KB each with their indexes, so that all of them would be too much
 		r.Git("checkout", "-q", "--orphan", fmt.Sprint("b", i))
-		r.Commit("a.yaml", noise(200))
+		r.Commit("a.yaml", noise(110)) // zlib.BestSpeed does not shrink this text.
 		r.Git("update-ref", "refs/heads/main", "HEAD")
 		wantRefusal(t, refusedAfter(t, s, accepted), "unsigned")
 	}
