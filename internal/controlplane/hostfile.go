@@ -3,8 +3,10 @@ package controlplane
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -66,6 +68,24 @@ func ListFlagPaths(c corev1.Container) (paths []string) {
 		}
 	}
 	return paths
+}
+
+// fileFlagPattern matches the names of flags whose value is a file or a directory. Other flags, such as --etcd-prefix,
+// have values that only look like one.
+var fileFlagPattern = regexp.MustCompile(`(file|dir|path|config|key|certificate|authority)$`)
+
+// UnmountedFiles yields each flag of a component that names a path outside of the container's volumes, with that path.
+func (c Component) UnmountedFiles() iter.Seq2[string, string] {
+	return func(yield func(flag, file string) bool) {
+		for _, flag := range c.Flags() {
+			for _, file := range c.Values(flag) {
+				isFile := fileFlagPattern.MatchString(flag) && path.IsAbs(file) && IsResolved(file)
+				if isFile && !strings.HasPrefix(file, "/dev/") && !IsMounted(c.Container, file) && !yield(flag, file) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // IsLogFlag reports whether a flag names a file that the program writes.

@@ -2,8 +2,6 @@ package podcheck
 
 import (
 	"fmt"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,22 +11,13 @@ import (
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
-// fileFlagPattern matches the names of flags whose value is a file or a directory. Other flags, such as --etcd-prefix,
-// have values that only look like one.
-var fileFlagPattern = regexp.MustCompile(`(file|dir|path|config|key|certificate|authority)$`)
-
 // FindUnmountedFiles returns a warning for each flag of a control plane component that names a path outside of the
 // container's volumes. It is not an error, because the image may contain the path.
 func FindUnmountedFiles(pod *corev1.Pod) (warnings strictyaml.Problems) {
 	for _, component := range controlplane.Detect(pod) {
-		for _, flag := range component.Flags() {
-			for _, file := range component.Values(flag) {
-				isFile := fileFlagPattern.MatchString(flag) && path.IsAbs(file) && controlplane.IsResolved(file)
-				if isFile && !strings.HasPrefix(file, "/dev/") && !controlplane.IsMounted(component.Container, file) {
-					warnings.Add(findFlagField(pod, component.Container, flag), "--%s refers to %s, which none of the container's volumeMounts covers; "+
-						"unless the image contains that path, add a volume for it", flag, file)
-				}
-			}
+		for flag, file := range component.UnmountedFiles() {
+			warnings.Add(findFlagField(pod, component.Container, flag), "--%s refers to %s, which none of the container's volumeMounts covers; "+
+				"unless the image contains that path, add a volume for it", flag, file)
 		}
 	}
 	return warnings

@@ -28,6 +28,8 @@ func CheckHarm(c Change) []Objection {
 	return c.selectIntroduced(func(before render.Manifests) []Objection {
 		objections := slices.Concat(
 			checkPrivilegedPods(before, c.After),
+			checkDroppedFlags(before, c.After),
+			checkDroppedMounts(before, c.After),
 			checkImageDigests(before, c.After),
 			checkSharedMember(before, c.After),
 		)

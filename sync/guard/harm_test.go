@@ -17,6 +17,7 @@ const (
 	strictAdmission = "plugins: [{name: PodSecurity, configuration: {defaults: {enforce: baseline}}}]"
 	loneMember      = "--initial-cluster=a=https://10.0.0.1:2380 --advertise-client-urls=https://10.0.0.1:2379 --listen-client-urls=https://0.0.0.0:2379"
 	joinedMember    = loneMember + " --initial-cluster-state=existing"
+	frontProxy      = "--requestheader-client-ca-file=/pki/front-proxy-ca.crt"
 	localEtcd       = "--etcd-servers=https://127.0.0.1:2379"
 	sharedEtcd      = "--etcd-servers=https://10.0.0.1:2379,https://10.0.0.2:2379"
 )
@@ -46,6 +47,9 @@ func listHarmfulCommits(t *testing.T) []harmfulCommit {
 	schedulers := func(flags string) render.Manifests {
 		return append(pinned("v1.37.2", "a"), podWithFlags(t, "second", scheduler, "v1.37.2", flags))
 	}
+	managerWith := func(flags string) render.Manifests {
+		return render.Manifests{podWithFlags(t, "manager", controllerManager, "v1.37.2", flags)}
+	}
 	const admissionFlag = "--admission-control-config-file"
 	return []harmfulCommit{
 		{"the API server shares a member that can start empty", EmptyEtcdMember,
@@ -54,6 +58,19 @@ func listHarmfulCommits(t *testing.T) []harmfulCommit {
 			stackedNode(t, joinedMember, sharedEtcd), stackedNode(t, loneMember, sharedEtcd), stackedNode(t, loneMember, localEtcd)},
 		{"privileged Pods are no longer allowed", PrivilegedPods,
 			server("--allow-privileged=true"), server(""), server("--allow-privileged")},
+		{"the API server loses its etcd", DroppedFlag, server(localEtcd), server(""), server("--etcd-servers=https://localhost:2379")},
+		{"a client loses its kubeconfig", DroppedFlag,
+			managerWith("--kubeconfig=/pki/a.conf"), managerWith(""), managerWith("--master=https://10.0.0.1:6443")},
+		{"a kubeconfig loses its mount", DroppedMount, managerWith("--kubeconfig=/pki/a.conf"),
+			withoutMount(managerWith("--kubeconfig=/pki/a.conf"), "/pki"), withoutMount(managerWith("--kubeconfig=/pki/a.conf"), "/keys")},
+		{"bootstrap tokens are left out", DroppedFlag,
+			server("--enable-bootstrap-token-auth=true"), server(""), server("--enable-bootstrap-token-auth=false")},
+		{"the front proxy's groups are left out", DroppedFlag, server(frontProxy + " --requestheader-group-headers=X-Remote-Group"),
+			server(frontProxy), server(frontProxy + " --requestheader-group-headers=X-Group")},
+		{"a list of controllers omits the signer of tokens", DroppedFlag,
+			managerWith("--controllers=*,bootstrapsigner"), managerWith("--controllers=*,-ttl"), managerWith("--controllers=*,-bootstrapsigner")},
+		{"the key of the token controller is left out", DroppedFlag,
+			managerWith("--service-account-private-key-file=/pki/sa.key"), managerWith(""), managerWith("--controllers=*,-serviceaccount-token")},
 		{"Pod Security gets a default", PodSecurityDefault, server(""), configured(admissionFlag, strictAdmission),
 			configured(admissionFlag, strings.Replace(strictAdmission, "defaults:", "exemptions: {namespaces: [kube-system]}, defaults:", 1))},
 		{"the grace period of Nodes is too short", NodeGracePeriod, manager("40s"), manager("8s"), manager("20s")},

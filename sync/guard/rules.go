@@ -328,6 +328,16 @@ var (
 		Subject: "{Pod} without --allow-privileged",
 		Summary: "The API server would no longer allow privileged Pods, such as those of kube-proxy.",
 	})
+	DroppedFlag = define(Rule{
+		Name:    "DroppedFlag",
+		Subject: "{Pod} without a function of --{flag}",
+		Summary: "A flag is left out, so that a component loses its server, or a function such as joins with a token.",
+	})
+	DroppedMount = define(Rule{
+		Name:    "DroppedMount",
+		Subject: "{Pod} without the mount {path}",
+		Summary: "A component loses the mount of a file that one of its flags still names.",
+	})
 	PodSecurityDefault = define(Rule{
 		Name:    "PodSecurityDefault",
 		Subject: "{Pod} with a Pod Security default for kube-system",

@@ -100,6 +100,12 @@ type commitResult struct {
 	serverAge time.Duration
 	// load is the machine's highest one-minute load average during the sync.
 	load float64
+	// hasRepeatedRehearsal is true if the commit has waited because a rehearsal did not finish.
+	hasRepeatedRehearsal bool
+}
+
+func (c commitResult) isAwaitingRehearsal() bool {
+	return strings.Contains(c.message, "did not finish")
 }
 
 // needsWarning reports whether a confirmation of the mistake would be a silent failure.

@@ -145,7 +145,12 @@ func (b *commitBench) measure(r *rig, commit benchCommit) commitResult {
 	commit.edit(r)
 	r.pushed(commit.name)
 	result.validation, result.warnings = b.validate(r)
-	unchangedAt := followSync(r, &result)
+	began := time.Now()
+	unchangedAt := followSync(r, began, &result)
+	for result.isAwaitingRehearsal() && time.Since(began) < 30*time.Minute { // A busy node repeats its rehearsal.
+		time.Sleep(time.Second)
+		unchangedAt = followSync(r, began, &result)
+	}
 
 	gaps := writer.takeGaps(r)
 	hasStoppedServer := !slices.Equal(listServingContainers(r), servers)
@@ -162,7 +167,7 @@ func (b *commitBench) measure(r *rig, commit benchCommit) commitResult {
 			result.warnings = append(result.warnings, warning.Message)
 		}
 	}
-	r.tl.Add("RESULT %s %q", result, result.warnings)
+	r.tl.Add("RESULT %s %q; repeated its rehearsal: %t", result, result.warnings, result.hasRepeatedRehearsal)
 	return result
 }
 
@@ -191,15 +196,14 @@ func (b *commitBench) validate(r *rig) (_ verdict, warnings []string) {
 
 // followSync requests a sync, and records its verdict, its decision and the load. It returns the last time at which the node
 // had not begun the change.
-func followSync(r *rig, result *commitResult) (unchangedAt time.Time) {
+func followSync(r *rig, began time.Time, result *commitResult) (unchangedAt time.Time) {
 	var output bytes.Buffer
 	command := exec.CommandContext(r.Context(), binary, "sync", "--wait", "-o", "json", "--config", r.config)
 	command.Stdout = &output
-	began := time.Now()
 	done := make(chan error, 1)
 	go func() { done <- command.Run() }()
 
-	unchangedAt = began
+	unchangedAt = time.Now()
 	var hasBegun, isRollingBack bool
 	r.untilEvery(500*time.Millisecond, 30*time.Minute, "the sync has ended", func() bool {
 		result.load = max(result.load, readLoad(r))
@@ -224,6 +228,7 @@ func followSync(r *rig, result *commitResult) (unchangedAt time.Time) {
 	}
 	r.tl.Add("test   perch sync: %s %s", sync.Outcome, sync.Error)
 	result.message = sync.Error
+	result.hasRepeatedRehearsal = result.hasRepeatedRehearsal || result.isAwaitingRehearsal()
 	switch {
 	case sync.Outcome == "Held":
 		result.verdict = nodeWaits

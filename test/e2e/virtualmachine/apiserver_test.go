@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/test/framework/built"
@@ -101,7 +102,16 @@ func (m machine) confirmAPIServer(t *testing.T) {
 	t.Helper()
 	etcd, _ := m.findServers()
 	m.addAPIServerFlag(goodFlag)
-	t.Log(m.Run("perch sync --wait"))
+	// This machine needs more than the usual time for a rehearsal, so the commit waits for longer attempts.
+	for deadline := time.Now().Add(30 * time.Minute); ; time.Sleep(20 * time.Second) {
+		output, err := m.Try("perch sync --wait")
+		if t.Log(output); err == nil {
+			break
+		}
+		if !strings.Contains(output, "did not finish") || time.Now().After(deadline) {
+			t.Fatalf("perch sync --wait: %v", err)
+		}
+	}
 	m.wantConfirmed("HEAD")
 	m.Run("test -d " + etcd)
 	t.Logf("rehearsal: %+v", m.status().Rehearsal)

@@ -95,7 +95,7 @@ var targets = []target{
 		"checkClientRemoval",
 		// Harmful settings
 		"selectIntroduced", "findNewSettings", "hasKnownFlags", "hasSameCause", "checkSharedMember", "CheckEtcdHost", "CheckOtherMembers",
-		"CheckFirstIssuer", "rejectsNewTokens", "isDependable",
+		"checkDroppedFlags", "checkDroppedMounts", "CheckFirstIssuer", "rejectsNewTokens", "isDependable",
 	}},
 	{dir: "sync/stopgate", testedBy: []string{"sync/stopgate", "sync/rollout"}, conditions: []string{
 		"checkVerdict", "WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",

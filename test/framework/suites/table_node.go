@@ -99,6 +99,14 @@ func nodeShards() []Shard {
 			full: variant{nodes: 1, exclusive: true},
 		},
 		Shard{
+			Name: "node-commits-busy", tests: []string{"TestCommits_OnABusyNode"},
+			full: variant{nodes: 1, exclusive: true},
+		},
+		Shard{
+			Name: "node-sweep", tests: []string{"TestSweep_DropsEachFlagAndMount"},
+			full: variant{nodes: 1, exclusive: true},
+		},
+		Shard{
 			Name: "node-way-back", setup: []string{buildComponents + " sops"},
 			tests: []string{"TestWayBack_IsCheckedBeforeTheWrite", "TestWayBack_IsReportedTrulyAfterTheWrite"},
 			full:  variant{nodes: 1},
