@@ -76,7 +76,8 @@ func (s changeSlots) CheckFix(ctx context.Context, next state.Revision) error {
 }
 
 func (s changeSlots) IsConfirmedByPeer(ctx context.Context, next state.Revision) bool {
-	return s.HasConfirmingPeer(ctx, s.link.statusWithDesired(ctx, next))
+	current := s.link.statusWithDesired(ctx, next)
+	return s.HasConfirmingPeer(ctx, current, s.link.desired.commits)
 }
 
 // restartSlots implements rollout.Fleet for a restart.

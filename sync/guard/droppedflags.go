@@ -9,7 +9,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 )
 
-// This file finds what a component would lose because a flag or a mount is left out. A rehearsal does not notice these,
+// This file finds what a component would lose because a flag is left out. A rehearsal does not notice these drops,
 // because it supplies its own flag, or because the loss shows only much later. TestSweep_DropsEachFlagAndMount lists the
 // verdict for each flag and mount of kubeadm.
 
@@ -20,6 +20,8 @@ type optionalFunction struct {
 	isOn func(controlplane.Settings) bool
 	// isTurnedOff reports whether the settings say that it must not.
 	isTurnedOff func(controlplane.Settings) bool
+	// isNeedless, if not nil, reports whether the node's API server has no use for the function.
+	isNeedless func(server controlplane.Settings) bool
 	// reason describes the loss, and the way to cause it on purpose.
 	reason string
 }
@@ -36,10 +38,7 @@ var optionalFunctions = []optionalFunction{
 	newClientFunction(scheduler),
 	{
 		component: apiServer, flag: bootstrapTokenFlag,
-		isOn: func(s controlplane.Settings) bool {
-			isEnabled, _ := strconv.ParseBool(s.Get(bootstrapTokenFlag)) // An unset flag is false.
-			return isEnabled
-		},
+		isOn:        acceptsBootstrapTokens,
 		isTurnedOff: hasFlag(bootstrapTokenFlag),
 		reason:      "no node could join with a token; keep the flag, or set it to false",
 	},
@@ -51,6 +50,7 @@ var optionalFunctions = []optionalFunction{
 		component: controllerManager, flag: "controllers",
 		isOn:        listsController("bootstrapsigner", "bootstrap-signer-controller"),
 		isTurnedOff: listsController("-bootstrapsigner", "-bootstrap-signer-controller"),
+		isNeedless:  func(server controlplane.Settings) bool { return !acceptsBootstrapTokens(server) },
 		reason:      "nothing would sign cluster-info, so no node could join with a new token; list bootstrapsigner, or -bootstrapsigner",
 	},
 	// Without a key, the controller is skipped (k8s.io/kubernetes/cmd/kube-controller-manager/app/service_accounts.go).
@@ -58,6 +58,7 @@ var optionalFunctions = []optionalFunction{
 		component: controllerManager, flag: tokenControllerKeyFlag,
 		isOn:        hasFlag(tokenControllerKeyFlag),
 		isTurnedOff: listsController("-serviceaccount-token", "-serviceaccount-token-controller"),
+		isNeedless:  hasFlag("service-account-signing-endpoint"), // An external signer keeps its key to itself.
 		reason:      "new Secrets for service accounts would get no token; keep the flag, or list -serviceaccount-token in --controllers",
 	},
 }
@@ -87,8 +88,13 @@ func newHeaderFunction(flag, content string) optionalFunction {
 		component: apiServer, flag: flag,
 		isOn:        func(s controlplane.Settings) bool { return hasCA(s) && hasFlag(flag)(s) },
 		isTurnedOff: func(s controlplane.Settings) bool { return !hasCA(s) },
-		reason:      "requests through a front proxy would lose their " + content + "; keep the flag, or drop --" + frontProxyCAFlag + " too",
+		reason:      "requests through a front proxy would lose their " + content + "; keep the flag",
 	}
+}
+
+func acceptsBootstrapTokens(server controlplane.Settings) bool {
+	isEnabled, _ := strconv.ParseBool(server.Get(bootstrapTokenFlag)) // An unset flag is false.
+	return isEnabled
 }
 
 func hasFlag(flag string) func(controlplane.Settings) bool {
@@ -104,7 +110,11 @@ func listsController(names ...string) func(controlplane.Settings) bool {
 
 // checkDroppedFlags objects to each function that some Pod of the node has, and that none would have or turn off.
 func checkDroppedFlags(before, after render.Manifests) (objections []Objection) {
+	_, server, hasServer := controlplane.FindAmong(withoutStandIns(after).ListPods(), apiServer)
 	for _, function := range optionalFunctions {
+		if hasServer && function.isNeedless != nil && function.isNeedless(server.Settings) {
+			continue
+		}
 		next := findInstances(withoutStandIns(after), function.component)
 		wasOn := slices.ContainsFunc(findInstances(withoutStandIns(before), function.component), func(p instance) bool {
 			return function.isOn(p.settings)
@@ -118,27 +128,6 @@ func checkDroppedFlags(before, after render.Manifests) (objections []Objection) 
 		}
 		objection := DroppedFlag.Object(function.reason, next[0].name, function.flag)
 		objections = append(objections, objection.attribute(next[0].name, harm{component: function.component, detail: function.flag}))
-	}
-	return objections
-}
-
-// checkDroppedMounts objects to the loss of a mount that provides a file which a flag still names. Directories are left
-// out, because programs create them, and those of etcd have their own rule.
-func checkDroppedMounts(before, after render.Manifests) (objections []Objection) {
-	const reason = "a flag still names a file there, without which the program would exit; keep the mount, or drop that flag too"
-	earlierPods := withoutStandIns(before).ListPods()
-	for _, m := range withoutStandIns(after) {
-		for _, next := range controlplane.Detect(m.Pod) {
-			_, current, _ := controlplane.FindAmong(earlierPods, next.Name)
-			for flag, file := range next.UnmountedFiles() {
-				mount := controlplane.FindMount(current.Container, file)
-				isRead := !strings.HasSuffix(flag, "dir") && !controlplane.IsLogFlag(flag)
-				if mount != nil && isRead && slices.Contains(current.Values(flag), file) {
-					objection := DroppedMount.Object(reason, m, mount.MountPath)
-					objections = appendUnique(objections, objection.attribute(m.String(), harm{component: next.Name, detail: mount.MountPath}))
-				}
-			}
-		}
 	}
 	return objections
 }

@@ -31,7 +31,10 @@ func (p *controlPlane) probeAuthorizers(ctx context.Context) error {
 		"subjects": []map[string]string{{"kind": "User", "name": temppod.OrdinaryUser}},
 	})
 	if isFailure(err) { // The administrator bypasses the authorizers, so this says nothing about them.
-		return temppod.NewStartError(err)
+		if isTimeout(err) {
+			return temppod.NewShortageError(temppod.LacksTime, "%v", err)
+		}
+		return temppod.NewVerdictError(temppod.Inconclusive, "%v", err)
 	} else if err != nil {
 		return err
 	}

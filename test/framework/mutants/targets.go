@@ -95,7 +95,8 @@ var targets = []target{
 		"checkClientRemoval",
 		// Harmful settings
 		"selectIntroduced", "findNewSettings", "hasKnownFlags", "hasSameCause", "checkSharedMember", "CheckEtcdHost", "CheckOtherMembers",
-		"checkDroppedFlags", "checkDroppedMounts", "CheckFirstIssuer", "rejectsNewTokens", "isDependable",
+		"checkDroppedFlags", "checkDroppedMounts", "findPredecessor", "readsFile",
+		"CheckFirstIssuer", "rejectsNewTokens", "isDependable",
 	}},
 	{dir: "sync/stopgate", testedBy: []string{"sync/stopgate", "sync/rollout"}, conditions: []string{
 		"checkVerdict", "WaitForRemedy", "checkVotes", "QueryQuorum", "checksEtcd", "checksPeers", "isAlone", "canSkipTimeSlice", "recheck",
