@@ -28,7 +28,7 @@ var subtleMistakes = []benchCommit{
 		edit: setsFlags(apiServerPod, "--etcd-prefix=/kubernetes"),
 	},
 	{
-		name: "a patch that replaces all mounts", want: rehearsalRefuses,
+		name: "a patch that replaces all mounts", want: nodeRefuses, reason: "DroppedMount", isInvalid: true,
 		edit: editsContainer(apiServerPod, func(c *corev1.Container) { c.VolumeMounts = c.VolumeMounts[:1] }),
 	},
 	{name: "a wrong liveness port", want: nodeWaits, reason: "livenessProbe", edit: func(r *rig) {
