@@ -279,7 +279,7 @@ func TestRollout_EndsNoLeaderThatIsKnownNotToStart(t *testing.T) {
 			_ = h.apply(next, lifecycle.Confirmed)
 		},
 		"a commit that also repairs the leader passes": func(h *brokenHost) {
-			_ = h.apply(newRevision(h, "c3", "", "--v=1"), lifecycle.Confirmed)
+			_ = h.apply(newRevision(h, "c3", "", "--master=https://192.0.2.1:6443"), lifecycle.Confirmed)
 		},
 		"a bad commit is refused": func(h *brokenHost) {
 			_ = h.apply(newRevision(h, "c3", fakes.BehaviorBadFile, flag), lifecycle.Refused)
