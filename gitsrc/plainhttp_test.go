@@ -2,6 +2,7 @@ package gitsrc_test
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -71,4 +72,18 @@ func TestSource_RefusesUnsignedCommitsOverPlainHTTP(t *testing.T) {
 		s, _ := source(t, plainURL, signedBy(signers))
 		wantCommit(t, fetch(t, s), head)
 	})
+}
+
+func TestConfig_NamesTheFieldOfEachUnauthenticatedURL(t *testing.T) {
+	c := gitsrc.Config{URL: plainURL, Mirrors: []gitsrc.Mirror{
+		{URL: "https://first.test/fleet"},
+		{URL: "http://second.test/fleet"},
+	}}
+	var fields []string
+	for _, url := range c.ListUnauthenticatedURLs() {
+		fields = append(fields, url.Field)
+	}
+	if want := []string{"source.url", "source.mirrors[1].url"}; !slices.Equal(fields, want) {
+		t.Errorf("fields = %q, want %q", fields, want)
+	}
 }

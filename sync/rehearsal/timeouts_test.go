@@ -3,9 +3,13 @@ package rehearsal
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -75,4 +79,81 @@ func TestChange_ExcusesAFailureAtTheLongestLimit(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestResults_ListsTheTimeoutsThatCanBeCompared(t *testing.T) {
+	server := parse(t, apiServerYAML)
+	slow := temppod.Result{Pod: server.String(), Verdict: temppod.Inconclusive, Shortage: temppod.LacksTime}
+	failed := temppod.Result{Pod: "kube-system/other", Verdict: temppod.Failed}
+	for name, tt := range map[string]struct {
+		installed render.Manifests
+		results   Results
+		want      int
+	}{
+		"a server that replaces another": {render.Manifests{server}, Results{}.add(slow), 1},
+		"the node's first server":        {render.Manifests{parse(t, etcdYAML)}, Results{}.add(slow), 0},
+		"another Pod has already failed": {render.Manifests{server}, Results{}.add(slow, failed), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			change := Change{Incoming: render.Manifests{server}, Installed: tt.installed}
+			if got := tt.results.listSlow(change); len(got) != tt.want {
+				t.Errorf("listSlow() returns %d results, want %d", len(got), tt.want)
+			}
+		})
+	}
+}
+
+func TestResults_CountAsFastOnlyIfEverythingHasRun(t *testing.T) {
+	result := func(verdict temppod.Verdict, shortage temppod.Shortage, starts ...bool) Results {
+		return Results{{Verdict: verdict, Shortage: shortage, SlowestStart: time.Second, starts: starts}}
+	}
+	for name, tt := range map[string]struct {
+		results Results
+		want    bool
+	}{
+		"a Pod has passed":                  {result(temppod.Passed, 0), true},
+		"a Pod has started without passing": {result(temppod.Inconclusive, 0, true), true},
+		"a program has not started":         {result(temppod.Inconclusive, 0, true, false), false},
+		"a check has lacked room":           {result(temppod.Passed, temppod.LacksRoom, true), false},
+		"nothing has run":                   {nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := tt.results.haveFinishedWithin(time.Minute); got != tt.want {
+				t.Errorf("haveFinishedWithin() = %t, want %t", got, tt.want)
+			}
+		})
+	}
+}
+
+// unmeasurableMachine cannot tell how much memory is available.
+type unmeasurableMachine struct{ *machine }
+
+func (unmeasurableMachine) AvailableMemory() (uint64, error) {
+	return 0, errors.New("/proc/meminfo is unreadable")
+}
+
+func TestRehearser_TestsArgumentsAloneOnlyOnAFullNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, m := newRehearser(t)
+		r.Host = unmeasurableMachine{m}
+		wantResult(t, run(t, r, parse(t, apiServerYAML))[0], temppod.Inconclusive, "/proc/meminfo is unreadable")
+		if len(m.started) > 0 {
+			t.Errorf("%d temporary Pods have started", len(m.started))
+		}
+	})
+}
+
+func TestRehearser_TestsArgumentsBesideAPodWithoutATest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, m := newRehearser(t)
+		m.memory = 200 << 20
+		server := parse(t, apiServerYAML)
+		member := parse(t, etcdYAML, "  containers:", "  initContainers: [{name: i, image: \"i:1\"}]\n  containers:")
+		results := run(t, r, server, member)
+		i := slices.IndexFunc(results, func(result Result) bool { return result.Pod == server.String() })
+		if i < 0 {
+			t.Fatalf("results = %+v, want one for %s", results, server)
+		}
+		wantResult(t, results[i], temppod.Inconclusive, "accepted its arguments, but was not started")
+	})
 }

@@ -51,3 +51,21 @@ func TestListFollowedPlainHTTP_KnowsWhatTheNodeFollows(t *testing.T) {
 		})
 	}
 }
+
+func TestListFollowedPlainHTTP_AllowsNothingIfTheRecordIsCorrupt(t *testing.T) {
+	s, err := Open(filepath.Join(t.TempDir(), "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	state := s.State()
+	state.Confirmed = &Origin{Commit: "c"}
+	if err := s.Save(state); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(s.Dir(), acceptedFile), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := ListFollowedPlainHTTP(s.Dir(), []string{"http://git.test/fleet"}); err == nil || len(got) > 0 {
+		t.Errorf("ListFollowedPlainHTTP() = %q, %v; want only an error", got, err)
+	}
+}

@@ -40,6 +40,9 @@ var equivalents = map[string]string{
 		"in that change, so the condition only saves requests.",
 	"sync/rollout/clusterchecks resolveAfterFailure: err == nil is true": "A failed lookup returns no addresses, " +
 		"so it would add none.",
+	"sync/rehearsal judgeTimeouts: slow == nil is false": "Without a timeout, the comparison has no Pods and no " +
+		"results, so the condition only saves an empty run.",
+	"sync/fleet HasConfirmingPeer: err == nil is true": "An agent lists the Nodes in one page, so an error leaves none.",
 	"sync/temppod needsMoreTime: w.patience > 0 is true": "Without patience, the time ends no later than Timeout " +
 		"after the start, and no caller of Await waits for less.",
 
