@@ -37,7 +37,7 @@ const (
 // accounts has a pattern for each replacement. Use a wildcard only where the code replaces the whole family.
 var accounts = map[string]account{
 	"server --etcd-servers":                {"TestCheck_LoopbackEtcd", "Which program answers at `--etcd-servers`"},
-	"server --etcd-*file":                  {trustTest, "whether the following files are mounted"},
+	"server --etcd-*file":                  {trustTest, "whether new flags among the following have their files mounted"},
 	"server --etcd-prefix":                 {test: "TestObjections_APIServerFlags"},
 	"server --etcd-*":                      {gap: "other `--etcd-*` settings"},
 	"server --bind-address":                {probesTest, bindGap},
