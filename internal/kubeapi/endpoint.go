@@ -13,10 +13,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/kubeconfig"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // endpointTimeout limits one request to an endpoint. The API server allows two seconds for its own check of etcd.
@@ -141,21 +141,14 @@ func (e Endpoint) Check(ctx context.Context) error {
 	trust.ServerName = cmp.Or(cluster.TLSServerName, e.Host())
 	trust.InsecureSkipVerify = cluster.InsecureSkipTLSVerify //nolint:gosec // The kubeconfig asks for it.
 
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	errs := make([]error, len(e.Addresses))
-	var requests sync.WaitGroup
-	for i, address := range e.Addresses {
-		requests.Go(func() {
-			client := Client{URL: e.URL, TLS: trust, Timeout: endpointTimeout, address: net.JoinHostPort(address.String(), e.Port())}
-			if errs[i] = client.Get(ctx, "/readyz", nil); errs[i] == nil || IsDenied(errs[i]) {
-				errs[i] = nil
-				cancel()
-			}
-		})
-	}
-	requests.Wait()
-	if slices.Contains(errs, nil) {
+	first, errs := wait.First(ctx, len(e.Addresses), 0, func(ctx context.Context, i int) error {
+		client := Client{URL: e.URL, TLS: trust, Timeout: endpointTimeout, address: net.JoinHostPort(e.Addresses[i].String(), e.Port())}
+		if err := client.Get(ctx, "/readyz", nil); !IsDenied(err) {
+			return err
+		}
+		return nil
+	})
+	if first >= 0 {
 		return nil
 	}
 	return cmp.Or(append(errs, errors.New("its name has no address"))...)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestAPIClient_RepeatsAWriteOnlyAfterAWebhookFailure(t *testing.T) {
@@ -40,6 +41,16 @@ func TestAPIClient_RepeatsAWriteOnlyAfterAWebhookFailure(t *testing.T) {
 			}
 		})
 	}
+	t.Run("a server that hangs does not use up the time", func(t *testing.T) {
+		local, hung, working := newServer(t), newServer(t), newServer(t)
+		onWrite(local, webhookFailure)
+		hung.answers(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		client := openClient(t, newKubeletConfig(t, local, "token: kubelet-token", hung.URL, working.URL))
+		start := time.Now()
+		if err := patchOwnNode(t, client); err != nil || time.Since(start) >= quick.request {
+			t.Errorf("the write returned %v after %s, want success before a request times out", err, time.Since(start))
+		}
+	})
 	t.Run("the webhook fails everywhere", func(t *testing.T) {
 		local, other := newServer(t), newServer(t)
 		onWrite(local, webhookFailure)

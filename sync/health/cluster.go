@@ -8,10 +8,10 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"sync"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -84,20 +84,9 @@ func (p *ClusterProber) CheckAdmission(ctx context.Context, installed render.Man
 // verdict. A server that is down or that rejects the kubelet says nothing about admission.
 func (p *ClusterProber) CheckPeerAdmission(ctx context.Context, installed render.Manifests) error {
 	p.config.Heartbeat()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	peers := p.listPeers(installed)
-	errs := slices.Repeat([]error{ErrAdmissionUnknown}, len(peers))
-	var requests sync.WaitGroup
-	for i, peer := range peers {
-		requests.Go(func() {
-			if errs[i] = p.askOtherServer(ctx, peer); errs[i] == nil {
-				cancel()
-			}
-		})
-	}
-	requests.Wait()
-	if slices.Contains(errs, nil) {
+	first, errs := wait.First(ctx, len(peers), 0, func(ctx context.Context, i int) error { return p.askOtherServer(ctx, peers[i]) })
+	if first >= 0 {
 		return nil
 	}
 	if i := slices.IndexFunc(errs, func(err error) bool { return kubeapi.StatusCode(err) != 0 && !kubeapi.IsDenied(err) }); i >= 0 {

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
@@ -88,19 +89,13 @@ func (t *Tracker) probePeers(ctx context.Context, settings probeSettings) []peer
 
 // probeAll returns the best result among several URLs of one server.
 func (t *Tracker) probeAll(ctx context.Context, urls []string) probeResult {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	results := make([]probeResult, len(urls))
-	var probes sync.WaitGroup
-	for i, url := range urls {
-		probes.Go(func() {
-			results[i] = t.probe(ctx, url)
-			if results[i].readiness >= unauthorized {
-				cancel()
-			}
-		})
-	}
-	probes.Wait()
+	wait.First(ctx, len(urls), 0, func(ctx context.Context, i int) error {
+		if results[i] = t.probe(ctx, urls[i]); results[i].readiness < unauthorized {
+			return errors.New(results[i].problem)
+		}
+		return nil
+	})
 	return slices.MaxFunc(results, func(a, b probeResult) int { return int(a.readiness - b.readiness) })
 }
 

@@ -8,12 +8,12 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"k8s.io/client-go/rest"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // endpoint is the connection to one API server or load balancer.
@@ -138,34 +138,13 @@ func (c *Client) selectEndpoint(ctx context.Context) (*endpoint, error) {
 	return selected, nil
 }
 
-// findEndpoint returns the first endpoint to pass check, or nil, and the result of each check. It starts the checks in
-// order, each as soon as the previous one has failed or has run for fallbackDelay.
+// findEndpoint returns the first endpoint to pass check, or nil, and the result of each check.
 func findEndpoint(ctx context.Context, endpoints []*endpoint, check func(context.Context, *endpoint) error) (*endpoint, []error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	errs := make([]error, len(endpoints))
-	passed := make(chan *endpoint, len(endpoints))
-	var checks sync.WaitGroup
-	for i, e := range endpoints {
-		if errs[i] = context.Cause(ctx); errs[i] != nil {
-			continue
-		}
-		done := make(chan struct{})
-		checks.Go(func() {
-			defer close(done)
-			if errs[i] = check(ctx, e); errs[i] == nil {
-				passed <- e
-				cancel()
-			}
-		})
-		select {
-		case <-done:
-		case <-time.After(fallbackDelay):
-		}
+	first, errs := wait.First(ctx, len(endpoints), fallbackDelay, func(ctx context.Context, i int) error { return check(ctx, endpoints[i]) })
+	if first < 0 {
+		return nil, errs
 	}
-	checks.Wait()
-	close(passed)
-	return <-passed, errs
+	return endpoints[first], errs
 }
 
 // newNoEndpointError combines the failed probes. If a server rejected the agent, only that is reported, because the

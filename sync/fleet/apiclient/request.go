@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,17 +115,19 @@ func isWebhookFailure(err error) bool {
 // sendToOtherServers repeats a write on the other API servers in turn, because a commit may have cut only some of them off
 // from a webhook. It selects the first one that does not fail in that way, and returns webhookErr if there is none.
 func (c *Client) sendToOtherServers(ctx context.Context, r Request, out any, webhookErr error) (time.Time, error) {
-	for _, other := range c.endpoints {
+	remaining := slices.Clone(c.endpoints)
+	for other := c.selected; ; {
+		remaining = slices.DeleteFunc(remaining, func(e *endpoint) bool { return e == other })
 		// The probe is a read, so a server that is down or that hangs does not end the search.
-		if other == c.selected || other.probe(ctx, c.Node) != nil {
-			continue
+		other, _ = findEndpoint(ctx, remaining, func(ctx context.Context, e *endpoint) error { return e.probe(ctx, c.Node) })
+		if other == nil {
+			return time.Time{}, webhookErr
 		}
 		if serverTime, err := other.send(ctx, r, out); !isWebhookFailure(err) {
 			c.selected = other
 			return serverTime, err
 		}
 	}
-	return time.Time{}, webhookErr
 }
 
 // send sends a request and returns the server's time, if known. The API server's error message is sanitized and
