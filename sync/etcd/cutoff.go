@@ -1,21 +1,17 @@
 package etcd
 
-import (
-	"context"
-	"slices"
-)
+import "context"
 
 // inspectWithoutMember returns the cluster as a member with a leader knows it, and reports whether it works without the local member. The
 // member list in localView may be stale, because a member without a leader learns of no change to it.
 func (e *Client) inspectWithoutMember(ctx context.Context, local localMember, localView cluster) (cluster, bool) {
-	i := slices.IndexFunc(localView.members, func(m member) bool { return m.status.GetLeader() != 0 })
-	if i < 0 {
-		return cluster{}, false
+	var followers []Member
+	for _, m := range localView.members {
+		if m.status.GetLeader() != 0 {
+			followers = append(followers, Member{Name: m.name, ClientURLs: []string{m.endpoint}})
+		}
 	}
-	remote := local
-	remote.name = localView.members[i].name
-	remote.endpoint = localView.members[i].endpoint
-	c, err := e.inspectCluster(ctx, remote)
+	c, err := e.inspectThroughAny(ctx, local.locateOthers(followers))
 	if err != nil {
 		return cluster{}, false
 	}

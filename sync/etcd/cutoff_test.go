@@ -32,6 +32,8 @@ type splitCluster struct {
 	errs map[uint64]error
 	// lagging is the ID of a member that is far behind the others.
 	lagging uint64
+	// stalled is the ID of a member that still reports its leader, but neither confirms a list nor grants a lease.
+	stalled uint64
 	// closedAddress is an advertised address on which no member listens.
 	closedAddress string
 	// onList, if not nil, is called when a member confirms its list, or fails to.
@@ -70,13 +72,17 @@ func (m splitMember) Invoke(_ context.Context, _ string, request, response any, 
 			response.RaftIndex = 2 * maxLagEntries
 			response.RaftAppliedIndex = response.RaftIndex
 		}
+	case *etcdserverpb.LeaseGrantResponse:
+		if m.id == c.stalled {
+			return errNoResponse
+		}
 	case *etcdserverpb.MemberListResponse:
 		if request.(*etcdserverpb.MemberListRequest).GetLinearizable() {
 			if c.onList != nil {
 				synctest.Wait() // The concurrent requests have finished.
 				c.onList(m.id)
 			}
-			if c.isUnconfirmed || c.leaders[m.id] == 0 {
+			if c.isUnconfirmed || c.leaders[m.id] == 0 || m.id == c.stalled {
 				return errNoResponse
 			}
 		}

@@ -3,7 +3,8 @@
 //
 // Requests use etcd's own API, with the endpoint and certificates from the member's Pod, so a kubeadm node needs no
 // configuration. Each request is sent once, to a single member, with a timeout. A client that retries or switches
-// endpoints could return another member's response.
+// endpoints could return another member's response. If any member can answer a read, wait.First asks several, so that one
+// which hangs does not decide the result.
 //
 // The agent changes only the leadership and the leases of the restart lock. The requests in maintenance.go are for an
 // operator's commands. Nothing here writes a key to the cluster.
@@ -50,7 +51,10 @@ type Config struct {
 }
 
 // Client inspects and snapshots the etcd members that run on this node.
-type Client struct{ config Config }
+type Client struct {
+	config Config
+	pool   *connectionPool
+}
 
 // pollInterval is the time between two status checks.
 const pollInterval = 500 * time.Millisecond
@@ -65,7 +69,7 @@ func New(c Config) *Client {
 	if c.Log == nil {
 		c.Log = new(logrus.Logger) // The zero log level discards all messages.
 	}
-	return &Client{c}
+	return &Client{config: c, pool: &connectionPool{timeout: c.Timeout, idle: map[route]*pooledConnection{}}}
 }
 
 // CheckRestart returns the objections to stopping the member of Pod old now, in a stable order. There are none if all

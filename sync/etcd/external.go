@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,34 +43,21 @@ func (e *Client) NodeStatus(ctx context.Context, installed render.Manifests, fil
 	return ClusterStatus{}, ErrNoMember
 }
 
-// externalStatus asks the endpoints in turn until one has a quorum. If none has, it returns the last answer.
-func (e *Client) externalStatus(ctx context.Context, s Storage) (last ClusterStatus, err error) {
-	remote, err := e.newServerDialer(s)
+// externalStatus returns the status through one of the endpoints, preferably one that has a quorum.
+func (e *Client) externalStatus(ctx context.Context, s Storage) (ClusterStatus, error) {
+	sources, locateErr := e.locateEndpoints(s)
+	if len(sources) == 0 {
+		return ClusterStatus{}, locateErr
+	}
+	c, err := e.inspectThroughAny(ctx, sources)
 	if err != nil {
-		return last, err
+		return ClusterStatus{}, fmt.Errorf("no member in the API server's --etcd-servers responds: %w", errors.Join(err, locateErr))
 	}
-	var errs []error
-	for _, endpoint := range s.Endpoints {
-		var status ClusterStatus
-		u, err := toDialableURL(endpoint)
-		if err == nil {
-			status, err = e.statusThrough(ctx, localMember{endpoint: u.String(), dialer: remote})
-		}
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		for i := range status.Members {
-			status.Members[i].IsLocal = false
-		}
-		if last = status; status.HasQuorum {
-			break
-		}
+	status := c.describeStatus()
+	for i := range status.Members {
+		status.Members[i].IsLocal = false
 	}
-	if len(last.Members) == 0 {
-		return last, fmt.Errorf("no member in the API server's --etcd-servers responds: %w", cmp.Or(errors.Join(errs...), errors.New("the flag is not set")))
-	}
-	return last, nil
+	return status, nil
 }
 
 // Source returns the member through which the cluster was queried. That is the local one, if there is one.

@@ -3,8 +3,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/wait"
@@ -31,30 +29,16 @@ func (e *Client) LacksExternalQuorum(ctx context.Context, s Storage) bool {
 
 // probeEndpoints asks all endpoints at once for a member list that a quorum has confirmed.
 func (e *Client) probeEndpoints(ctx context.Context, s Storage) (hasQuorum, isKnown bool) {
-	remote, err := e.newServerDialer(s)
-	if err != nil {
-		return false, false
-	}
+	members, locateErr := e.locateEndpoints(s)
 	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
 	defer cancel()
-	errs := make([]error, len(s.Endpoints))
-	var requests sync.WaitGroup
-	for i, endpoint := range s.Endpoints {
-		requests.Go(func() {
-			u, err := toDialableURL(endpoint)
-			if err != nil {
-				errs[i] = ErrNoEndpoint
-				return
-			}
-			if _, errs[i] = remote.listMembers(ctx, u.String(), true); errs[i] == nil {
-				cancel() // The remaining requests are no longer needed.
-			}
-		})
-	}
-	requests.Wait()
-	if slices.Contains(errs, nil) {
+	first, errs := wait.First(ctx, len(members), 0, func(ctx context.Context, i int) error {
+		_, err := members[i].dialer.listMembers(ctx, members[i].endpoint, true)
+		return err
+	})
+	if first >= 0 {
 		return true, true
 	}
-	err = errors.Join(errs...)
-	return false, !errors.Is(err, errTLS) && !errors.Is(err, errAccessDenied) && !errors.Is(err, ErrNoEndpoint)
+	err := errors.Join(errs...)
+	return false, locateErr == nil && !errors.Is(err, errTLS) && !errors.Is(err, errAccessDenied)
 }

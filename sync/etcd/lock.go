@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/perch-gitops/perch/internal/wait"
 )
 
 // The restart lock is a time slice on demand: a node that acquires it may stop its member or API server at once, and no
@@ -41,33 +44,51 @@ var (
 	ErrNoLeader = errors.New("etcd has no leader")
 )
 
-// TryLock acquires the restart lock through the member of a Pod. If that member has no leader, it uses the first of the
-// fallback members that has one.
+// TryLock acquires the restart lock through the member of a Pod. If that member has no leader or is slow, it uses one of
+// the fallback members.
 func (e *Client) TryLock(ctx context.Context, pod *corev1.Pod, fallbacks []Member) error {
-	a, err := e.locateMember(pod)
+	local, err := e.locateMember(pod)
 	if err != nil {
 		return err
 	}
-	endpoints := []string{a.endpoint}
-	for _, m := range fallbacks {
-		endpoints = append(endpoints, m.ClientURLs...)
+	grantor, found := e.selectGrantor(ctx, append([]localMember{local}, local.locateOthers(fallbacks)...))
+	if !found {
+		return ErrNoLeader
 	}
-	for _, endpoint := range endpoints {
-		remote := a
-		remote.endpoint = endpoint
-		if e.statusAt(ctx, remote).GetLeader() == 0 {
-			continue
+	// Only one member gets the request, because a second grant would find the lease of the first.
+	err = e.grantLease(ctx, grantor, lockLeaseID, LockDuration)
+	switch {
+	case errors.Is(err, errLeaseExists):
+		return ErrLocked
+	case errors.Is(err, errNoResponse), errors.Is(err, errNotListening), errors.Is(err, errUnreachable):
+		return fmt.Errorf("%w: %w", ErrLockUnknown, err)
+	}
+	return err
+}
+
+// selectGrantor returns a member that has a leader, preferably the first to confirm a quorum. A member whose disk has stalled
+// still reports its last leader, but grants no lease.
+func (e *Client) selectGrantor(ctx context.Context, members []localMember) (localMember, bool) {
+	hasLeader := make([]bool, len(members))
+	first, _ := wait.First(ctx, len(members), headStart, func(ctx context.Context, i int) error {
+		ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
+		defer cancel()
+		if hasLeader[i] = e.statusAt(ctx, members[i]).GetLeader() != 0; !hasLeader[i] {
+			return ErrNoLeader
 		}
-		err := e.grantLease(ctx, remote, lockLeaseID, LockDuration)
-		switch {
-		case errors.Is(err, errLeaseExists):
-			return ErrLocked
-		case errors.Is(err, errNoResponse), errors.Is(err, errNotListening), errors.Is(err, errUnreachable):
-			return fmt.Errorf("%w: %w", ErrLockUnknown, err)
+		if len(members) == 1 {
+			return nil
 		}
+		_, err := members[i].dialer.listMembers(ctx, members[i].endpoint, true)
 		return err
+	})
+	if first < 0 {
+		first = slices.Index(hasLeader, true)
 	}
-	return ErrNoLeader
+	if first < 0 {
+		return localMember{}, false
+	}
+	return members[first], true
 }
 
 // RenewLock restarts the time of the restart lock, whichever node holds it, and reports whether that has succeeded.

@@ -83,22 +83,18 @@ func (e *Client) HasLeader(ctx context.Context, pod *corev1.Pod, other Member) b
 
 // memberStatus returns the status of another member, or nil if it does not respond at any of its URLs.
 func (e *Client) memberStatus(ctx context.Context, a localMember, other Member) *etcdserverpb.StatusResponse {
-	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
-	defer cancel()
-	responses := make(chan *etcdserverpb.StatusResponse, len(other.ClientURLs))
-	for _, url := range other.ClientURLs {
-		go func() {
-			status, _ := a.dialer.getStatus(ctx, url)
-			responses <- status
-		}()
-	}
-	var found *etcdserverpb.StatusResponse
-	for range other.ClientURLs {
-		// If the member advertises a loopback address, the response comes from the local member.
-		if status := <-responses; status != nil && status.GetHeader().GetMemberId() == other.ID {
-			found = status
-			cancel()
+	return e.inspectMember(ctx, a, member{id: other.ID, clientURLs: other.ClientURLs}, 0).status
+}
+
+// locateOthers returns a way to each client URL of some members, with the certificates of the local one.
+func (a localMember) locateOthers(others []Member) (remotes []localMember) {
+	for _, m := range others {
+		for _, endpoint := range m.ClientURLs {
+			remote := a
+			remote.name = m.Name
+			remote.endpoint = endpoint
+			remotes = append(remotes, remote)
 		}
 	}
-	return found
+	return remotes
 }

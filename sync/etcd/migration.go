@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -128,21 +129,23 @@ func (e *Client) remoteStatuses(ctx context.Context, others []state.EtcdMember, 
 	return statuses
 }
 
-// firstStatus sends a request with the endpoint and certificates of each Pod in turn, and returns the first response.
-// All attempts share one timeout.
+// firstStatus sends a request with the endpoint and certificates of each Pod, and returns the first response.
 func (e *Client) firstStatus(ctx context.Context, pods []*corev1.Pod, request func(context.Context, localMember) *etcdserverpb.StatusResponse) *etcdserverpb.StatusResponse {
-	ctx, cancel := context.WithTimeout(ctx, e.config.Timeout)
-	defer cancel()
-	for _, pod := range pods {
-		a, err := e.locateMember(pod)
+	statuses := make([]*etcdserverpb.StatusResponse, len(pods))
+	first, _ := wait.First(ctx, len(pods), headStart, func(ctx context.Context, i int) error {
+		a, err := e.locateMember(pods[i])
 		if err != nil {
-			continue
+			return err
 		}
-		if status := request(ctx, a); status != nil {
-			return status
+		if statuses[i] = request(ctx, a); statuses[i] == nil {
+			return errNoResponse
 		}
+		return nil
+	})
+	if first < 0 {
+		return nil
 	}
-	return nil
+	return statuses[first]
 }
 
 // remoteMembers returns the members on other nodes, or nil if the member of the Pod does not respond.

@@ -34,39 +34,76 @@ var (
 	errUnreachable = errors.New("unreachable")
 )
 
+// headStart is how long a member may take to respond before the next one is asked as well. A step of the search for a key
+// has two seconds, and must get past several members that hang.
+const headStart = 250 * time.Millisecond
+
+// requestFunc sends a request to a member.
+type requestFunc func(context.Context, grpc.ClientConnInterface) error
+
 // call connects to the member at endpoint and invokes request. The returned error classifies the failure.
-func (k dialer) call(ctx context.Context, endpoint string, request func(context.Context, grpc.ClientConnInterface) error) error {
-	u, err := url.Parse(endpoint)
+func (k dialer) call(ctx context.Context, endpoint string, request requestFunc) error {
+	c, err := k.open(endpoint)
 	if err != nil {
 		return err
 	}
+	defer c.close()
+	return c.call(ctx, request)
+}
+
+// connection leads to one member. The first request begins to establish it, which continues if that request is canceled.
+type connection struct {
+	dialer   dialer
+	url      *url.URL
+	recorder *errorRecorder
+	// conn is nil for an in-process member.
+	conn *grpc.ClientConn
+}
+
+func (k dialer) open(endpoint string) (*connection, error) {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	c := &connection{dialer: k, url: u}
 	if k.connect != nil {
-		conn, err := k.connect(u.Host)
+		return c, nil
+	}
+	c.recorder = &errorRecorder{TransportCredentials: insecure.NewCredentials(), dialContext: k.dial}
+	if u.Scheme == "https" {
+		c.recorder.TransportCredentials = credentials.NewTLS(k.tlsConfig(u.Hostname()))
+	}
+	c.conn, err = grpc.NewClient("passthrough:///"+u.Host, grpc.WithTransportCredentials(c.recorder),
+		grpc.WithContextDialer(c.recorder.dial), grpc.WithNoProxy(), grpc.WithDisableServiceConfig())
+	return c, err
+}
+
+func (c *connection) close() {
+	if c.conn != nil {
+		_ = c.conn.Close() // A close error loses no data.
+	}
+}
+
+// call invokes request. The returned error classifies the failure.
+func (c *connection) call(ctx context.Context, request requestFunc) error {
+	if c.conn == nil {
+		conn, err := c.dialer.connect(c.url.Host)
 		if err != nil {
-			return fmt.Errorf("%s: %w: %w", endpoint, errNotListening, err)
+			return fmt.Errorf("%s: %w: %w", c.url, errNotListening, err)
 		}
 		return request(ctx, conn)
 	}
-	recorder := &errorRecorder{TransportCredentials: insecure.NewCredentials(), dialContext: k.dial}
-	if u.Scheme == "https" {
-		recorder.TransportCredentials = credentials.NewTLS(k.tlsConfig(u.Hostname()))
-	}
-	conn, err := grpc.NewClient("passthrough:///"+u.Host, grpc.WithTransportCredentials(recorder), grpc.WithContextDialer(recorder.dial), grpc.WithNoProxy(), grpc.WithDisableServiceConfig())
-	if err != nil {
-		return err
-	}
-	defer conn.Close() //nolint:errcheck // A close error loses no data.
-	err = request(ctx, conn)
+	err := request(ctx, c.conn)
 	if err == nil {
 		return nil
 	}
-	cause := recorder.classify(err)
+	cause := c.recorder.classify(err)
 	if errors.Is(cause, errNoResponse) {
-		if alert := k.probeTLS(ctx, u); alert != nil {
+		if alert := c.dialer.probeTLS(ctx, c.url); alert != nil {
 			cause = fmt.Errorf("%w: %w", errTLS, alert)
 		}
 	}
-	return fmt.Errorf("%s: %w", endpoint, cause)
+	return fmt.Errorf("%s: %w", c.url, cause)
 }
 
 // probeTLS returns the TLS error at a URL where gRPC got no response, or nil. In TLS 1.3, a server rejects a client
@@ -87,10 +124,9 @@ func (k dialer) probeTLS(ctx context.Context, u *url.URL) error {
 		}
 		return nil
 	}
-	if deadline, _ := ctx.Deadline(); conn.SetDeadline(deadline) == nil {
-		_, err = tls.Client(conn, k.tlsConfig(u.Hostname())).Read(make([]byte, 1))
-	}
-	if isTLSAlert(err) {
+	// Closing ends the read, which must not delay the caller once another member has responded.
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if _, err = tls.Client(conn, k.tlsConfig(u.Hostname())).Read(make([]byte, 1)); isTLSAlert(err) {
 		return err
 	}
 	return nil

@@ -102,6 +102,9 @@ type blockingMember struct {
 }
 
 func (m blockingMember) Invoke(ctx context.Context, method string, request, response any, _ ...grpc.CallOption) error {
+	if ctx.Err() != nil {
+		return errNoResponse
+	}
 	for {
 		conn, err := m.locate()
 		if err == nil {

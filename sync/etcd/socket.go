@@ -40,7 +40,21 @@ func (s Socket) Ping(ctx context.Context) error {
 
 // VisitValues is like Client.VisitStorage, from the first key.
 func (s Socket) VisitValues(ctx context.Context, dir string, visit func(key string, value []byte)) error {
-	return dialer{dial: s.dial}.visitValues(ctx, socketEndpoint, socketTimeout, dir, "", visit)
+	c, err := dialer{dial: s.dial}.open(socketEndpoint)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	readPage := func(request *etcdserverpb.RangeRequest) (page *etcdserverpb.RangeResponse, err error) {
+		ctx, cancel := context.WithTimeout(ctx, socketTimeout)
+		defer cancel()
+		err = c.call(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+			page, err = requestPage(ctx, conn, request)
+			return err
+		})
+		return page, err
+	}
+	return visitValues(readPage, dir, "", visit)
 }
 
 func (s Socket) call(ctx context.Context, request func(context.Context, etcdserverpb.KVClient) error) error {

@@ -66,18 +66,18 @@ func (e *Client) Status(ctx context.Context, pod *corev1.Pod) (ClusterStatus, er
 	if err != nil {
 		return ClusterStatus{}, err
 	}
-	return e.statusThrough(ctx, local)
-}
-
-func (e *Client) statusThrough(ctx context.Context, source localMember) (ClusterStatus, error) {
-	c, err := e.inspectCluster(ctx, source)
+	c, err := e.inspectCluster(ctx, local)
 	if err != nil {
 		return ClusterStatus{}, err
 	}
+	return c.describeStatus(), nil
+}
+
+func (c cluster) describeStatus() ClusterStatus {
 	self, _ := c.findLocalMember()
 	status := ClusterStatus{ID: fmt.Sprintf("%x", self.status.GetHeader().GetClusterId()), HasQuorum: c.quorumErr == nil, Alarms: c.listAlarms()}
 	status.MemberAlarms = c.listMemberAlarms()
-	status.source, status.sourceID = source, c.localID
+	status.source, status.sourceID = c.source, c.localID
 	for _, m := range c.members {
 		entry := MemberStatus{
 			ID:         fmt.Sprintf("%x", m.id),
@@ -102,7 +102,7 @@ func (e *Client) statusThrough(ctx context.Context, source localMember) (Cluster
 		}
 		status.Members = append(status.Members, entry)
 	}
-	return status, nil
+	return status
 }
 
 // Local returns the member on this node.

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
@@ -40,44 +42,51 @@ func ListStorage(pods []*corev1.Pod, server controlplane.Component, readFile fun
 }
 
 // VisitStorage calls visit for each key that starts with dir, which must end in a slash, and that follows the key after. It reads
-// in pages, and the pages need not have the same revision. If the member on this node fails, or if there is none, it continues
-// with the other members and the API server's client certificate.
+// in pages, and the pages need not have the same revision. Each is a linearizable read from whichever member responds first:
+// the one on this node, or one of the API server's endpoints. The connections stay open for the next call.
 func (e *Client) VisitStorage(ctx context.Context, s Storage, dir, after string, visit func(key string, value []byte)) error {
-	visitFrom := func(k dialer, endpoint string) error {
-		return k.visitValues(ctx, endpoint, e.config.Timeout, dir, after, func(key string, value []byte) {
-			after = key
-			visit(key, value)
-		})
-	}
-	var errs []error
+	members, locateErr := e.locateEndpoints(s)
 	if s.Member != nil {
 		local, err := e.locateMember(s.Member)
 		if err == nil {
-			err = visitFrom(local.dialer, local.endpoint)
+			members = slices.Insert(members, 0, local)
 		}
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		errs = append(errs, err)
+		locateErr = errors.Join(err, locateErr)
+	}
+	if len(members) == 0 {
+		return locateErr
+	}
+	readPage := func(request *etcdserverpb.RangeRequest) (*etcdserverpb.RangeResponse, error) {
+		return callAny(ctx, e.pool, members, func(ctx context.Context, conn grpc.ClientConnInterface) (*etcdserverpb.RangeResponse, error) {
+			return requestPage(ctx, conn, request)
+		})
+	}
+	if err := visitValues(readPage, dir, after, visit); err != nil {
+		return errors.Join(err, locateErr)
+	}
+	return nil
+}
+
+// locateEndpoints returns the endpoints of an API server that perch can dial, with the API server's certificates. The error
+// explains why any are missing, and is never nil if all are.
+func (e *Client) locateEndpoints(s Storage) (members []localMember, err error) {
+	if len(s.Endpoints) == 0 {
+		return nil, errors.New("query etcd: the API server has no --etcd-servers")
 	}
 	remote, err := e.newServerDialer(s)
 	if err != nil {
-		return errors.Join(append(errs, err)...)
+		return nil, err
 	}
+	var errs []error
 	for _, endpoint := range s.Endpoints {
 		u, err := toDialableURL(endpoint)
-		if err == nil {
-			err = visitFrom(remote, u.String())
+		if err != nil {
+			errs = append(errs, fmt.Errorf("query etcd: the API server's --etcd-servers: %w", err))
+			continue
 		}
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		errs = append(errs, err)
+		members = append(members, localMember{endpoint: u.String(), dialer: remote})
 	}
-	if len(errs) == 0 {
-		return errors.New("query etcd: the API server has no --etcd-servers")
-	}
-	return errors.Join(errs...)
+	return members, errors.Join(errs...)
 }
 
 // newServerDialer loads the certificates with which an API server connects to etcd.

@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -23,41 +22,47 @@ const (
 	maxValueBytes = 64 << 20
 )
 
-// visitValues implements VisitStorage for one member. The timeout applies to each page.
-func (k dialer) visitValues(ctx context.Context, endpoint string, timeout time.Duration, dir, after string, visit func(key string, value []byte)) error {
+// pageReader is requestPage for a certain member or cluster.
+type pageReader func(*etcdserverpb.RangeRequest) (*etcdserverpb.RangeResponse, error)
+
+// visitValues implements VisitStorage.
+func visitValues(readPage pageReader, dir, after string, visit func(key string, value []byte)) error {
 	cursor := newRangeCursor(dir, after)
 	request := cursor.request
-	err := k.call(ctx, endpoint, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		for {
-			limit := maxPageBytes
-			if request.Limit == 1 {
-				limit = maxValueBytes
-			}
-			pageCtx, cancel := context.WithTimeout(ctx, timeout)
-			page, err := etcdserverpb.NewKVClient(conn).Range(pageCtx, request, grpc.MaxCallRecvMsgSize(limit))
-			cancel()
-			if status.Code(err) == codes.ResourceExhausted && request.Limit > 1 {
-				request.Limit = max(1, request.Limit/8)
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			var size int
-			for _, entry := range page.Kvs {
-				visit(string(entry.Key), entry.Value)
-				size += len(entry.Value)
-			}
-			if !cursor.advance(page) {
-				return nil
-			}
-			if page.More && size < targetPageBytes {
-				request.Limit = min(2*request.Limit, maxPageSize)
-			}
+	for {
+		page, err := readPage(request)
+		if err != nil {
+			return fmt.Errorf("read %s from etcd: %w", dir, err)
 		}
-	})
-	if err != nil {
-		return fmt.Errorf("read %s from etcd: %w", dir, err)
+		if page == nil {
+			request.Limit = max(1, request.Limit/8)
+			continue
+		}
+		var size int
+		for _, entry := range page.Kvs {
+			visit(string(entry.Key), entry.Value)
+			size += len(entry.Value)
+		}
+		if !cursor.advance(page) {
+			return nil
+		}
+		if page.More && size < targetPageBytes {
+			request.Limit = min(2*request.Limit, maxPageSize)
+		}
 	}
-	return nil
+}
+
+// requestPage returns neither a page nor an error if the request must be repeated with a lower limit.
+func requestPage(
+	ctx context.Context, conn grpc.ClientConnInterface, request *etcdserverpb.RangeRequest,
+) (*etcdserverpb.RangeResponse, error) {
+	limit := maxPageBytes
+	if request.Limit == 1 {
+		limit = maxValueBytes
+	}
+	page, err := etcdserverpb.NewKVClient(conn).Range(ctx, request, grpc.MaxCallRecvMsgSize(limit))
+	if status.Code(err) == codes.ResourceExhausted && request.Limit > 1 {
+		return nil, nil
+	}
+	return page, err
 }

@@ -33,23 +33,19 @@ func (e *Client) CountVotes(ctx context.Context, installed, confirmed *corev1.Po
 	if localErr == nil {
 		return votes, nil
 	}
-	remote, err := e.locateMember(cmp.Or(confirmed, installed))
+	local, err := e.locateMember(cmp.Or(confirmed, installed))
 	if err != nil {
 		return Votes{}, localErr
 	}
-	for _, m := range known.RemoteMembers() {
-		for _, endpoint := range m.ClientURLs {
-			remote.name, remote.endpoint = m.Name, endpoint
-			if c, err := e.inspectCluster(ctx, remote); err == nil && c.quorumErr == nil {
-				c.localID = known.Local
-				if votes := c.describeVotes(); votes.NeedsMember() { // Only the local member can have completed this quorum.
-					return votes, nil
-				}
-				return Votes{}, nil
-			}
-		}
+	c, err := e.inspectThroughAny(ctx, local.locateOthers(known.RemoteMembers()))
+	if err != nil || c.quorumErr != nil {
+		return Votes{}, localErr
 	}
-	return Votes{}, localErr
+	c.localID = known.Local
+	if votes := c.describeVotes(); votes.NeedsMember() { // Only the local member can have completed this quorum.
+		return votes, nil
+	}
+	return Votes{}, nil
 }
 
 func (e *Client) countVotesLocally(ctx context.Context, pod *corev1.Pod) (Votes, error) {
