@@ -79,6 +79,11 @@ type keyInquiry struct {
 	// dueAt is the time of the next step, and delays yields the delay between two inquiries.
 	dueAt  time.Time
 	delays backoff.ExponentialBackOff
+	// stalls counts the steps that have failed without reading an object. isStalled is true if the last one has.
+	stalls    int
+	isStalled bool
+	// restartAt is the earliest time at which a stalled inquiry starts again.
+	restartAt time.Time
 }
 
 // newInquiry returns the inquiry that must precede the replacement of some API servers by the remaining one.
@@ -152,27 +157,37 @@ func (q *keyInquiry) advance(ctx context.Context) {
 		}
 	}
 	q.err = nil
-	for _, server := range q.servers {
-		if server.search != nil {
+	for i := range q.servers {
+		// A search that hangs uses up the step, so the next step begins with another one.
+		if server := q.servers[(q.stalls+i)%len(q.servers)]; server.search != nil {
 			q.err = cmp.Or(q.err, server.search.Continue(ctx, q.storage, onProgress))
 		}
 	}
 	q.isFinished = q.err == nil
+	q.isStalled = !q.isFinished && !hasAdvanced
 	switch {
 	case q.isFinished:
 		q.dueAt = time.Now().Add(q.delays.NextBackOff())
 	case hasAdvanced:
 		q.dueAt = time.Now()
 	default:
+		q.stalls++
 		q.dueAt = time.Now().Add(inquiryRetryInterval)
 	}
 }
 
-// advanceIfDue calls advance unless the last step was too recent.
+// advanceIfDue calls advance unless the last step was too recent. A stalled inquiry is repeated as often as a finished one:
+// an etcd for events that hangs must not hide an object that the main etcd has received since it was read.
 func (q *keyInquiry) advanceIfDue(ctx context.Context) {
-	if !time.Now().Before(q.dueAt) {
-		q.advance(ctx)
+	now := time.Now()
+	if now.Before(q.dueAt) {
+		return
 	}
+	if q.isStalled && !now.Before(q.restartAt) {
+		q.restart()
+		q.restartAt = now.Add(q.delays.NextBackOff())
+	}
+	q.advance(ctx)
 }
 
 // restart forgets all objects that have been read.

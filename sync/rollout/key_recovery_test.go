@@ -35,6 +35,8 @@ const (
 	brokenFlag = "--audit-log-path=/broken"
 	// wrongEndpoint is an address at which etcd does not listen.
 	wrongEndpoint = "https://wrong.invalid:2379"
+	// hungEndpoint is the address of an etcd that never responds.
+	hungEndpoint = "https://hung.invalid:2379"
 	// unclearedNote is part of the report about a key that etcd has not cleared.
 	unclearedNote = "etcd has not confirmed"
 
@@ -107,7 +109,7 @@ func (n *unreadyWriterNode) VisitStorage(ctx context.Context, s etcd.Storage, di
 	if time.Now().Before(n.refusesUntil) || slices.Contains(s.Endpoints, wrongEndpoint) {
 		return errors.New("connection refused")
 	}
-	if n.isEtcdFrozen {
+	if n.isEtcdFrozen || slices.Contains(s.Endpoints, hungEndpoint) {
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -384,6 +386,33 @@ func (n *unreadyWriterNode) replaceKeys(name, source, suffix string) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
+}
+
+func TestRollback_FindsAKeyWhileTheEtcdForEventsHangs(t *testing.T) {
+	const eventsFlag = "--etcd-servers-overrides=/events#" + hungEndpoint
+	const badFlags = eventsFlag + ", " + brokenFlag
+	newNode := func(t *testing.T) *unreadyWriterNode {
+		n := newUnreadyWriterNode(t)
+		n.mustApply(n.newRevision("old", eventsFlag), lifecycle.Confirmed)
+		return n
+	}
+	runInBubble(t, "the Secret is stored after the main etcd has been read", func(t *testing.T) {
+		n := newNode(t)
+		n.storeWhileStopping("new-old", secretPath)
+		n.mustApply(n.newRevision("new-old", badFlags), lifecycle.RolledBack)
+		n.wantKeys("new-old")
+	})
+	runInBubble(t, "the key is that of an earlier attempt", func(t *testing.T) {
+		n := newNode(t)
+		n.stopAgentWhen(n.newRevision("new-old", badFlags), func() bool { return true })
+		n.onCheck = func() {
+			if n.Store.State().InProgress.IsRollingBack() {
+				n.store(secretPath, "new")
+			}
+		}
+		n.mustApply(n.newRevision("newer-old", badFlags), lifecycle.RolledBack)
+		n.wantKeys("new-old")
+	})
 }
 
 func TestRollback_DropsAKeyWithoutEvidence(t *testing.T) {
