@@ -87,6 +87,17 @@ func TestClient_FindsAQuorumPastAStalledMember(t *testing.T) {
 	})
 }
 
+func TestClient_SeeksNoQuorumAmongMembersWithoutALeader(t *testing.T) {
+	outage := scenario{cluster: splitCluster{leaders: noneFollows}}
+	outage.run(t, "a repair does not wait for another timeout", func(ctx context.Context, t *testing.T, client *Client) {
+		start := time.Now()
+		objections, err := client.CheckRestart(ctx, newLocalPod(), newLocalPod())
+		if took := time.Since(start); err != nil || len(objections) > 0 || took >= 3*client.config.Timeout {
+			t.Errorf("CheckRestart() = %v, %v after %s; want no objection after two timeouts", objections, err, took)
+		}
+	})
+}
+
 func TestClient_ChecksAMigrationPastAHungURL(t *testing.T) {
 	cluster := splitCluster{leaders: fiveFollow, errs: map[uint64]error{4: errNoResponse}}
 	scenario{cluster: cluster}.run(t, "the member responds at its old URL", func(ctx context.Context, t *testing.T, client *Client) {
