@@ -19,9 +19,24 @@ type StartProgress struct {
 }
 
 // missingProgramPattern matches the errors of runc (libcontainer/standard_init_linux.go, through Go's exec.LookPath) and of crun
-// (src/libcrun/container.c) for a program that is missing or not executable.
+// (find_executable in src/libcrun/utils.c, and src/libcrun/container.c before 1.21) for a program that is missing or not
+// executable.
 var missingProgramPattern = regexp.MustCompile(`(?i)\bexec: .*(executable file not found|no such file or directory|permission denied|is a directory)|` +
-	`executable file .* not found|open executable`)
+	`executable file .* not found|open executable|cannot find .* in \$PATH|` +
+	`the path .* (exists but it is not executable|is not a regular file)`)
+
+// failedOpenPattern matches crun's error for the remaining ways in which access(2) rejects the path of a program.
+var failedOpenPattern = regexp.MustCompile("(?i)\\bopen `([^`]*)`: " +
+	"(permission denied|not a directory|too many levels of symbolic links|file name too long)")
+
+// runtimePathPattern matches the paths of cgroups, devices, and the runtime's own state. crun uses the same text if it cannot
+// open one of those, which is a fault of the node.
+var runtimePathPattern = regexp.MustCompile(`^/(sys|proc|dev|run|var/run|var/lib/(containers|containerd|kubelet))(/|$)`)
 
 // IsMissingProgram reports whether an error of the runtime means that a container's program cannot be executed.
-func IsMissingProgram(message string) bool { return missingProgramPattern.MatchString(message) }
+func IsMissingProgram(message string) bool {
+	if match := failedOpenPattern.FindStringSubmatch(message); match != nil && !runtimePathPattern.MatchString(match[1]) {
+		return true
+	}
+	return missingProgramPattern.MatchString(message)
+}
