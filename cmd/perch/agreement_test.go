@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
@@ -167,6 +168,11 @@ func (examined) ObservePods(context.Context, render.Manifests) ([]health.PodObse
 func (examined) Report(context.Context, render.Manifests) (health.Report, error) {
 	return health.Report{}, errors.ErrUnsupported
 }
+
+func (examined) ReadServingChain(context.Context, render.Manifest, string) []*x509.Certificate {
+	return nil
+}
+
 func (examined) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {
 	return nil, nil
 }

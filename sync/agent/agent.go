@@ -8,6 +8,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -100,6 +101,7 @@ type Node interface {
 	// Report is also called during the health check of a change.
 	Report(ctx context.Context, installed render.Manifests) (health.Report, error)
 	StartTimes(ctx context.Context, installed render.Manifests) (map[string]health.ContainerStart, error)
+	ReadServingChain(ctx context.Context, installed render.Manifest, serverName string) []*x509.Certificate
 	ReadKubeadmVersion(ctx context.Context, installed render.Manifests) (string, error)
 	HasJoined(ctx context.Context) bool
 }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"strings"
@@ -68,7 +69,10 @@ func (c *certificateWatch) check(ctx context.Context, force bool) bool {
 	for file, start := range startTimes {
 		starts[file] = certificates.Start(start)
 	}
-	c.usage, c.outdated = c.usage.Observe(pods, starts, time.Now())
+	handshake := func(manifest render.Manifest, serverName string) []*x509.Certificate {
+		return c.node.ReadServingChain(ctx, manifest, serverName)
+	}
+	c.usage, c.outdated = c.usage.Observe(pods, starts, handshake, time.Now())
 	c.observeValidity(c.usage.ReportLoaded(certificates.Find(pods, c.settings.OtherCertificates...)))
 	if err := c.usage.Save(c.stateDir); err != nil {
 		c.log.WithError(err).Debug("failed to record which certificates the Pods have started with")

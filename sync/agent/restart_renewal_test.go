@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/sync/certificates"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/state"
@@ -172,6 +173,28 @@ func TestAgent_RetryEndsTheWarningWhileACommitCannotBeTried(t *testing.T) {
 			s.push("unused")
 			s.sync(lifecycle.Held)
 			s.wantWarning(warning, true)
+		})
+	}
+}
+
+func TestAgent_RestartsOnlyForACertificateThatIsNotServed(t *testing.T) {
+	for name, isServed := range map[string]bool{"the server presents the new certificate": true, "the server presents the old one": false} {
+		runRenewal(t, name, func(s renewalSite) {
+			serve := func() {
+				data, err := os.ReadFile(filepath.Join(s.hostDir, "server.crt"))
+				s.must(err)
+				s.forAgent.Node.(*observedNode).servingChain = certificates.ParseValid(data)
+			}
+			serve()
+			s.renew()
+			if isServed {
+				serve()
+			}
+			s.Sync(s.t.Context()) //nolint:errcheck // The history shows the result.
+			s.wantRestart(!isServed)
+			if last := s.Status().LastSync; isServed && (last.Restart != nil || len(last.Warnings) > 0) {
+				s.t.Errorf("got the pending restart %+v and the warnings %v", last.Restart, last.Warnings)
+			}
 		})
 	}
 }

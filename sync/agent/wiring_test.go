@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"testing"
 	"time"
@@ -88,6 +89,7 @@ func (f normalPodsFunc) InspectNormalPods(ctx context.Context, rule standin.Rule
 
 // observedNode is an agent.Node whose Pods are never seen to fail.
 type observedNode struct {
+	servingChain   []*x509.Certificate
 	startTimes     map[string]time.Time
 	kubeadmVersion func() (string, error)
 	hasJoined      bool
@@ -101,6 +103,10 @@ func (*observedNode) ObservePods(context.Context, render.Manifests) ([]health.Po
 
 func (*observedNode) Report(context.Context, render.Manifests) (health.Report, error) {
 	return health.Report{}, errors.ErrUnsupported
+}
+
+func (n *observedNode) ReadServingChain(context.Context, render.Manifest, string) []*x509.Certificate {
+	return n.servingChain
 }
 
 func (n *observedNode) StartTimes(context.Context, render.Manifests) (map[string]health.ContainerStart, error) {

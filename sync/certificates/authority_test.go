@@ -106,7 +106,7 @@ func TestUsage_LeavesAChangedCAToTheOperator(t *testing.T) {
 			}
 			p.replaceAll(test.replaced)
 			p.observe(time.Minute + test.elapsed)
-			_, outdated := ReadUsage(p.stateDir).Observe(p.manifests, map[string]Start{"a.yaml": {ID: p.containerID, Time: p.startedAt}}, p.clock)
+			_, outdated := ReadUsage(p.stateDir).Observe(p.manifests, map[string]Start{"a.yaml": {ID: p.containerID, Time: p.startedAt}}, p.handshake, p.clock)
 			if len(outdated) != 1 || outdated[0].AwaitsRotation != test.wantWait || outdated[0].Obstacle != "" {
 				t.Errorf("outdated Pods = %+v, want one without an obstacle and with AwaitsRotation = %t", outdated, test.wantWait)
 			}

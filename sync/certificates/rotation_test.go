@@ -11,7 +11,7 @@ func (p *runningPod) awaitsRotation() bool {
 	p.Helper()
 	p.observe(time.Minute)
 	starts := map[string]Start{"a.yaml": {ID: p.containerID, Time: p.startedAt}}
-	_, outdated := ReadUsage(p.stateDir).Observe(p.manifests, starts, p.clock)
+	_, outdated := ReadUsage(p.stateDir).Observe(p.manifests, starts, p.handshake, p.clock)
 	if len(outdated) != 1 || outdated[0].Obstacle != "" {
 		p.Fatalf("outdated Pods = %+v, want one without an obstacle", outdated)
 	}

@@ -24,7 +24,7 @@ const settleDuration = 30 * time.Second
 
 // Usage records, by namespace/name, with which certificates the Pods have started. Programs read many of these files only
 // at startup (https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/#manual-certificate-renewal).
-// Whether one reloads a file is not observable, so all are assumed not to.
+// A file counts as reloaded only if that is observable, as it is for the serving certificate of an API server.
 type Usage map[string]podUsage
 
 type podUsage struct {
@@ -52,8 +52,8 @@ func (p podUsage) isOf(start Start) bool {
 }
 
 type fileUsage struct {
-	// Loaded is the version with which the Pod started. If that version was replaced before it was seen, it holds only
-	// the CAs of the first version that was.
+	// Loaded is the version with which the Pod started, or which it has been seen to reload. If that version was replaced
+	// before it was seen, it holds only the CAs of the first version that was.
 	Loaded fileVersion `json:"loaded,omitzero"`
 	// Observed is the version that was on disk at the last observation.
 	Observed fileVersion `json:"observed"`
@@ -141,7 +141,7 @@ func (u Usage) Save(dir string) error {
 
 // Observe returns the usage after another look at the files, and the Pods that are outdated. starts is keyed by file
 // name. A Pod without an entry is not running.
-func (u Usage) Observe(manifests render.Manifests, starts map[string]Start, now time.Time) (Usage, []OutdatedPod) {
+func (u Usage) Observe(manifests render.Manifests, starts map[string]Start, handshake Handshake, now time.Time) (Usage, []OutdatedPod) {
 	next := Usage{}
 	var outdated []OutdatedPod
 	for _, manifest := range manifests {
@@ -149,7 +149,7 @@ func (u Usage) Observe(manifests render.Manifests, starts map[string]Start, now 
 		if !isRunning {
 			continue
 		}
-		usage, pod := u[manifest.String()].observe(manifest, start, now)
+		usage, pod := u[manifest.String()].observe(manifest, start, handshake, now)
 		if len(usage.Files) > 0 {
 			next[manifest.String()] = usage
 		}
@@ -160,7 +160,7 @@ func (u Usage) Observe(manifests render.Manifests, starts map[string]Start, now 
 	return next, outdated
 }
 
-func (previous podUsage) observe(manifest render.Manifest, start Start, now time.Time) (podUsage, OutdatedPod) {
+func (previous podUsage) observe(manifest render.Manifest, start Start, handshake Handshake, now time.Time) (podUsage, OutdatedPod) {
 	usage := podUsage{StartedAt: start.Time.UTC(), ContainerID: start.ID, Files: map[string]fileUsage{}}
 	pod := OutdatedPod{Pod: manifest.String()}
 	var hasChangedCA bool
@@ -181,10 +181,14 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 			file.Loaded.CAs = cmp.Or(file.Loaded.CAs, current.CAs)
 			file.Loaded.ServerCAs = cmp.Or(file.Loaded.ServerCAs, current.ServerCAs)
 		}
-		if file.isOutdated() {
+		settleTime := settleDuration
+		if file.isOutdated() && !isReloaded(manifest, certificate, handshake) {
 			pod.Files = append(pod.Files, certificate.File)
+			if len(listServerNames(manifest.Pod, certificate)) > 0 {
+				settleTime = reloadDuration
+			}
 		} else {
-			file.Loaded = current // This completes the entry of an older release.
+			file.Loaded = current // This also completes the entry of an older release.
 		}
 		usage.Files[certificate.File] = file
 		if file.isOutdated() && certificate.Problem == "" {
@@ -196,7 +200,7 @@ func (previous podUsage) observe(manifest render.Manifest, start Start, now time
 			pod.Obstacle = certificate.File + " is unusable: " + certificate.Problem
 		case invalidity != "":
 			pod.Obstacle = invalidity
-		case pod.Obstacle == "" && now.Sub(modifiedAt).Abs() < settleDuration:
+		case pod.Obstacle == "" && now.Sub(modifiedAt).Abs() < settleTime:
 			pod.Obstacle = "its files have only just changed"
 		}
 	}

@@ -19,6 +19,8 @@ type runningPod struct {
 	clock       time.Time
 	startedAt   time.Time
 	containerID string
+	// served holds the chain that an API server presents for each server name, in PEM form.
+	served map[string]string
 }
 
 func newRunningPod(t *testing.T) *runningPod {
@@ -47,7 +49,7 @@ func (p *runningPod) restart() {
 // observe returns the outdated files and the obstacle. The usage goes through the disk, as if the agent had restarted.
 func (p *runningPod) observe(after time.Duration) (files []string, obstacle string) {
 	p.clock = p.clock.Add(after)
-	usage, outdated := ReadUsage(p.stateDir).Observe(p.manifests, map[string]Start{"a.yaml": {ID: p.containerID, Time: p.startedAt}}, p.clock)
+	usage, outdated := ReadUsage(p.stateDir).Observe(p.manifests, map[string]Start{"a.yaml": {ID: p.containerID, Time: p.startedAt}}, p.handshake, p.clock)
 	if err := usage.Save(p.stateDir); err != nil {
 		p.Fatal(err)
 	}
@@ -68,7 +70,7 @@ func (p *runningPod) wantOutdated(want ...string) {
 }
 
 func (p *runningPod) report() []Certificate {
-	return ReadUsage(p.stateDir).ReportLoaded(Find(p.manifests))
+	return ReadUsage(p.stateDir).WithReloads(p.manifests, p.handshake).ReportLoaded(Find(p.manifests))
 }
 
 func TestUsage_ReportsTheOldCertificateUntilThePodRestarts(t *testing.T) {

@@ -80,7 +80,9 @@ var targets = []target{
 		"IsPending", "ClearDelays", "saveDelays", "deriveDelays", "copyDelays",
 		"ListFollowedPlainHTTP", "isReturn", "isAbandonedBy", "RecordSuspects",
 	}},
-	{dir: "sync/certificates", conditions: []string{"hasChangedCA", "isOutsideTrust"}},
+	{dir: "sync/certificates", conditions: []string{
+		"hasChangedCA", "isOutsideTrust", "isReloaded", "listServerNames", "hasOtherUse", "isMountedElsewhere", "mayBeNamedIn",
+	}},
 	{dir: "sync/guard", testedBy: []string{"sync/guard", "sync/rollout"}, conditions: []string{
 		"CheckCluster", "isOverriddenBy", "checkUnrehearsedFlags", "checkLoopbackEtcd", "FindPeerCutoffs", "Drops",
 		// Checks that ask the node

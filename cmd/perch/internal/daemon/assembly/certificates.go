@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"context"
+	"crypto/x509"
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
@@ -10,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/certificates"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
@@ -17,9 +19,13 @@ import (
 const certificateCheckInterval = 10 * time.Minute
 
 // listCertificates returns the certificates that this node's Pods, its kubelet and perch use. For a Pod that started
-// before a renewal, that is the older certificate.
-func listCertificates(c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
-	return certificates.ReadUsage(c.State.Dir).ReportLoaded(certificates.Find(pods, listOtherCertificates(c)...))
+// before a renewal, that is the older certificate, unless its API server presents the new one.
+func listCertificates(ctx context.Context, c config.AgentConfiguration, pods render.Manifests) []certificates.Certificate {
+	handshake := func(manifest render.Manifest, serverName string) []*x509.Certificate {
+		return health.ReadServingChain(ctx, manifest, serverName)
+	}
+	usage := certificates.ReadUsage(c.State.Dir).WithReloads(pods, handshake)
+	return usage.ReportLoaded(certificates.Find(pods, listOtherCertificates(c)...))
 }
 
 // listOtherCertificates returns the files with the certificates of the kubelet and of perch.
@@ -47,7 +53,7 @@ func watchCertificates(ctx context.Context, c config.AgentConfiguration, m *metr
 	for {
 		if scan, err := dir.Scan(); err == nil {
 			var first certificates.Certificate
-			if all := listCertificates(c, scan.Pods()); len(all) > 0 {
+			if all := listCertificates(ctx, c, scan.Pods()); len(all) > 0 {
 				first = all[0]
 			}
 			m.SetCertificate(first)

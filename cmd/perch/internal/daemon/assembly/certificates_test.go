@@ -56,7 +56,7 @@ func TestTheCertificateOfTheAgentItselfIsWatched(t *testing.T) {
 	}
 	t.Setenv("CREDENTIALS_DIRECTORY", dir)
 	for _, name := range []string{filepath.Join(dir, "kubeconfig"), "kubeconfig"} {
-		found := listCertificates(config.AgentConfiguration{Kubernetes: config.Kubernetes{Kubeconfig: name}, Kubelet: config.Kubelet{RootDir: dir}}, nil)
+		found := listCertificates(t.Context(), config.AgentConfiguration{Kubernetes: config.Kubernetes{Kubeconfig: name}, Kubelet: config.Kubelet{RootDir: dir}}, nil)
 		if len(found) != 1 || found[0].UsedBy != "perch" || !found[0].NotAfter.Equal(server.Certificate().NotAfter) {
 			t.Errorf("of %s: %+v", name, found)
 		}
@@ -76,11 +76,11 @@ func TestListCertificates_IncludesAKubeletKubeconfigThatIsNotRotated(t *testing.
 	if err := os.WriteFile(c.Kubelet.KubeconfigPath, []byte(kubeconfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if found := listCertificates(c, nil); len(found) != 1 || found[0].File != c.Kubelet.KubeconfigPath {
+	if found := listCertificates(t.Context(), c, nil); len(found) != 1 || found[0].File != c.Kubelet.KubeconfigPath {
 		t.Errorf("certificates without rotation = %+v, want the one in kubelet.conf", found)
 	}
 	c.Kubelet.RotatesCertificates = true
-	if found := listCertificates(c, nil); len(found) != 0 {
+	if found := listCertificates(t.Context(), c, nil); len(found) != 0 {
 		t.Errorf("certificates with rotation = %+v, want none because the one in kubelet.conf is superseded", found)
 	}
 }

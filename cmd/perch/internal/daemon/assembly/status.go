@@ -26,7 +26,7 @@ func readStatusWith(ctx context.Context, c config.AgentConfiguration, report sta
 	if err == nil {
 		pods := now.ObservePods(ctx, c.Kubelet.StaticPodPath, report)
 		now.AddMissingManifests(manifestset.FindMissing(listExpectedManifests(c, now), pods))
-		now.Certificates = listCertificates(c, pods)
+		now.Certificates = listCertificates(ctx, c, pods)
 		_, memberErr := etcd.SelectMember(pods)
 		now.HasExternalEtcd = errors.Is(memberErr, etcd.ErrExternal)
 	}
