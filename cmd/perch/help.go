@@ -26,7 +26,7 @@ Request and response bodies are JSON.
                               An empty digest retries all rolled-back revisions.
   POST /v1/restart            {"pod": "", "reason": "", "alone": false}
                               An empty pod restarts all Pods.
-  POST /v1/cancel-restart     Withdraw a restart request that is waiting.
+  POST /v1/cancel-restart     Withdraw a restart request that is waiting or has expired.
   POST /v1/rollback           {"to": "", "reason": "",
                                "overrides": [{"guard": "", "of": ""}]}
                               An empty "to" selects the previous revision.

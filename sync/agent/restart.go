@@ -23,8 +23,11 @@ type restartState struct {
 	windows window.Windows
 	// lacksPlacement is true if renewed certificates are not loaded because the group and the windows are unknown.
 	lacksPlacement bool
-	// handled is the last request that was carried out. It is not repeated if it could not be removed.
+	// handled is a request that was carried out, but could not be removed. It is not repeated.
 	handled state.RestartRequest
+	// obstacle is the reason for which the request in delayed has last waited.
+	obstacle string
+	delayed  state.RestartRequest
 	// loggedReason is the last wait reason that was logged.
 	loggedReason string
 }
@@ -39,13 +42,14 @@ func (a *Agent) restartPods(ctx context.Context, req *request, synced Result) Re
 	a.restart.lacksPlacement = false
 	a.record.last.Restart = nil
 	a.certificates.check(ctx, synced.hasChangedNode() || len(a.certificates.outdated) > 0)
+	a.expireRestartRequest()
 	requested := a.pendingRestartRequest()
 	renewedPods, obstacle := a.certificates.findRenewedPods()
 	pendingPods := append([]string{a.data.PodToDefragment}, renewedPods...)
 	a.Rollout.PruneStartFailures(a.record.last.Desired, pendingPods) //nolint:errcheck // Each sync tries again, and reports a failing disk.
 	var result Result
 	switch {
-	case requested != nil:
+	case requested != nil && !requested.IsExpired(): // On a full disk, an expired request stays.
 		result = a.restartOnRequest(ctx, req, *requested)
 	case len(renewedPods) == 0:
 		restart := a.planDefragmentation(synced)
@@ -89,8 +93,8 @@ func (a *Agent) pendingRestartRequest() *state.RestartRequest {
 }
 
 func (a *Agent) removeRestartRequest(request state.RestartRequest) {
-	a.restart.handled = request
 	if err := state.RemoveRestartRequest(a.Store.Dir(), request); err != nil {
+		a.restart.handled = request
 		a.Log.WithError(err).Error("failed to remove the restart request; it is repeated when the agent next starts")
 	}
 }
@@ -99,6 +103,21 @@ func (a *Agent) removeRestartRequest(request state.RestartRequest) {
 func (a *Agent) removeStartedRestartRequest() {
 	if request := a.pendingRestartRequest(); a.Store.State().HasStarted(request) {
 		a.removeRestartRequest(*request)
+	}
+}
+
+// expireRestartRequest ends a request that could not run in time. restartWarnings reports it from then on.
+func (a *Agent) expireRestartRequest() {
+	request := a.pendingRestartRequest()
+	if request == nil || !request.IsExpired() {
+		return
+	}
+	var cause string
+	if request.Equal(a.restart.delayed) {
+		cause = "its last attempt ended with \"" + a.restart.obstacle + "\""
+	}
+	if err := state.ExpireRestartRequest(a.Store.Dir(), cause); err != nil {
+		a.Log.WithError(err).Error("failed to end the expired restart request; it is not carried out")
 	}
 }
 
@@ -114,7 +133,11 @@ func (a *Agent) restartOnRequest(ctx context.Context, req *request, requested st
 	}
 	result := a.runRestart(ctx, req, restart, requested.Alone)
 	if errors.Is(result.Err, state.ErrRestartNotPending) { // The report at the end of the sync frees the slot.
-		a.Log.Info("the restart request was canceled or replaced before the restart started")
+		a.Log.Info("the restart request was canceled or replaced, or has expired, before the restart started")
+	}
+	if wait := result.waitReason(); wait != nil {
+		a.restart.delayed = requested
+		a.restart.obstacle = wait.Reason
 	}
 	if errors.Is(result.Err, rollout.ErrNothingToRestart) {
 		a.Log.WithError(result.Err).WithField("pods", requested.Pods).Warn("ignoring a restart request")
@@ -188,6 +211,9 @@ func (a *Agent) restartWarnings() (warnings []state.Warning) {
 			Fix:     "restore the access to Git, or run `perch restart`",
 		})
 	}
+	if expired := state.ReadExpiredRestart(a.Store.Dir()); expired != nil {
+		warnings = append(warnings, state.NewWarning(state.WarningRestart, expired.Advice()))
+	}
 	for _, failure := range a.Store.State().StartFailures.Reported() {
 		advice := lifecycle.Advice{
 			Problem: "Pod " + failure.Pod + " could not start again, so perch does not stop it",
@@ -205,6 +231,7 @@ func (a *Agent) restartWarnings() (warnings []state.Warning) {
 // isRestartDue reports whether a sync should run for the sake of a restart.
 func (a *Agent) isRestartDue(ctx context.Context) bool {
 	haveCertificatesChanged := a.certificates.check(ctx, false)
-	isNewRequest := a.restart.retryAt.IsZero() && a.pendingRestartRequest() != nil
-	return haveCertificatesChanged || isNewRequest || isDue(a.restart.retryAt)
+	request := a.pendingRestartRequest()
+	isRequestDue := request != nil && (a.restart.retryAt.IsZero() || request.IsExpired())
+	return haveCertificatesChanged || isRequestDue || isDue(a.restart.retryAt)
 }

@@ -32,17 +32,25 @@ func (n Node) Restart(pod, reason string, alone bool) (CommandResult, error) {
 		request.Pods = []string{pod}
 		subject = "Pod " + pod
 	}
-	if pending := state.ReadRestartRequest(n.Dir); pending != nil && !request.CanMerge(*pending) {
+	pending := state.ReadRestartRequest(n.Dir)
+	isPending := pending != nil && !pending.IsExpired()
+	if isPending && !request.CanMerge(*pending) {
 		return CommandResult{}, &ConflictError{"nothing was changed: a restart of other Pods is pending, and --alone would have to apply to both or neither; " +
 			"wait for it, or withdraw it with `perch restart --cancel`"}
 	}
 	if err := state.RequestRestart(n.Dir, request); err != nil {
 		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}
-	return CommandResult{Message: "requested a restart of " + subject + "; run `perch status` to follow it", Holds: holds}, nil
+	message := "requested a restart of " + subject
+	if isPending {
+		message += ", together with the one that was pending"
+	}
+	message += "; the request expires in an hour; run `perch status` to follow it"
+	return CommandResult{Message: message, Holds: holds}, nil
 }
 
 // CancelRestart withdraws a restart request that has not started. If it succeeds, that request restarts no Pod.
+// Without such a request, it dismisses the expired ones.
 func (n Node) CancelRestart() (CommandResult, error) {
 	err := state.CancelRestart(n.Dir)
 	stored, _ := state.Read(n.Dir) // The state only selects the message.
@@ -51,12 +59,20 @@ func (n Node) CancelRestart() (CommandResult, error) {
 	switch isNotPending := errors.Is(err, state.ErrRestartNotPending); {
 	case isNotPending && isRestarting:
 		return CommandResult{}, &ConflictError{"it is too late: the restart has started, and cannot be canceled; run `perch status` to follow it"}
+	case isNotPending && state.ReadExpiredRestart(n.Dir) != nil:
+		if err := state.DismissExpiredRestart(n.Dir); err != nil {
+			return CommandResult{}, err
+		}
+		message = "dismissed the expired restart request"
 	case isNotPending:
 		return CommandResult{}, &ConflictError{"no restart request is pending; a restart that has started cannot be canceled"}
 	case err != nil:
 		return CommandResult{}, err
 	case isRestarting:
 		message += "; an earlier restart has started, and continues"
+	}
+	if state.ReadExpiredRestart(n.Dir) != nil {
+		message += "; run the command again to dismiss an earlier request that has expired"
 	}
 	return CommandResult{Message: message, Holds: state.ReadHolds(n.Dir, n.HoldFile)}, nil
 }

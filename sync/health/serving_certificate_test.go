@@ -19,8 +19,13 @@ func TestReadServingChain_AsksOnlyAServerOnTheHostNetwork(t *testing.T) {
 		certtest.New(certtest.Leaf("named", "api.example"), nil).TLS()...)}
 	server.StartTLS()
 	defer server.Close()
-	manifest, err := render.Parse("server.yaml", fmt.Appendf(nil, `{apiVersion: v1, kind: Pod, metadata: {name: server}, spec: {hostNetwork: true,
-		containers: [{name: server, image: server, command: [kube-apiserver, --secure-port=%d]}]}}`, server.Listener.Addr().(*net.TCPAddr).Port))
+	manifest, err := render.Parse("server.yaml", fmt.Appendf(nil, `apiVersion: v1
+kind: Pod
+metadata: {name: server}
+spec:
+  hostNetwork: true
+  containers: [{name: server, image: server, command: [kube-apiserver, --secure-port=%d]}]
+`, server.Listener.Addr().(*net.TCPAddr).Port))
 	if err != nil {
 		t.Fatal(err)
 	}

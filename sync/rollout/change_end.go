@@ -175,12 +175,12 @@ func (r *Rollout) postponeChange(t *ledger.Change, cause error) (lifecycle.Outco
 	if err != nil {
 		return lifecycle.Interrupted, errors.Join(cause, err)
 	}
-	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: state.Now()}
+	request := state.RestartRequest{Operator: t.Trigger.Operator, Reason: t.Trigger.OperatorReason, Since: findRequestTime(t)}
 	for _, m := range manifestset.SelectFiles(t.ToManifests, ledger.FindPendingRestarts(scan, t.Transaction)) {
 		request.Pods = append(request.Pods, m.String())
 	}
 	if len(request.Pods) > 0 {
-		if err := state.RequestRestart(r.store.Dir(), request); err != nil {
+		if err := state.RenewRestartRequest(r.store.Dir(), request); err != nil {
 			return lifecycle.Interrupted, errors.Join(cause, err)
 		}
 	}
@@ -216,6 +216,9 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 		record.Reason = t.Rollback.Describe()
 	}
 	switch {
+	case outcome == lifecycle.Confirmed && t.Kind == state.KindRestart && len(t.RestartFiles) == 0: // See omitExpiredRestarts.
+		record.Outcome = lifecycle.Replaced
+		record.Reason = "the request expired before any Pod was restarted"
 	case outcome == lifecycle.Confirmed && t.Kind == state.KindRestart:
 		record.Outcome = lifecycle.Restarted
 	case outcome == lifecycle.Confirmed && t.Kind.IsRestore():

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,6 +157,38 @@ func (p *plan) omitFromRestart(failures state.StartFailures) error {
 	}
 	return nil
 }
+
+// omitExpiredRestarts removes the Pods that an operator's restart has not reached from a change that resumes after the request has
+// expired. That happens if the agent was stopped, or if a Pod has recovered late. The Pods that have restarted are still checked.
+func (r *Rollout) omitExpiredRestarts(t *ledger.Change) error {
+	request := state.RestartRequest{Since: findRequestTime(t)}
+	if t.Trigger.Kind != state.TriggerRestart || !request.IsExpired() {
+		return nil
+	}
+	scan, err := r.dir.Scan()
+	if err != nil {
+		return err
+	}
+	pending := ledger.FindPendingRestarts(scan, t.Transaction)
+	if len(pending) == 0 {
+		return nil
+	}
+	expired := state.ExpiredRestart{Since: request.Since, Cause: "the restart was interrupted"}
+	if t.IsStuck() {
+		expired.Cause = "the restart was stopped because the node was unhealthy"
+	}
+	for _, m := range manifestset.SelectFiles(scan.Pods(), pending) {
+		expired.Pods = append(expired.Pods, m.String())
+	}
+	t.RestartFiles = slices.DeleteFunc(slices.Clone(t.RestartFiles), func(file string) bool { return slices.Contains(pending, file) })
+	if err := state.RecordExpiredRestart(r.store.Dir(), expired); err != nil { // A full disk must not keep a fix from the node.
+		r.log.WithError(err).Error(expired.Advice().Problem)
+	}
+	return nil
+}
+
+// findRequestTime returns when an operator requested a restart. The change of an older release has only its own start.
+func findRequestTime(t *ledger.Change) time.Time { return cmp.Or(t.RequestedAt, t.Started) }
 
 func runsAPIClient(m render.Manifest) bool {
 	_, isClient := controlplane.FindAPIClient(m.Pod)

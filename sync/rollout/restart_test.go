@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -98,6 +99,88 @@ func TestRestart_ResumesWithTheRemainingPods(t *testing.T) {
 		t.Fatalf("outcome %s (%v), want Confirmed", outcome, err)
 	}
 	m.wantReplaced("web")
+}
+
+func TestRestart_ResumesOnlyWithinAnHour(t *testing.T) {
+	for name, tt := range map[string]struct {
+		trigger state.TriggerKind
+		// The restart stops at the API server, because that fails, or because the agent stops.
+		fails       bool
+		delay       time.Duration
+		wantExpired bool
+	}{
+		"the agent returns in time":      {trigger: state.TriggerRestart, delay: 50 * time.Minute},
+		"the agent returns days later":   {trigger: state.TriggerRestart, delay: 72 * time.Hour, wantExpired: true},
+		"the Pod recovers in time":       {trigger: state.TriggerRestart, fails: true, delay: 10 * time.Minute},
+		"the Pod recovers days later":    {trigger: state.TriggerRestart, fails: true, delay: 72 * time.Hour, wantExpired: true},
+		"the restart loads certificates": {trigger: state.TriggerCertificates, delay: 72 * time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newRestartMachine(t)
+				ctx, stop := context.WithCancel(t.Context())
+				defer stop()
+				m.judge = func(ctx context.Context, _ health.DesiredState) error {
+					if len(m.replaced) == 2 {
+						stop()
+					}
+					return context.Cause(ctx)
+				}
+				if tt.fails {
+					m.judge = unhealthyWith("a:1")
+				}
+				m.Restart(ctx, rollout.Restart{Trigger: state.Trigger{Kind: tt.trigger}}, m.options()) //nolint:errcheck // The replaced Pods are checked.
+				m.wantReplaced("etcd", "kube-apiserver")
+				time.Sleep(tt.delay)
+				m.judge = unhealthyWith("")
+				if outcome, err := m.Resume(t.Context()); outcome != lifecycle.Confirmed {
+					t.Fatalf("outcome %s (%v), want Confirmed", outcome, err)
+				}
+				expired := state.ReadExpiredRestart(m.state)
+				if (expired != nil) != tt.wantExpired || (tt.wantExpired && !slices.Equal(expired.Pods, []string{"kube-system/web"})) {
+					t.Errorf("the expired restart is %+v, want one for Pod web: %t", expired, tt.wantExpired)
+				}
+				if tt.wantExpired {
+					m.wantReplaced()
+				} else {
+					m.wantReplaced("web")
+				}
+			})
+		})
+	}
+}
+
+func TestRestart_ReportsAfterAnHourWhatHasHappened(t *testing.T) {
+	for name, hasRestarted := range map[string]bool{"no Pod has restarted": false, "all Pods have restarted": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newRestartMachine(t)
+				ctx, stop := context.WithCancel(t.Context())
+				m.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
+					stop()
+					if !hasRestarted {
+						return false, ctx.Err()
+					}
+					return false, write()
+				}
+				m.judge = func(ctx context.Context, _ health.DesiredState) error { return context.Cause(ctx) }
+				restart := rollout.Restart{Pods: []string{"kube-system/web"}, Trigger: state.Trigger{Kind: state.TriggerRestart}}
+				if outcome, err := m.Restart(ctx, restart, m.options()); outcome != lifecycle.Interrupted {
+					t.Fatalf("outcome %s (%v), want Interrupted", outcome, err)
+				}
+				time.Sleep(time.Hour)
+				m.recordReplacements()
+				if _, err := m.Resume(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				m.wantReplaced()
+				record, expired := m.lastRecord(), state.ReadExpiredRestart(m.state)
+				if (record.Outcome == lifecycle.Restarted) != hasRestarted || (expired == nil) != hasRestarted {
+					t.Errorf("the history has %s, and the expired restart is %+v", record.Outcome, expired)
+				}
+			})
+		})
+	}
 }
 
 func TestRestart_FailureDegradesWithoutBlocking(t *testing.T) {
@@ -203,12 +286,23 @@ func TestRestart_RenewsTheRequestIfEtcdStopsIt(t *testing.T) {
 		m.useEtcd(etcd.hooks())
 		restart := rollout.Restart{
 			Trigger: state.Trigger{Kind: state.TriggerRestart, Operator: "ada"},
-			OnStart: func() { etcd.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member n2 is down"} },
+			OnStart: func() {
+				etcd.objection = &guard.Objection{Rule: guard.EtcdHealth, Reason: "member n2 is down"}
+				if err := state.RemoveRestartRequest(m.state, *state.ReadRestartRequest(m.state)); err != nil {
+					t.Error(err)
+				}
+			},
 		}
+		restart.RequestedAt = state.Now()
+		if err := state.RequestRestart(m.state, state.RestartRequest{Since: restart.RequestedAt}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
 		m.restartPods(restart, lifecycle.Held) //nolint:errcheck // The outcome is checked.
 		m.wantReplaced()
-		if request := state.ReadRestartRequest(m.state); request == nil || len(request.Pods) != 3 || request.Operator != "ada" {
-			t.Errorf("the pending request is %+v, want ada's request for three Pods", request)
+		request := state.ReadRestartRequest(m.state)
+		if request == nil || len(request.Pods) != 3 || request.Operator != "ada" || !request.Since.Equal(restart.RequestedAt) {
+			t.Errorf("the pending request is %+v, want ada's request for three Pods, with its original time", request)
 		}
 	})
 }

@@ -16,7 +16,7 @@ const (
 	canceledRestartFile = "restart-canceled.json"
 )
 
-// ErrRestartNotPending means that a restart request has been canceled or replaced, or that its restart has started.
+// ErrRestartNotPending means that a restart request has been canceled or replaced, has expired, or that its restart has started.
 var ErrRestartNotPending = errors.New("the restart request is no longer pending")
 
 // RestartRequest is an operator's request to restart Pods without changing them.
@@ -24,10 +24,11 @@ type RestartRequest struct {
 	// Pods lists the Pods by namespace/name. If it is empty, the request applies to all Pods that perch owns.
 	Pods []string `json:"pods,omitempty"`
 	// Alone is true if the restart must not wait for a rollout slot or for other API servers.
-	Alone    bool      `json:"alone,omitempty"`
-	Operator string    `json:"by,omitempty"`
-	Reason   string    `json:"reason,omitempty"`
-	Since    time.Time `json:"since"`
+	Alone    bool   `json:"alone,omitempty"`
+	Operator string `json:"by,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+	// Since is when the operator made the request. It also identifies the request.
+	Since time.Time `json:"since"`
 }
 
 // PendingRestart describes a restart that has not started yet.
@@ -39,22 +40,62 @@ type PendingRestart struct {
 }
 
 // RequestRestart durably records a restart request, and merges it with a pending one. A Pod is restarted alone only if
-// that was requested for it.
+// that was requested for it. The request supersedes an expired one for the same Pods, and revives none for other Pods.
 func RequestRestart(dir string, request RestartRequest) error {
-	return writeLocked(dir, restartFile, "save the restart request", func() any {
-		pending := ReadRestartRequest(dir)
-		if pending != nil && !request.CanMerge(*pending) {
-			request.Alone = false
+	return saveRestartRequest(dir, request, false)
+}
+
+// RenewRestartRequest is like RequestRestart, but for the rest of a restart that was stopped halfway. Since must be that of the
+// original request, so that repeated attempts do not prolong it. A pending request is newer, and keeps its time.
+func RenewRestartRequest(dir string, request RestartRequest) error {
+	return saveRestartRequest(dir, request, true)
+}
+
+func saveRestartRequest(dir string, request RestartRequest, isRenewal bool) error {
+	err := runLocked(dir, restartFile, func() error {
+		if err := expirePendingRestart(dir, ""); err != nil {
+			return err
 		}
-		switch {
-		case pending == nil:
-		case len(pending.Pods) == 0 || len(request.Pods) == 0:
-			request.Pods = nil
-		default:
-			request.Pods = slices.Compact(slices.Sorted(slices.Values(slices.Concat(pending.Pods, request.Pods))))
+		if request.IsExpired() {
+			return addExpiredRestart(dir, ExpiredRestart{Pods: request.Pods, Since: request.Since, Cause: "the restart was stopped halfway"})
 		}
-		return request
+		if pending := ReadRestartRequest(dir); pending != nil {
+			request.Alone = request.Alone && request.CanMerge(*pending)
+			request.Pods = mergePods(pending.Pods, request.Pods)
+			if isRenewal {
+				request.Since = pending.Since
+			}
+		}
+		if err := writeRestartFile(dir, restartFile, &request); err != nil {
+			return err
+		}
+		// The request is in effect now, so an error would mislead. The old warning then stays until it is dismissed.
+		writeRestartFile(dir, expiredRestartFile, ReadExpiredRestart(dir).without(&request)) //nolint:errcheck // See above.
+		return nil
 	})
+	if err != nil {
+		return fmt.Errorf("save the restart request: %w", err)
+	}
+	return nil
+}
+
+// mergePods returns the union of two lists of Pods, in which an empty list stands for all Pods.
+func mergePods(a, b []string) []string {
+	if len(a) == 0 || len(b) == 0 {
+		return nil
+	}
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// writeRestartFile replaces a file, or removes it if the content is nil. The caller must hold the lock.
+func writeRestartFile[T any](dir, file string, content *T) error {
+	if err := durable.RemoveTempFiles(dir, file); err != nil {
+		return err
+	}
+	if content == nil {
+		return durable.Remove(filepath.Join(dir, file))
+	}
+	return durable.WriteJSON(filepath.Join(dir, file), content)
 }
 
 // CanMerge reports whether a pending request can join this one without a change to its Alone setting, or is superseded
@@ -65,7 +106,8 @@ func (r RestartRequest) CanMerge(pending RestartRequest) bool {
 	return r.Alone == pending.Alone || includesAll
 }
 
-// ReadRestartRequest returns the pending restart request. It returns nil if there is none or it cannot be decoded.
+// ReadRestartRequest returns the stored restart request, which may have expired. It returns nil if there is none or it cannot
+// be decoded.
 func ReadRestartRequest(dir string) *RestartRequest {
 	return durable.ReadJSONOrZero[*RestartRequest](filepath.Join(dir, restartFile))
 }
@@ -82,7 +124,7 @@ func (s *Store) SaveNewChange(state State) error {
 		return s.Save(state)
 	}
 	return runLocked(s.dir, restartFile, func() error {
-		if !state.HasStarted(ReadRestartRequest(s.dir)) {
+		if request := ReadRestartRequest(s.dir); !state.HasStarted(request) || request.IsExpired() {
 			return ErrRestartNotPending
 		}
 		return s.Save(state)

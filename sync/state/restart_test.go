@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/durable"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
 func TestRequestRestart_DoesNotExtendAloneToOtherPods(t *testing.T) {
+	since := time.Now()
 	request := func(isAlone bool, pods ...string) state.RestartRequest {
-		return state.RestartRequest{Alone: isAlone, Pods: pods}
+		return state.RestartRequest{Alone: isAlone, Pods: pods, Since: since}
 	}
 	for name, tt := range map[string]struct{ pending, next, want state.RestartRequest }{
 		"all Pods are pending":        {request(false), request(true, "a"), request(false)},
@@ -44,7 +46,7 @@ func TestCancelRestart_ExcludesTheStart(t *testing.T) {
 	}
 	defer store.Close() //nolint:errcheck // It only releases the lock.
 	for round := range 10 {
-		request := state.RestartRequest{Since: time.Unix(int64(1+round), 0).UTC()}
+		request := state.RestartRequest{Since: state.Now().Add(time.Duration(round) * time.Second)}
 		if err := state.RequestRestart(dir, request); err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +64,7 @@ func TestCancelRestart_ExcludesTheStart(t *testing.T) {
 }
 
 func TestCancelRestart_SucceedsOnlyBeforeTheStart(t *testing.T) {
-	since := time.Unix(1, 0).UTC()
+	since := state.Now()
 	for _, tt := range []struct {
 		name                  string
 		request               *state.RestartRequest
@@ -93,7 +95,7 @@ func TestCancelRestart_SucceedsOnlyBeforeTheStart(t *testing.T) {
 			defer store.Close() //nolint:errcheck // It only releases the lock.
 			stored := store.State()
 			if stored.InProgress = tt.change; tt.request != nil {
-				err = state.RequestRestart(dir, *tt.request)
+				err = durable.WriteJSON(filepath.Join(dir, "restart.json"), tt.request)
 			}
 			if err := errors.Join(err, store.Save(stored)); err != nil {
 				t.Fatal(err)

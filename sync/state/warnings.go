@@ -16,7 +16,7 @@ type Warning struct {
 	PublicMessage string `json:"summary,omitempty"`
 	// Fix is the remedy at the end of Message, or empty.
 	Fix string `json:"fix,omitempty"`
-	// RestartPod is the namespace/name of a Pod if the remedy is `perch restart`.
+	// RestartPod is the namespace/name of a Pod if the remedy is `perch restart`, and a playbook may run that unattended.
 	RestartPod string `json:"restartPod,omitempty"`
 }
 
@@ -71,6 +71,7 @@ var (
 	WarningBackup       = newWarningKind("backup")       // A backup, its copy or its drill has failed, or is overdue.
 	WarningEtcd         = newWarningKind("etcd")         // etcd's database is nearly full or has an alarm, or a member is lost.
 	WarningPod          = newWarningKind("pod")          // A Pod is failing.
+	WarningRestart      = newWarningKind("restart")      // An operator's request for a restart has expired.
 	WarningEdit         = newWarningKind("edit")         // A manual edit is kept.
 	WarningEndpoint     = newWarningKind("endpoint")     // The control-plane endpoint does not answer.
 	WarningAdmission    = newWarningKind("admission")    // A recent change was confirmed although no Pod could be created.

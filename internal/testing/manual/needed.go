@@ -55,7 +55,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 	"docs/nodes.md": {
 		"A node is dead":                  {"sh": 1},
 		"Add a node":                      {"sh": 1},
-		"Add an endpoint":                 {"sh": 4},
+		"Add an endpoint":                 {"sh": 2},
 		"Copy files without a root login": {"sh": 1},
 		"Join from a clone":               {"sh": 3, "yaml": 1},
 		"Join without kubeadm":            {"sh": 3},

@@ -17,7 +17,6 @@ import (
 
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/manual"
-	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/test/framework/built"
 	"github.com/perch-gitops/perch/test/framework/cluster"
@@ -78,12 +77,7 @@ func TestEndpoint_LetsAPlainClusterGrow(t *testing.T) {
 	if after := r.listProcesses(r.first); !slices.Equal(firstProcesses, after) {
 		t.Errorf("etcd or the API server of the first node has restarted: %q have become %q", firstProcesses, after)
 	}
-	r.step("the release restarts the first API server", func() {
-		r.on(r.first, r.readBlock(nodesPage, endpointHeading, 3))
-		testutil.Await(r.t, 6*time.Minute, "the API server has restarted", func() bool {
-			pid, err := r.try(r.first, "ss -Htlnp 'sport = :6443' | grep -o 'pid=[0-9]*'")
-			return err == nil && !strings.Contains(firstProcesses[0], pid)
-		})
+	r.step("the first node is healthy", func() {
 		r.awaitOutput(r.first, "perch status", "State: Confirmed")
 		r.awaitFleet()
 		r.on(r.first, "perch check", "PASS endpoint")
@@ -175,7 +169,7 @@ func (r *plainRig) addEndpoint() {
 	r.awaitFleet()
 	r.awaitOutput(r.worker, "curl -sk -m 5 https://"+r.VirtualAddress()+":8443/readyz", "ok")
 
-	switchCluster := r.withKubectl + r.readBlock(nodesPage, endpointHeading, 1)
+	switchCluster := r.withKubectl + r.readBlock(nodesPage, endpointHeading, 0)
 	describe := r.withKubectl + `export KUBECONFIG=/etc/kubernetes/admin.conf
 kubectl get configmaps -A -o yaml | cat - $KUBECONFIG | grep -E '^ *(server|controlPlaneEndpoint):'`
 	before := r.on(r.first, describe)
@@ -183,7 +177,6 @@ kubectl get configmaps -A -o yaml | cat - $KUBECONFIG | grep -E '^ *(server|cont
 		r.t.Fatalf("while the certificate lacks the address, the commands must fail and change nothing; got %v", err)
 	}
 
-	r.on(r.first, r.readBlock(nodesPage, endpointHeading, 0))
 	addName := r.readBlock("docs/everyday-changes.md", "Add a name to the API server's certificate", 0)
 	r.on(r.first, strings.Replace(addName, "DNS:api.example.com", "IP:"+r.VirtualAddress(), 1))
 
@@ -191,7 +184,7 @@ kubectl get configmaps -A -o yaml | cat - $KUBECONFIG | grep -E '^ *(server|cont
 	r.awaitOutput(r.first, switchCluster, "kube-proxy restarted")
 	switched := r.on(r.first, describe)
 	r.Say("%s", switched)
-	r.on(r.worker, r.readBlock(nodesPage, endpointHeading, 2))
+	r.on(r.worker, r.readBlock(nodesPage, endpointHeading, 1))
 	r.on(r.first, switchCluster)
 	if repeated := r.on(r.first, describe); repeated != switched {
 		r.t.Errorf("a repetition has changed\n%sto\n%s", switched, repeated)

@@ -73,17 +73,18 @@ func (w *world) readCertificates(ctx context.Context, m *cluster.Member) []certi
 
 func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
 	first := w.Nodes[0]
-	servingCertificate := func() certificateStatus {
+	// Unlike the serving certificate, this one counts as loaded only after a restart.
+	clientCertificate := func() certificateStatus {
 		all := w.readCertificates(ctx, first)
-		return all[slices.IndexFunc(all, func(c certificateStatus) bool { return filepath.Base(c.File) == "apiserver.crt" })]
+		return all[slices.IndexFunc(all, func(c certificateStatus) bool { return filepath.Base(c.File) == "apiserver-etcd-client.crt" })]
 	}
-	original := servingCertificate()
+	original := clientCertificate()
 	observers := w.Observe()
 	var renewedAt time.Time
 	result := w.observeClients(ctx, func() {
 		w.renewAllFiles(ctx, t)
 		renewedAt = time.Now()
-		if reported := servingCertificate(); !reported.NeedsRestart || !reported.Ends.Equal(original.Ends) {
+		if reported := clientCertificate(); !reported.NeedsRestart || !reported.Ends.Equal(original.Ends) {
 			t.Errorf("after the renewal, the status reports %+v, want the certificate that expires at %s", reported, original.Ends)
 		}
 		w.await(12*time.Minute, "all nodes have restarted", func() bool {
@@ -116,7 +117,7 @@ func (w *world) renewCertificates(ctx context.Context, t *testing.T) {
 			t.Errorf("%s has restarted Pods %d times, want once on request and once for the renewal", m.Name, restarts)
 		}
 	}
-	if renewed := servingCertificate(); !renewed.Ends.After(original.Ends) {
+	if renewed := clientCertificate(); !renewed.Ends.After(original.Ends) {
 		t.Errorf("after the restart, the certificate expires at %s, want a time after %s", renewed.Ends, original.Ends)
 	}
 }

@@ -24,7 +24,7 @@ var targets = []target{
 	{dir: "sync/rollout", conditions: []string{
 		// Slots
 		"classifyChange", "needsSlot", "isHeldAtTarget", "checkPause", "checkNotBlockedByFleet", "skipIfApproved", "wasWaitingBefore",
-		"restartSlotChecks", "checkNoPeerIsGone", "awaitTimeSlice", "isAwaitingCluster",
+		"restartSlotChecks", "omitExpiredRestarts", "checkNoPeerIsGone", "awaitTimeSlice", "isAwaitingCluster",
 		// Votes
 		"waitToWrite", "waitToStopMember", "awaitsThirdVoter", "checkPostponedHolds",
 		// Blame
@@ -76,7 +76,7 @@ var targets = []target{
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/state", testedBy: []string{"sync/state", "sync/rollout"}, conditions: []string{
-		"SaveNewChange", "HasStarted", "CancelRestart", "Retried", "IsRepaired",
+		"SaveNewChange", "HasStarted", "CancelRestart", "saveRestartRequest", "expirePendingRestart", "addExpiredRestart", "Retried", "IsRepaired",
 		"IsPending", "ClearDelays", "saveDelays", "deriveDelays", "copyDelays",
 		"ListFollowedPlainHTTP", "isReturn", "isAbandonedBy", "RecordSuspects",
 	}},

@@ -104,7 +104,7 @@ func TestFleet_FailedRestartStopsOtherRestarts(t *testing.T) {
 				defer w.end()
 				w.arrive(w.newest)
 				failing := w.nodes[0]
-				failing.kubelet.Break(test.pod+".yaml", time.Hour)
+				failing.kubelet.Break(test.pod+".yaml", 90*time.Minute)
 				failing.operate(failing.steer().Restart(test.pod, "", false))
 				time.Sleep(5 * time.Minute)
 				for _, n := range w.nodes[1:] {
@@ -117,9 +117,20 @@ func TestFleet_FailedRestartStopsOtherRestarts(t *testing.T) {
 					t.Fatalf("nodes %v have restarted while the first one is %s\n%s", restarted, stored.Phase(), w.told())
 				}
 
-				time.Sleep(40 * time.Minute)
+				time.Sleep(2 * time.Hour)
+				if restarted := w.listRestartedNodes(); len(restarted) != 1 {
+					t.Fatalf("nodes %v have restarted, want only the first one, which has recovered too late for the others\n%s", restarted, w.told())
+				}
+				for _, n := range w.nodes[1:] {
+					if state.ReadExpiredRestart(n.state()) == nil {
+						t.Errorf("node %s does not report its expired request", n.name)
+					}
+					n.operate(n.steer().Restart(test.pod, "", false))
+					time.Sleep(apart)
+				}
+				time.Sleep(30 * time.Minute)
 				if restarted := w.listRestartedNodes(); len(restarted) != 3 {
-					t.Fatalf("only nodes %v have restarted after the first one has recovered\n%s", restarted, w.told())
+					t.Fatalf("only nodes %v have restarted after the requests were repeated\n%s", restarted, w.told())
 				}
 				w.pushAndSync(content{"etcd": "1", "kube-apiserver": "1", "web": "2"}, w.nodes...)
 				w.arrive(w.newest)

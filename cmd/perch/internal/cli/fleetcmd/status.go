@@ -277,7 +277,7 @@ func describeWait(n fleetview.Node) string {
 
 // listWarnings returns each warning after the nodes that have it. Both are limited, so that a large fleet's nodes stay in view.
 func (s Status) listWarnings() (lines []string) {
-	const maxWarnings = 20
+	const maxWarnings = 24 // A node publishes as many.
 	for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings)] {
 		lines = append(lines, lists.JoinFirst(warning.Nodes, maxListedNodes)+": "+warning.Message)
 	}

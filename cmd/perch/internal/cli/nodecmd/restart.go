@@ -35,10 +35,13 @@ func NewRestartCommand(o *cli.Options) *cobra.Command {
 		Short: "Restart Pods on this node without a commit",
 		Long: `Restart the Pods that perch manages on this node, one at a time and with the
 safeguards of an update: a rollout slot, etcd's quorum, the other API servers and
-a health check. You can run the command on all nodes at once.
+a health check. You can run the command on many nodes at once.
 
 A restart needs only a free slot. It ignores the order of groups, pauses and
 maintenance windows, and waits for holds and for drift to be resolved.
+
+A request expires after an hour. The Pods that it has not reached keep running,
+and the node has a warning until you repeat the request or run --cancel.
 
 Each working control plane Pod first has to start in a rehearsal. One that fails
 keeps running, the others restart, and the request ends. If that is a controller
@@ -57,7 +60,8 @@ Exit codes:
   0  requested or, with --wait, restarted
   4  the node is held, perch does not manage the Pod, or a pending restart of
      other Pods differs in --alone; with --wait: a Pod failed its rehearsal, or
-     the request was canceled; with --cancel: no request is pending any more
+     the request was canceled or has expired; with --cancel: no request is
+     pending any more, and none has expired
   5  with --wait: a Pod did not become healthy`,
 		Example: `  # After kubeadm certs renew all
   perch restart --wait
@@ -76,7 +80,7 @@ Exit codes:
 	flags.StringVar(&request.Reason, "reason", "", "`reason` for the restart, shown in the node's history")
 	flags.BoolVar(&request.Alone, "alone", false, "skip the rehearsal, and do not wait for a rollout slot or other API servers; etcd's quorum is still checked")
 	flags.BoolVar(&shouldWait, "wait", false, "wait until the Pods have restarted")
-	flags.BoolVar(&shouldCancel, "cancel", false, "withdraw a request that is still waiting or rehearsing")
+	flags.BoolVar(&shouldCancel, "cancel", false, "withdraw a request that is still waiting or rehearsing, or dismiss an expired one")
 	for _, other := range []string{"pod", "reason", "alone", "wait"} {
 		cmd.MarkFlagsMutuallyExclusive("cancel", other)
 	}
@@ -118,7 +122,7 @@ func runRestart(o *cli.Options, cmd *cobra.Command, request api.Request, shouldW
 		}
 		result.Message = "restarted: the node is healthy"
 	case shouldWait:
-		waitErr = cli.WrapFailure(errors.New("the request was saved, but cannot wait for it because no agent is running; run `perch once` to carry it out"))
+		waitErr = cli.WrapFailure(errors.New("the request was saved, but cannot wait for it because no agent is running; run `perch once` within an hour to carry it out"))
 	}
 	if err := o.Print(cmd.OutOrStdout(), result, result.printText); err != nil {
 		return cli.WrapFailure(err)
@@ -133,9 +137,15 @@ func waitForRestart(
 ) error {
 	printed := ""
 	hasStarted := false
+	lastExpired := state.ReadExpiredRestart(c.State.Dir)
 	for wait.Sleep(ctx, restartPollInterval) {
-		// The agent removes the request after it has recorded the restart, so the request must be read first.
-		isPending := state.ReadRestartRequest(c.State.Dir) != nil
+		expired := state.ReadExpiredRestart(c.State.Dir)
+		// The agent removes the request after it has recorded the restart or the expiry, so the request must be read first.
+		request := state.ReadRestartRequest(c.State.Dir)
+		isPending := request != nil
+		if isPending && !request.IsExpired() { // An expiry up to now is that of an earlier request.
+			lastExpired = expired
+		}
 		// The success of another restart must not count for a canceled request. After the start, only a later one can be canceled.
 		if !hasStarted && !reflect.DeepEqual(state.ReadCanceledRestart(c.State.Dir), lastCanceled) {
 			return cli.WithExitCode(cli.ExitRefused, errors.New("the restart was canceled with `perch restart --cancel`"))
@@ -144,6 +154,9 @@ func waitForRestart(
 		node, err := status.Read(c.State.Dir, c.HoldFile)
 		if err != nil {
 			return cli.WrapFailure(err)
+		}
+		if err := checkRestartExpiry(c.State.Dir, node, request, lastExpired); err != nil {
+			return err
 		}
 		if !isPending && !node.IsChanging() {
 			// A restart that etcd has stopped halfway renews its request before it ends.
@@ -156,7 +169,25 @@ func waitForRestart(
 			fmt.Fprintln(progress, sanitize.OneLine(step)) //nolint:errcheck // Progress output is best effort.
 		}
 	}
-	return cli.WrapFailure(errors.New("stopped waiting; the restart continues, and `perch status` shows its progress"))
+	return cli.WrapFailure(errors.New("stopped waiting; the request stays in effect for up to an hour, and `perch status` shows its progress"))
+}
+
+// checkRestartExpiry returns an error if a request, which may be nil, has expired, or another expiry than lastExpired is on
+// record. It needs no agent, which may have stopped.
+func checkRestartExpiry(dir string, node status.Node, request *state.RestartRequest, lastExpired *state.ExpiredRestart) error {
+	expired := state.ReadExpiredRestart(dir)
+	isNew := expired != nil && (lastExpired == nil || !expired.Since.Equal(lastExpired.Since))
+	switch {
+	case request == nil && isNew:
+	case request != nil && request.IsExpired() && !(state.State{InProgress: node.InProgress}).HasStarted(request):
+		expired = &state.ExpiredRestart{Pods: request.Pods, Since: request.Since}
+		if reason := describeRestartStep(node); reason != "" {
+			expired.Cause = "the last step was \"" + reason + "\""
+		}
+	default:
+		return nil
+	}
+	return cli.WithExitCode(cli.ExitRefused, errors.New(expired.Advice().String()))
 }
 
 // checkRestartResult returns an error unless a restart that started after the request has succeeded.

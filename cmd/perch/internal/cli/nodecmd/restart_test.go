@@ -123,6 +123,64 @@ func TestWaitForRestart_TakesNoOtherRestartForACanceledOne(t *testing.T) {
 	}
 }
 
+func TestWaitForRestart_EndsWithItsOwnExpiry(t *testing.T) {
+	start := func(t *testing.T, dir string) error {
+		request := *state.ReadRestartRequest(dir)
+		setChange(t, dir, &state.Transaction{Kind: state.KindRestart, RequestedAt: request.Since})
+		return state.RemoveRestartRequest(dir, request)
+	}
+	expireRest := func(dir string) error {
+		return state.RecordExpiredRestart(dir, state.ExpiredRestart{Pods: []string{"other"}, Since: time.Now()})
+	}
+	for name, tt := range map[string]struct {
+		// agent acts before the restart is recorded as finished.
+		agent       func(t *testing.T, dir string) error
+		wantExpired bool
+	}{
+		"the agent has stopped": {wantExpired: true, agent: func(*testing.T, string) error {
+			time.Sleep(2 * time.Hour)
+			return nil
+		}},
+		"the restart gets only halfway": {wantExpired: true, agent: func(t *testing.T, dir string) error {
+			return errors.Join(start(t, dir), expireRest(dir))
+		}},
+		"the restart starts in time, and ends late": {agent: func(t *testing.T, dir string) error {
+			request := *state.ReadRestartRequest(dir)
+			setChange(t, dir, &state.Transaction{Kind: state.KindRestart, RequestedAt: request.Since})
+			time.Sleep(2 * time.Minute)
+			return state.RemoveRestartRequest(dir, request)
+		}},
+		"the rest of an earlier restart expires": {agent: func(t *testing.T, dir string) error {
+			err := expireRest(dir)
+			time.Sleep(time.Second)
+			return errors.Join(err, start(t, dir))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var c config.AgentConfiguration
+				dir := t.TempDir()
+				c.State.Dir = dir
+				before := recordChanges(t, dir)
+				if err := state.RequestRestart(dir, state.RestartRequest{Pods: []string{"web"}, Since: time.Now().Add(-59 * time.Minute)}); err != nil {
+					t.Fatal(err)
+				}
+				done := make(chan error, 1)
+				go func() { done <- waitForRestart(t.Context(), c, before, nil, "web", io.Discard) }()
+				synctest.Wait()
+				if err := tt.agent(t, dir); err != nil {
+					t.Fatal(err)
+				}
+				recordChanges(t, dir, state.Record{Kind: state.KindRestart, Outcome: lifecycle.Restarted})
+				setChange(t, dir, nil)
+				if err := <-done; (err != nil) != tt.wantExpired || (err != nil && !strings.Contains(err.Error(), "has expired")) {
+					t.Errorf("waitForRestart() = %v, want an expiry: %t", err, tt.wantExpired)
+				}
+			})
+		})
+	}
+}
+
 func setChange(t *testing.T, dir string, change *state.Transaction) {
 	t.Helper()
 	store, err := state.Open(dir)

@@ -9,7 +9,7 @@
 //	POST /v1/release            Takes {"pod": ""}.
 //	POST /v1/retry              Takes {"digest": ""}. An empty digest retries all rolled-back revisions.
 //	POST /v1/restart            Takes {"pod": "", "reason": "", "alone": false}. An empty pod restarts all Pods.
-//	POST /v1/cancel-restart     Withdraws a restart request that is waiting.
+//	POST /v1/cancel-restart     Withdraws a restart request that is waiting or has expired.
 //	POST /v1/rollback           Takes {"to": "", "reason": "", "overrides": []}. The default is the previous revision.
 //	GET  /metrics               Returns Prometheus metrics.
 //	GET  /healthz               Returns 200 while the agent is running.
