@@ -63,8 +63,8 @@ func isReloaded(manifest render.Manifest, certificate Certificate, handshake Han
 // listServerNames returns a TLS server name for each flag with which a Pod's API server serves a certificate. The name of the
 // default certificate is empty. It returns nil if the Pod may also use the file in another way.
 func listServerNames(pod *corev1.Pod, certificate Certificate) (names []string) {
-	server, isServer := controlplane.Find(pod, controlplane.APIServer)
-	if !isServer || server.IncompleteReason != "" || certificate.content == nil {
+	server, _ := controlplane.Find(pod, controlplane.APIServer) // Without an API server, there are no flags and so no names.
+	if server.IncompleteReason != "" || certificate.content == nil {
 		return nil
 	}
 	search := fileSearch{pod: pod, server: server, file: certificate.File}
@@ -82,7 +82,7 @@ func listServerNames(pod *corev1.Pod, certificate Certificate) (names []string) 
 			names = append(names, slices.Concat(splitWords(explicitNames), leaf.DNSNames, []string{leaf.Subject.CommonName})[0])
 		}
 	}
-	if len(names) == 0 || search.hasOtherUse(search.count(servingWords)) {
+	if search.hasOtherUse(search.count(servingWords)) {
 		return nil
 	}
 	return names
@@ -147,7 +147,7 @@ func (s fileSearch) mayBeNamedIn(paths []string) bool {
 		if err != nil {
 			return true
 		}
-		if bytes.HasPrefix(data, []byte("-----BEGIN")) {
+		if bytes.HasPrefix(data, []byte("-----BEGIN")) { // Keys and certificates name no files.
 			continue
 		}
 		for _, word := range splitWords(string(data)) {

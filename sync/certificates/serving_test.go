@@ -33,7 +33,9 @@ func TestUsage_NeedsNoRestartForAServedCertificate(t *testing.T) {
 	addSidecar := func(p *runningPod, subPath string) {
 		spec := &p.manifests[0].Pod.Spec
 		mount := corev1.VolumeMount{Name: "v0", MountPath: "/certs", SubPath: subPath}
-		spec.Containers = append(spec.Containers, corev1.Container{Name: "proxy", VolumeMounts: []corev1.VolumeMount{mount}})
+		mounts := []corev1.VolumeMount{mount, {Name: "scratch", MountPath: "/tmp"}}
+		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "scratch"})
+		spec.Containers = append(spec.Containers, corev1.Container{Name: "proxy", VolumeMounts: mounts})
 	}
 	writeWebhook := func(p *runningPod, file string) {
 		p.write("/pki/admission.yaml", `{"kubeConfigFile":"/pki/hooks/config"}`)
@@ -79,6 +81,10 @@ func TestUsage_NeedsNoRestartForAServedCertificate(t *testing.T) {
 		"a sidecar mounts another directory": {arguments: servingFlags, prepare: func(p *runningPod) { addSidecar(p, "tls") }},
 		"a nested file names it":             {arguments: admission, wantRestart: true, prepare: func(p *runningPod) { writeWebhook(p, "../tls.crt") }},
 		"a nested file names another one":    {arguments: admission, prepare: func(p *runningPod) { writeWebhook(p, "tls.crt") }},
+		"a comment in a CA's file names it": {arguments: servingFlags + ", --client-ca-file=/pki/ca.crt", prepare: func(p *runningPod) {
+			p.replace("/pki/ca.crt", p.certificate(900*day, true)+"# The issuer of tls.crt\n")
+			p.restart()
+		}},
 		"a file cannot be read": {arguments: admission, wantRestart: true, prepare: func(p *runningPod) {
 			p.write("/pki/admission.yaml", strings.Repeat(" ", maxFileBytes+1))
 		}},
@@ -135,4 +141,9 @@ func TestUsage_FollowsTheServedCertificate(t *testing.T) {
 
 	p.replace("/pki/client.conf", embedded(p.certificate(366*day, false)))
 	p.wantOutdated("/pki/client.conf")
+
+	p.replace("/pki/tls.crt", "damaged")
+	if files, obstacle := p.observe(time.Hour); !slices.Contains(files, "/pki/tls.crt") || !strings.Contains(obstacle, "is unusable") {
+		t.Errorf("outdated files = %q with obstacle %q, want the damaged certificate", files, obstacle)
+	}
 }

@@ -21,6 +21,7 @@ func TestRequestRestart_DoesNotExtendAloneToOtherPods(t *testing.T) {
 		"another Pod is pending":      {request(false, "b"), request(true, "a"), request(false, "a", "b")},
 		"another is pending alone":    {request(true, "b"), request(false, "a"), request(false, "a", "b")},
 		"both requests are alone":     {request(true, "b"), request(true, "a"), request(true, "a", "b")},
+		"it is repeated with a slot":  {request(true, "a"), request(false, "a"), request(false, "a")},
 		"the request is repeated":     {request(false, "a"), request(true, "a"), request(true, "a")},
 		"the request is for all Pods": {request(false, "a"), request(true), request(true)},
 	} {
