@@ -1,7 +1,10 @@
 package control_test
 
 import (
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -25,4 +28,27 @@ func TestNode_RestartRefusesToMergeAloneWithOtherPods(t *testing.T) {
 	if _, err := node.Restart("etcd", "", true); err != nil {
 		t.Errorf("after the cancellation: %v", err)
 	}
+}
+
+func TestNode_RestartIgnoresAnExpiredRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, _ := site(t)
+		if _, err := node.Restart("", "", false); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(state.RestartRequestTimeout)
+		if _, err := node.Restart("etcd", "", true); err != nil {
+			t.Fatal(err)
+		}
+		if got := state.ReadRestartRequest(node.Dir); !got.Alone || len(got.Pods) != 1 {
+			t.Errorf("the pending request is %+v, want only the new one", got)
+		}
+		for _, want := range []string{"run the command again to dismiss", "dismissed"} {
+			if result, err := node.CancelRestart(); err != nil || !strings.Contains(result.Message, want) {
+				t.Errorf("CancelRestart() = %q, %v, want %q", result.Message, err, want)
+			}
+		}
+		_, err := node.CancelRestart()
+		refused(t, err, "no restart request is pending")
+	})
 }
