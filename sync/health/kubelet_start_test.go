@@ -32,7 +32,8 @@ func TestNode_ReportsAKubeletThatIsStarting(t *testing.T) {
 		"a new kubelet has not reached its API server":  {Config{APIServer: unready}, halfway, true},
 		"an old kubelet has not reached its API server": {Config{APIServer: unready}, time.Now().Add(time.Hour), false},
 		"no kubelet listens just after the boot":        {Config{Healthz: closed.URL}, boot.Add(-time.Hour), true},
-		"no kubelet listens long after the boot":        {Config{Healthz: closed.URL}, halfway, false},
+		"no kubelet listens long after the boot":        {Config{Healthz: closed.URL}, halfway, true},
+		"the runtime of an old kubelet is down":         {Config{CRI: "unix://" + t.TempDir() + "/s"}, time.Now().Add(time.Hour), true},
 		"a new kubelet is ready":                        {Config{APIServer: ready}, halfway, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -206,7 +206,10 @@ func newTestNode(t *testing.T, k *fakeKubelet, r *runtime, config Config) *Node 
 	if config.Healthz == "" {
 		config.Healthz = healthz.URL
 	}
-	config.NodeName, config.CRI = "n", "unix://"+socket
+	config.NodeName = "n"
+	if config.CRI == "" {
+		config.CRI = "unix://" + socket
+	}
 	config.PodsAPI = filepath.Join(dir, "none")
 	if k != nil {
 		config.PodsAPI = socket

@@ -8,6 +8,7 @@ package images
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"sync"
@@ -57,6 +58,9 @@ func New(runtime *grpc.ClientConn, kubeletRoot string, verification Verification
 		progressInterval: defaultProgressInterval,
 	}
 }
+
+// ErrRuntimeUnreachable indicates that the container runtime does not respond.
+var ErrRuntimeUnreachable = errors.New("the container runtime is unreachable")
 
 // EnsureImages makes sure that every image of the given Pods is on the node. If progress is not nil, it is called on
 // the caller's goroutine before each pull, about every 5 seconds during it, and when it completes.
@@ -131,7 +135,7 @@ func (p *Puller) lookupImageID(ctx context.Context, image image, options ...grpc
 	case ctx.Err() != nil:
 		return "", context.Cause(ctx)
 	case status.Code(err) == codes.Unavailable, status.Code(err) == codes.DeadlineExceeded:
-		return "", fmt.Errorf("the container runtime is unreachable at %s: %s", p.endpoint, sanitizeError(err))
+		return "", fmt.Errorf("%w at %s: %s", ErrRuntimeUnreachable, p.endpoint, sanitizeError(err))
 	case shortNamePattern.MatchString(status.Convert(err).Message()):
 		return "", image.newUnavailableError(sanitizeError(err) + "; write the name with its registry")
 	default:

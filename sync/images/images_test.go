@@ -252,7 +252,7 @@ func TestARuntimeThatDoesNotAnswerIsNoWordOnAnImage(t *testing.T) {
 	var unavailable *UnavailableError
 	for range 2 {
 		err := p.EnsureImages(t.Context(), set, nil)
-		if err == nil || errors.As(err, &unavailable) || !strings.Contains(err.Error(), "the container runtime is unreachable at unix://") {
+		if !errors.Is(err, ErrRuntimeUnreachable) || errors.As(err, &unavailable) || !strings.Contains(err.Error(), "the container runtime is unreachable at unix://") {
 			t.Errorf("got %v", err)
 		}
 	}

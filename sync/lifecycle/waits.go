@@ -17,7 +17,7 @@ const (
 	CheckImages      = "images"      // An image is unavailable.
 	CheckEdits       = "edits"       // Another process keeps editing the manifest directory.
 	CheckRegression  = "regression"  // The change cannot be undone, and a Pod has been failing since an earlier one.
-	CheckMaintenance = "maintenance" // The kubelet is not ready yet after a boot or a maintenance.
+	CheckMaintenance = "maintenance" // The kubelet or the runtime is not ready yet after a boot, a restart or a maintenance.
 	CheckHostFiles   = "hostFiles"   // A working Pod could not start again with the files on the host.
 	CheckRuntime     = "runtime"     // The node could not start a container, so a stopped Pod might not return.
 	CheckRehearsal   = "rehearsal"   // The rehearsal did not finish. One that fails refuses the revision.
@@ -107,7 +107,7 @@ var WaitReasons = map[string]WaitReason{
 		NeedsFix: true,
 	},
 	CheckRegression:  {Summary: "the change cannot be undone, so it waits while a Pod has been failing since an earlier one; run `perch status` on the node for details"},
-	CheckMaintenance: {Summary: "waiting for the kubelet after a boot or a maintenance; run `perch status` on the node for details"},
+	CheckMaintenance: {Summary: "waiting for the kubelet or the container runtime to start; run `perch status` on the node for details"},
 	WaitingForFix: {
 		Summary:  "the commit cannot be applied; run `perch status` on the node for details",
 		NeedsFix: true,

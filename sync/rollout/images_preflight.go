@@ -2,8 +2,11 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/rollout/pulls"
@@ -21,10 +24,24 @@ func (pf *preflight) pullImages(ctx context.Context, p *plan) error {
 	if len(set) == 0 {
 		return nil
 	}
-	if err := pf.images.PullRevision(ctx, p.next, set); err != nil {
+	err := pf.images.PullRevision(ctx, p.next, set)
+	switch {
+	case err == nil:
+		return nil
+	case pf.canAwaitRuntime(p, err):
+		return newStartingError(p, "the pull of an image was interrupted: "+errors.Unwrap(err).Error())
+	default:
 		return newRefusalError(lifecycle.CheckImages, err)
 	}
-	return nil
+}
+
+// canAwaitRuntime is like canAwaitKubelet for a runtime that has stopped during a pull. It has a separate limit, because a
+// runtime that crashes in each pull passes checkKubelet in between.
+func (pf *preflight) canAwaitRuntime(p *plan, pullErr error) bool {
+	if !errors.Is(pullErr, images.ErrRuntimeUnreachable) || p.next.Source == state.SourceOperator {
+		return false
+	}
+	return time.Since(pf.images.FirstFailure()) < health.KubeletStartTimeout
 }
 
 // ensureRestartImages pulls the images of the Pods, because the kubelet may have to. It leaves the backoff of the desired

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
@@ -61,17 +63,32 @@ func (k *kubeletChecker) checkKubelet(ctx context.Context, p *plan) error {
 		// The kubelet was restarted on purpose. A refusal would report a good commit as failed to the fleet and to the Git host.
 		return newWaitError(lifecycle.CheckMaintenance, fmt.Sprintf("%s is waiting for the kubelet after the maintenance:\n%s", p.subject(), refusal.Details()))
 	case isGuardError && k.canAwaitKubelet(p, kubeletErr):
-		reason := fmt.Sprintf("%s is waiting for the kubelet, which is still starting:\n%s", p.subject(), refusal.Details())
-		retryAt := time.Now().Add(kubeletRetryInterval)
-		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckMaintenance, Reason: reason, RetryAt: retryAt}}
+		return newStartingError(p, refusal.Details())
 	default:
 		return newRefusalError(lifecycle.CheckGuard, err)
 	}
 }
 
-// canAwaitKubelet reports whether a plan waits for a kubelet that is starting, rather than being refused. That wait has a
-// limit of its own, because a kubelet that keeps crashing has always just started. `perch rollback` does not wait,
-// because it must print its override at once.
+// explainUnavailable returns the verdict of checkKubelet for a later check that could not observe the node, because the
+// kubelet or the runtime has stopped in the meantime. It returns other errors unchanged.
+func (k *kubeletChecker) explainUnavailable(ctx context.Context, p *plan, cause error) error {
+	if !errors.As(cause, new(*kubelet.UnavailableError)) || ctx.Err() != nil {
+		return cause
+	}
+	return cmp.Or(k.checkKubelet(ctx, p), cause)
+}
+
+// newStartingError returns the wait for a kubelet or a runtime that may be starting.
+func newStartingError(p *plan, details string) error {
+	reason := fmt.Sprintf("%s is waiting up to five minutes for the kubelet or the container runtime, which may be starting:\n%s",
+		p.subject(), details)
+	retryAt := time.Now().Add(kubeletRetryInterval)
+	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckMaintenance, Reason: reason, RetryAt: retryAt}}
+}
+
+// canAwaitKubelet reports whether a plan waits for a kubelet or a runtime that may be starting, rather than being refused.
+// That wait has a limit of its own, because a kubelet that keeps crashing has always just started, and one that was stopped
+// never returns. `perch rollback` does not wait, because it must print its override at once.
 func (k *kubeletChecker) canAwaitKubelet(p *plan, kubeletErr error) bool {
 	if !errors.As(kubeletErr, new(*health.StartingError)) || p.next.Source == state.SourceOperator {
 		return false

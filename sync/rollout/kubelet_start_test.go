@@ -3,14 +3,19 @@ package rollout_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/images"
+	kubeletclient "github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
+	"github.com/perch-gitops/perch/sync/standin"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -80,6 +85,67 @@ func TestRollout_WaitsForAKubeletThatIsStarting(t *testing.T) {
 				next.ContentID = "3f2a9c1d0b7e"
 				test(m, next)
 			})
+		})
+	}
+}
+
+func TestRollout_WaitsForARuntimeThatStopsDuringAPull(t *testing.T) {
+	stopped := fmt.Errorf("%w at unix:///run/cri.sock", images.ErrRuntimeUnreachable)
+	setPull := func(m *machine, err error) { m.Images = func(context.Context, render.Manifests) error { return err } }
+	for name, test := range map[string]func(*machine, state.Revision){
+		"until it is back": func(m *machine, next state.Revision) {
+			m.mustApply(next, lifecycle.Held, stopped.Error())
+			setPull(m, nil)
+			m.mustApply(next, lifecycle.Held) // The pull backs off.
+			time.Sleep(10 * time.Second)
+			m.mustApply(next, lifecycle.Confirmed)
+		},
+		"for five minutes, even if it responds between the pulls": func(m *machine, next state.Revision) {
+			m.mustApply(next, lifecycle.Held)
+			time.Sleep(5*time.Minute - time.Second)
+			m.mustApply(next, lifecycle.Held)
+			time.Sleep(time.Second)
+			m.mustApply(next, lifecycle.Refused, stopped.Error())
+		},
+		"but not for a missing image": func(m *machine, next state.Revision) {
+			setPull(m, &images.UnavailableError{Image: "etcd:2", Reason: "not found"})
+			m.mustApply(next, lifecycle.Refused)
+		},
+		"but not in an operator's rollback": func(m *machine, next state.Revision) {
+			next.Source = state.SourceOperator
+			m.mustApply(next, lifecycle.Refused)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newMachine(t)
+				m.mustApply(revision("c1", "etcd=etcd:1"), lifecycle.Confirmed)
+				setPull(m, stopped)
+				test(m, revision("c2", "etcd=etcd:2"))
+			})
+		})
+	}
+}
+
+func TestRollout_WaitsForAKubeletThatStopsDuringThePreflight(t *testing.T) {
+	unreachable := &kubeletclient.UnavailableError{Err: errors.New("connection refused")}
+	for name, test := range map[string]struct {
+		checkErr, kubeletErr error
+		want                 lifecycle.Outcome
+	}{
+		"the kubelet has stopped":     {unreachable, &health.StartingError{Err: unreachable}, lifecycle.Held},
+		"the kubelet responds":        {unreachable, nil, lifecycle.Failed},
+		"the check has another error": {errors.New("invalid selector"), &health.StartingError{Err: unreachable}, lifecycle.Failed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.NormalPods = func(context.Context, standin.Rule, bool) (standin.Observation, error) {
+				m.answers = func(context.Context) error { return test.kubeletErr }
+				return standin.Observation{}, test.checkErr
+			}
+			m.rebuild()
+			m.mustApply(withDNS(t, "c1", "dns:1", ""), lifecycle.Confirmed)
+			m.mustApply(withDNS(t, "c2", "dns:1", standsIn), test.want)
 		})
 	}
 }

@@ -80,6 +80,8 @@ type pullBackoff struct {
 	err     error
 	retryAt time.Time
 	delays  *backoff.ExponentialBackOff
+	// since is the time of the first failure.
+	since time.Time
 }
 
 // checkBackoff returns the last error if the pull for a revision is still backing off.
@@ -95,7 +97,7 @@ func (b *pullBackoff) recordFailure(next state.Revision, err error) error {
 	if b.digest != next.Digest {
 		// No jitter is needed, because the nodes already poll at different times.
 		delays := &backoff.ExponentialBackOff{InitialInterval: initialPullBackoff, MaxInterval: MaxBackoff, Multiplier: 2}
-		*b = pullBackoff{digest: next.Digest, delays: delays}
+		*b = pullBackoff{digest: next.Digest, delays: delays, since: time.Now()}
 	}
 	b.retryAt = time.Now().Add(b.delays.NextBackOff())
 	b.err = fmt.Errorf("revision %s of commit %s was not started: %w; nothing was changed on this node; "+
@@ -114,6 +116,9 @@ func (i *Manager) SetDesired(revision state.Revision) {
 
 // PendingPullDigest returns the digest of the revision whose image pull will be retried, or an empty string.
 func (i *Manager) PendingPullDigest() string { return i.pullBackoff.digest }
+
+// FirstFailure returns when the pull that will be retried first failed, or the zero time.
+func (i *Manager) FirstFailure() time.Time { return i.pullBackoff.since }
 
 // PullRevision pulls images of a revision before its change begins. After a failure, it returns the same error until a backoff
 // has ended.
