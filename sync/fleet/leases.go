@@ -103,33 +103,49 @@ const LabelTakeover = "perch/takeover"
 // claimLease makes this node the holder of a slot, provided that the slot has not changed since it was listed. It
 // returns the updated Lease.
 func (c *apiClient) claimLease(ctx context.Context, slot rule.Slot, want rule.Request) (*coordinationv1.Lease, error) {
-	now := metav1.NowMicro()
-	group := want.Place.Group.Name
 	if slot.ResourceVersion == "" {
-		l := &coordinationv1.Lease{TypeMeta: leaseType, ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s-%d", group, slot.Index), Namespace: c.Namespace,
-			Labels: map[string]string{LabelGroup: group}}, Spec: coordinationv1.LeaseSpec{HolderIdentity: &c.Node, AcquireTime: &now, RenewTime: &now}}
-		annotateSlot(l, want)
 		created := &coordinationv1.Lease{}
-		return created, c.DoRequest(ctx, http.MethodPost, c.LeasesPath(), l, created)
+		return created, c.DoRequest(ctx, http.MethodPost, c.LeasesPath(), newSlotLease(c.Access, slot.Index, want), created)
 	}
 	l := c.leaseCache[slot.Name]
 	if l == nil || l.ResourceVersion != slot.ResourceVersion {
 		return nil, errLeaseConflict
 	}
+	setHolder(l, c.Node, want)
+	return c.updateLease(ctx, l)
+}
+
+// newSlotLease returns the Lease with which an agent acquires a slot that does not exist yet.
+func newSlotLease(agent apiclient.Access, index int, want rule.Request) *coordinationv1.Lease {
+	now := metav1.NowMicro()
+	group := want.Place.Group.Name
+	l := &coordinationv1.Lease{
+		TypeMeta: leaseType,
+		ObjectMeta: metav1.ObjectMeta{
+			Name: fmt.Sprintf("%s-%d", group, index), Namespace: agent.Namespace, Labels: map[string]string{LabelGroup: group},
+		},
+		Spec: coordinationv1.LeaseSpec{HolderIdentity: &agent.Node, AcquireTime: &now, RenewTime: &now},
+	}
+	annotateSlot(l, want)
+	return l
+}
+
+// setHolder modifies the Lease of a slot so that a node holds it for a change.
+func setHolder(l *coordinationv1.Lease, node string, want rule.Request) {
+	now := metav1.NowMicro()
 	delete(l.Labels, LabelTakeover)
 	l.Spec.RenewTime = &now
-	if slot.Holder != c.Node {
+	if holder := ptr.Deref(l.Spec.HolderIdentity, ""); holder != node {
 		transitions := ptr.Deref(l.Spec.LeaseTransitions, 0)
-		if slot.Holder != "" {
+		if holder != "" {
 			l.Labels[LabelTakeover] = ""
 		}
-		l.Spec.HolderIdentity = &c.Node
+		l.Spec.HolderIdentity = &node
 		l.Spec.AcquireTime = &now
 		l.Spec.LeaseTransitions = new(transitions + 1)
 	}
 	annotateSlot(l, want)
 	setAnnotation(l, AnnotationUnlock, "")
-	return c.updateLease(ctx, l)
 }
 
 // annotateSlot annotates a slot with the change for which it is acquired. It removes any block of the same commit,

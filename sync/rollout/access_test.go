@@ -21,7 +21,31 @@ const deniesAgent = "--policy=strict"
 
 var errAgentDenied = errors.New("403 Forbidden")
 
-func (c *usedCluster) CheckAccess(context.Context, render.Manifests) error {
+func (c *usedCluster) CheckAccess(context.Context, render.Manifests) (clusterchecks.WriteResults, error) {
+	if err := c.checkReads(); err != nil {
+		return nil, err
+	}
+	results := clusterchecks.WriteResults{}
+	for _, write := range agentWrites {
+		results[write] = nil
+		if c.writeErr != nil {
+			results[write] = c.writeErr(write)
+		}
+		if errors.Is(results[write], errNotTried) {
+			delete(results, write)
+		}
+	}
+	return results, nil
+}
+
+func (c *usedCluster) CheckPeerAccess(context.Context, render.Manifests) []clusterchecks.WriteResults {
+	if c.peerWrites == nil {
+		return nil
+	}
+	return c.peerWrites()
+}
+
+func (c *usedCluster) checkReads() error {
 	c.accessRequests++
 	if c.accessErr == nil && c.hasArgument(deniesAgent) {
 		return errAgentDenied

@@ -80,7 +80,8 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		LeaderFiles:    p.leaderFiles,
 		Endpoint:       p.endpoint,
 		NeedsAdmission: p.needsAdmission,
-		NeedsAccess:    p.needsAccess,
+		NeedsAccess:    p.access.IsNeeded,
+		AgentWrites:    p.access.Writes,
 		MayDropKeys:    mayDropKeys(p.next),
 	}}
 	if len(p.replacedEdits) > 0 && p.from.Digest == p.next.Digest {

@@ -98,7 +98,11 @@ func (r *Rollout) confirmRollback(t *ledger.Change) (lifecycle.Outcome, error) {
 
 // newRejection returns the entry for the target of a change that is being rolled back.
 func newRejection(t state.Transaction) state.Rejection {
-	return state.Rejection{Origin: t.To, Reason: t.Rollback.Describe(), Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: state.Now()}
+	rejection := state.Rejection{Origin: t.To, Reason: t.Rollback.Describe(), Output: t.Rollback.Output, Check: t.Rollback.Check, RejectedAt: state.Now()}
+	if rejection.Check == state.CheckAccess {
+		rejection.AgentWrites = t.AgentWrites
+	}
+	return rejection
 }
 
 // markDegraded records that the node is still unhealthy after a rollback. The change stays open, so each sync checks the

@@ -27,7 +27,7 @@ func (pf *preflight) probeCluster(ctx context.Context, p *plan) error {
 	p.needsAdmission = !isLockoutAllowed && pf.clusterChecks.NeedsAdmission(ctx, p.clusterPlan())
 	var err error
 	if !isLockoutAllowed { // By default, the agent uses the kubelet's credential too.
-		if p.needsAccess, err = pf.clusterChecks.NeedsAccess(ctx, p.clusterPlan()); err != nil {
+		if p.access, err = pf.clusterChecks.FindRequiredAccess(ctx, p.clusterPlan()); err != nil {
 			return newRefusalError(lifecycle.CheckBlocked, err)
 		}
 	}

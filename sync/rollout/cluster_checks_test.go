@@ -19,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -40,6 +41,9 @@ type usedCluster struct {
 	webhookErr, peerErr error
 	// accessErr, if not nil, returns the result of the agent's requests regardless of the manifests.
 	accessErr func() error
+	// writeErr, if not nil, returns the result of one of the agent's writes, and peerWrites those on the other nodes.
+	writeErr   func(write string) error
+	peerWrites func() []clusterchecks.WriteResults
 
 	endpointRequests, dryRuns, accessRequests int
 	// onHealthCheck is called at the start of each health check.

@@ -67,6 +67,8 @@ type Transaction struct {
 	NeedsAdmission bool `json:"needsAdmission,omitempty"`
 	// NeedsAccess is true if the node's API server served the agent before the change, and must do so afterward.
 	NeedsAccess bool `json:"needsAccess,omitempty"`
+	// AgentWrites names the agent's writes that the server admitted then, and must admit afterward. It is never modified.
+	AgentWrites []string `json:"agentWrites,omitempty"`
 	// MayDropKeys is true if an override lets the target lack encryption keys that stored objects need.
 	MayDropKeys bool `json:"mayDropKeys,omitempty"`
 }

@@ -22,6 +22,7 @@ const (
 )
 
 // Cluster is a fake API server. Each change gets a new resourceVersion, and an update with an outdated one is rejected.
+// A dry run is checked like a write, but changes nothing.
 type Cluster struct {
 	mutex sync.Mutex
 	// objects holds the objects, keyed by API path.
@@ -135,11 +136,13 @@ func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, `{"status":{"userInfo":{"username":"ada"}}}`)
 		return
 	case r.Method == http.MethodPost:
-		if key += "/" + fmt.Sprint(body["metadata"].(map[string]any)["name"]); c.objects[key] != nil {
-			writeStatus(w, http.StatusConflict)
+		if key += "/" + getName(body); c.objects[key] != nil {
+			writeMessage(w, http.StatusConflict, fmt.Sprintf("%s %q already exists", path.Base(r.URL.Path), getName(body)))
 			return
 		}
-		c.put(key, body)
+	case r.Method == http.MethodPut && getName(body) != path.Base(key):
+		writeMessage(w, http.StatusBadRequest, "the name of the object does not match the name on the URL")
+		return
 	case object == nil:
 		writeStatus(w, http.StatusNotFound)
 		return
@@ -148,17 +151,34 @@ func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			writeStatus(w, http.StatusConflict)
 			return
 		}
-		c.put(key, body)
 	case r.Method == http.MethodPatch:
-		applyMergePatch(object, body)
-		c.put(key, object)
+		var patched map[string]any
+		_ = json.Unmarshal(c.encode(key), &patched) // The cluster has encoded the object itself.
+		applyMergePatch(patched, body)
+		body = patched
+	default:
+		_, _ = w.Write(c.encode(key))
+		return
 	}
+	if r.URL.Query().Has("dryRun") {
+		_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson // The client may have gone.
+		return
+	}
+	c.put(key, body)
 	_, _ = w.Write(c.encode(key))
 }
 
-func writeStatus(w http.ResponseWriter, code int) {
+func getName(object map[string]any) string {
+	metadata, _ := object["metadata"].(map[string]any)
+	name, _ := metadata["name"].(string)
+	return name
+}
+
+func writeStatus(w http.ResponseWriter, code int) { writeMessage(w, code, http.StatusText(code)) }
+
+func writeMessage(w http.ResponseWriter, code int, message string) {
 	w.WriteHeader(code)
-	fmt.Fprintf(w, `{"kind":"Status","apiVersion":"v1","message":%q}`, http.StatusText(code))
+	fmt.Fprintf(w, `{"kind":"Status","apiVersion":"v1","message":%q}`, message)
 }
 
 func (c *Cluster) list(w http.ResponseWriter, r *http.Request) {

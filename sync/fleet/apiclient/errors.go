@@ -79,6 +79,13 @@ func IsForbiddenWith(err error, text string) bool {
 	return ok && failure.code == http.StatusForbidden && strings.Contains(failure.reason, text)
 }
 
+// IsAlreadyExists reports whether err is the response to the creation of an object whose name is taken
+// (k8s.io/apimachinery/pkg/api/errors, NewAlreadyExists).
+func IsAlreadyExists(err error) bool {
+	failure, ok := errors.AsType[*statusError](err)
+	return ok && failure.code == http.StatusConflict && strings.HasSuffix(failure.reason, "already exists")
+}
+
 // HasResponded reports whether err is nil or comes from a working API server. A 5xx response may come from a load
 // balancer instead.
 func HasResponded(err error) bool {

@@ -1,9 +1,11 @@
 package clusterchecks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -34,22 +36,85 @@ const (
 // address.
 var ErrAccessNotApplicable = errors.New("the agent does not depend on an API server of this node")
 
-// NeedsAccess reports whether this node's API server serves the agent now, and a plan can affect that. It fails like
-// CheckAccessIsBack.
-func (c *Checker) NeedsAccess(ctx context.Context, p Plan) (bool, error) {
-	if !p.canAffectAccess() || allowsAccessLoss(p.Next) {
-		return false, nil
+// ErrNoVerdict indicates that an API server has neither admitted nor denied a write, as when it cannot call a webhook.
+var ErrNoVerdict = errors.New("the API server gave no verdict")
+
+// WriteResults holds the result of the dry run of each of the agent's writes, by a name that is stored. It lacks a write that
+// could not be tried, because its object is gone.
+type WriteResults map[string]error
+
+// findFailure returns the error of the first of the given writes that has failed, or nil.
+func (r WriteResults) findFailure(writes []string) error {
+	for _, write := range writes {
+		if err := r[write]; err != nil {
+			return err
+		}
 	}
-	err := c.awaitAccess(ctx, p.Installed, accessPreflightTimeout)
-	if err == nil || errors.Is(err, ErrAccessNotApplicable) {
-		return err == nil, nil
+	return nil
+}
+
+// lacksVerdicts reports whether none of the given writes was admitted or denied.
+func (r WriteResults) lacksVerdicts(writes []string) bool {
+	return !slices.ContainsFunc(writes, func(write string) bool { return !errors.Is(r[write], ErrNoVerdict) })
+}
+
+// Access is what an API server must do for the agent after a change.
+type Access struct {
+	// IsNeeded is true if the server must serve the agent's reads.
+	IsNeeded bool
+	// Writes names the writes that it must also admit.
+	Writes []string
+}
+
+// FindRequiredAccess returns what this node's API server does for the agent now, if a plan can affect that. It fails like
+// CheckAccessIsBack.
+func (c *Checker) FindRequiredAccess(ctx context.Context, p Plan) (Access, error) {
+	if !p.canAffectAccess() || allowsAccessLoss(p.Next) {
+		return Access{}, nil
+	}
+	writes, err := c.surveyAccess(ctx, p.Installed)
+	if errors.Is(err, ErrAccessNotApplicable) {
+		return Access{}, nil
 	}
 	if loss := c.findAccessLoss(p); loss != nil {
-		return false, fmt.Errorf("revision %s is not retried while this node's API server does not serve the agent; "+
-			"restore that access, or run `perch retry` to apply the revision without this check. Cause: %w", loss.Short(), err)
+		if err := cmp.Or(err, writes.findFailure(loss.AgentWrites)); err != nil {
+			return Access{}, fmt.Errorf("revision %s is not retried while this node's API server does not serve the agent; "+
+				"restore that access, or run `perch retry` to apply the revision without this check. Cause: %w", loss.Short(), err)
+		}
 	}
-	c.log.WithError(err).Warn("not checking the agent's access, because this node's API server does not serve it before the change")
-	return false, nil
+	if err != nil {
+		c.log.WithError(err).Warn("not checking the agent's access, because this node's API server does not serve it before the change")
+		return Access{}, nil
+	}
+	access := Access{IsNeeded: true}
+	for _, write := range slices.Sorted(maps.Keys(writes)) {
+		if err := writes[write]; err != nil {
+			c.log.WithError(err).Warn("not checking one of the agent's writes, because it fails before the change")
+			continue
+		}
+		access.Writes = append(access.Writes, write)
+	}
+	return access, nil
+}
+
+// surveyAccess is like Prober.CheckAccess, but repeats a try that fails. One success of a request is enough, so that a brief
+// failure exempts nothing from the check.
+func (c *Checker) surveyAccess(ctx context.Context, installed render.Manifests) (WriteResults, error) {
+	best := WriteResults{}
+	hasServedReads := false
+	err := c.awaitAccess(ctx, installed, accessPreflightTimeout, func(results WriteResults) error {
+		hasServedReads = true
+		for write, err := range results {
+			if earlier, wasTried := best[write]; !wasTried || earlier != nil {
+				best[write] = err
+			}
+		}
+		return best.findFailure(slices.Collect(maps.Keys(best)))
+	})
+	if !hasServedReads {
+		return nil, err
+	}
+	return best, nil
 }
 
 // CheckAccessIsBack refuses the automatic retry of a revision with which the agent was locked out, while the lockout
@@ -58,7 +123,7 @@ func (c *Checker) CheckAccessIsBack(ctx context.Context, p Plan) error {
 	if c.findAccessLoss(p) == nil {
 		return nil
 	}
-	_, err := c.NeedsAccess(ctx, p)
+	_, err := c.FindRequiredAccess(ctx, p)
 	return err
 }
 
@@ -89,11 +154,17 @@ func allowsAccessLoss(next state.Revision) bool {
 	return guard.HasOverride(next.Overrides, guard.AgentAccess.OverrideFor(next.ContentID))
 }
 
-// awaitAccess returns nil as soon as the API server among the given Pods serves the agent, or else the last error.
-func (c *Checker) awaitAccess(ctx context.Context, installed render.Manifests, timeout time.Duration) (err error) {
+// awaitAccess returns nil as soon as the API server among the given Pods serves the agent's reads, and judgeWrites accepts
+// the results of its writes. Otherwise, it returns the last error.
+func (c *Checker) awaitAccess(
+	ctx context.Context, installed render.Manifests, timeout time.Duration, judgeWrites func(WriteResults) error,
+) (err error) {
 	c.waiter.RunBlocking(ctx, func() {
 		for started := time.Now(); ; {
-			err = c.prober.CheckAccess(ctx, installed)
+			var results WriteResults
+			if results, err = c.prober.CheckAccess(ctx, installed); err == nil {
+				err = judgeWrites(results)
+			}
 			isFinal := err == nil || errors.Is(err, ErrAccessNotApplicable) || time.Since(started) >= timeout
 			if isFinal || !wait.Sleep(ctx, accessInterval) {
 				return
@@ -103,11 +174,14 @@ func (c *Checker) awaitAccess(ctx context.Context, installed render.Manifests, t
 	return err
 }
 
-// accessChecker follows the agent's access during one health check. It keeps asking during the soak, because an
+// accessChecker follows the agent's access during one installation. It keeps asking during the soak, because an
 // authorizer may deny requests only once it has loaded its policy.
 type accessChecker struct {
 	prober   Prober
-	isNeeded bool
+	required Access
+	// sharedFailure is the error of a write that has got no verdict from the other API servers either, or nil. From then on,
+	// only a denial counts against a write.
+	sharedFailure error
 
 	// triedAt is when the last try ended.
 	triedAt time.Time
@@ -115,37 +189,68 @@ type accessChecker struct {
 	failingSince time.Time
 }
 
+// reset forgets the earlier tries.
+func (c *accessChecker) reset() {
+	c.triedAt = time.Time{}
+	c.failingSince = time.Time{}
+}
+
 // checkAccess reports whether the last try has succeeded. It returns a *health.UnhealthyError once the agent is locked out.
 func (c *accessChecker) checkAccess(ctx context.Context, running render.Manifests, isHealthy bool) (bool, error) {
 	switch {
-	case !c.isNeeded:
+	case !c.required.IsNeeded:
 		return true, nil
 	case !isHealthy: // An API server that restarts or lacks etcd serves nobody, and the health deadline limits that.
-		c.triedAt = time.Time{}
-		c.failingSince = time.Time{}
+		c.reset()
 		return false, nil
 	case time.Since(c.triedAt) < accessInterval:
 		return c.failingSince.IsZero(), nil
 	}
-	started := time.Now()
-	err := c.prober.CheckAccess(ctx, running)
+	if c.failingSince.IsZero() {
+		c.failingSince = time.Now()
+	}
+	results, err := c.tryAccess(ctx, running)
+	isOverdue := time.Since(c.failingSince) >= accessLossTimeout
+	if isOverdue && errors.Is(err, ErrNoVerdict) {
+		if c.isFailureShared(ctx, running, results) {
+			c.sharedFailure = err
+		}
+		_, err = c.tryAccess(ctx, running) // A webhook may also have recovered just before the other servers were asked.
+	}
 	c.triedAt = time.Now()
 	switch {
 	case ctx.Err() != nil:
 		return false, context.Cause(ctx)
-	case err == nil, errors.Is(err, ErrAccessNotApplicable):
+	case err == nil:
 		c.failingSince = time.Time{}
 		return true, nil
-	case c.failingSince.IsZero():
-		c.failingSince = started
-	}
-	if time.Since(c.failingSince) < accessLossTimeout {
+	case !isOverdue:
 		return false, nil
 	}
 	// The rollback shows whether the revision is to blame; see BlameIfAccessReturns.
 	return false, &health.UnhealthyError{Check: state.CheckAccess, IsExternal: true, Reason: fmt.Sprintf(
 		"this node's API server served the agent before the change, but not for %s after it, "+
 			"so a revert might get no rollout slot. Last error: %v", accessLossTimeout, err)}
+}
+
+// tryAccess returns the results of the writes, and the first failure that counts against the change.
+func (c *accessChecker) tryAccess(ctx context.Context, running render.Manifests) (WriteResults, error) {
+	results, err := c.prober.CheckAccess(ctx, running)
+	if errors.Is(err, ErrAccessNotApplicable) {
+		return nil, nil
+	}
+	if c.sharedFailure != nil {
+		maps.DeleteFunc(results, func(_ string, err error) bool { return errors.Is(err, ErrNoVerdict) })
+	}
+	return results, cmp.Or(err, results.findFailure(c.required.Writes))
+}
+
+// isFailureShared reports whether the writes that fail here get no verdict from any API server, as when a webhook is down. A
+// rollback would not help then. A denial is never excused in that way, because the other servers may have the commit too.
+func (c *accessChecker) isFailureShared(ctx context.Context, running render.Manifests, local WriteResults) bool {
+	failed := slices.DeleteFunc(slices.Clone(c.required.Writes), func(write string) bool { return !errors.Is(local[write], ErrNoVerdict) })
+	peers := c.prober.CheckPeerAccess(ctx, running)
+	return len(peers) > 0 && !slices.ContainsFunc(peers, func(peer WriteResults) bool { return !peer.lacksVerdicts(failed) })
 }
 
 // BlameIfAccessReturns blames a revision with which the agent was locked out, if its rollback has restored the access.
@@ -155,6 +260,7 @@ func (c *Checker) BlameIfAccessReturns(ctx context.Context, t *ledger.Change) er
 		return nil
 	}
 	c.waiter.ReportProgress("waiting for the API server to serve the agent")
-	t.Rollback.Blamed = c.awaitAccess(ctx, t.FromManifests, accessLossTimeout) == nil
+	judgeWrites := func(results WriteResults) error { return results.findFailure(t.AgentWrites) }
+	t.Rollback.Blamed = c.awaitAccess(ctx, t.FromManifests, accessLossTimeout, judgeWrites) == nil
 	return context.Cause(ctx)
 }

@@ -20,7 +20,9 @@ type fixedAccess struct {
 	err error
 }
 
-func (a *fixedAccess) CheckAccess(context.Context, render.Manifests) error { return a.err }
+func (a *fixedAccess) CheckAccess(context.Context, render.Manifests) (clusterchecks.WriteResults, error) {
+	return nil, a.err
+}
 
 func TestWatch_CountsOnlyAnUninterruptedLockout(t *testing.T) {
 	for name, isHealthy := range map[string]bool{"a success": true, "an unhealthy Pod": false} {

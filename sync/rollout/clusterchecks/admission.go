@@ -124,8 +124,8 @@ func Warnings(stored state.State) []state.Warning {
 		return nil
 	}
 	return state.NewWarnings(state.WarningAdmission, lifecycle.Advice{
-		Problem: fmt.Sprintf("commit %.12s was confirmed although its API server admitted no Pod, because that of another node failed too", failure.Commit),
+		Problem: fmt.Sprintf("commit %.12s was confirmed although admission failed on its API server, because it failed on that of another node too", failure.Commit),
 		Detail:  failure.Reason,
-		Fix:     "repair the webhook, and revert the commit if Pods still cannot be created",
+		Fix:     "repair the webhook, and revert the commit if Pods still cannot be created or nodes get no rollout slot",
 	})
 }

@@ -6,6 +6,7 @@
 package clusterchecks
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/sirupsen/logrus"
@@ -64,8 +65,8 @@ type Watch struct {
 	prober   Prober
 	endpoint *kubeapi.Endpoint
 	// admission outlasts a health check that starts again, so that a verdict is requested only once.
-	admission   admissionChecker
-	needsAccess bool
+	admission admissionChecker
+	access    accessChecker
 }
 
 // NewWatch returns a Watch of whatever worked before a change.
@@ -74,13 +75,14 @@ func (c *Checker) NewWatch(change state.Transaction) *Watch {
 		change.Endpoint = new(*change.Endpoint) // The checks update the addresses, but not those in the stored change.
 	}
 	admission := admissionChecker{prober: c.prober, isSettled: !change.NeedsAdmission}
-	return &Watch{prober: c.prober, endpoint: change.Endpoint, admission: admission, needsAccess: change.NeedsAccess}
+	access := accessChecker{prober: c.prober, required: Access{IsNeeded: change.NeedsAccess, Writes: change.AgentWrites}}
+	return &Watch{prober: c.prober, endpoint: change.Endpoint, admission: admission, access: access}
 }
 
 // NewCheck returns the checks for one health check of the given Pods. They succeed at once while isSkipped returns true.
 func (w *Watch) NewCheck(running render.Manifests, isSkipped func() bool) health.ClusterCheck {
 	endpoint := &endpointChecker{prober: w.prober, endpoint: w.endpoint, isEtcdHost: controlplane.IsEtcdHost(running.ListPods())}
-	access := &accessChecker{prober: w.prober, isNeeded: w.needsAccess}
+	w.access.reset()
 	return func(ctx context.Context, isHealthy bool, _ func(render.Manifest) int32) (bool, error) {
 		if isSkipped() {
 			return true, nil
@@ -92,9 +94,11 @@ func (w *Watch) NewCheck(running render.Manifests, isSkipped func() bool) health
 		if isAdmitting, err := w.admission.check(ctx, running, isHealthy); !isAdmitting {
 			return false, err
 		}
-		return access.checkAccess(ctx, running, isHealthy)
+		return w.access.checkAccess(ctx, running, isHealthy)
 	}
 }
 
 // SharedAdmissionFailure returns the error of a dry run that has failed on another node too, or nil.
-func (w *Watch) SharedAdmissionFailure() error { return w.admission.sharedFailure }
+func (w *Watch) SharedAdmissionFailure() error {
+	return cmp.Or(w.admission.sharedFailure, w.access.sharedFailure)
+}

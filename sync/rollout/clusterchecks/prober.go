@@ -17,9 +17,11 @@ type Prober interface {
 	CheckEndpoint(ctx context.Context, endpoint kubeapi.Endpoint) error
 	CheckAdmission(ctx context.Context, installed render.Manifests) error
 	CheckPeerAdmission(ctx context.Context, installed render.Manifests) error
-	// CheckAccess returns an error unless the API server among the installed Pods serves the agent. That error may be
-	// ErrAccessNotApplicable.
-	CheckAccess(ctx context.Context, installed render.Manifests) error
+	// CheckAccess returns an error unless the API server among the installed Pods serves the agent's reads, and otherwise
+	// the results of its writes. That error may be ErrAccessNotApplicable.
+	CheckAccess(ctx context.Context, installed render.Manifests) (WriteResults, error)
+	// CheckPeerAccess returns those results for each API server of another node that serves the reads.
+	CheckPeerAccess(ctx context.Context, installed render.Manifests) []WriteResults
 	CheckKMS(ctx context.Context, installed render.Manifests) error
 	IsListening(ctx context.Context, endpoint controlplane.Endpoint) bool
 }
@@ -46,7 +48,12 @@ func (NoProber) CheckPeerAdmission(context.Context, render.Manifests) error {
 }
 
 // CheckAccess implements Prober.
-func (NoProber) CheckAccess(context.Context, render.Manifests) error { return ErrAccessNotApplicable }
+func (NoProber) CheckAccess(context.Context, render.Manifests) (WriteResults, error) {
+	return nil, ErrAccessNotApplicable
+}
+
+// CheckPeerAccess implements Prober.
+func (NoProber) CheckPeerAccess(context.Context, render.Manifests) []WriteResults { return nil }
 
 // IsListening implements Prober.
 func (NoProber) IsListening(context.Context, controlplane.Endpoint) bool { return false }

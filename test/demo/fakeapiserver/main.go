@@ -10,10 +10,13 @@
 package main
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
@@ -63,7 +66,7 @@ func writeKubeconfig(dir string, server *httptest.Server, token string) error {
 	return os.WriteFile(filepath.Join(dir, "kubeconfig"), fmt.Appendf(nil, kubeconfigFormat, server.URL, caFile, token), 0o600)
 }
 
-// apiServer adds readiness, authentication and dry runs to a cluster.
+// apiServer adds readiness, authentication and the admission of dry runs to a cluster.
 type apiServer struct {
 	cluster http.Handler
 	token   string
@@ -78,20 +81,21 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/api/v1/namespaces/perch-system": // The enrollment would have created it.
 		writeStatus(w, http.StatusOK, "")
 	case r.URL.Query().Has("dryRun"):
-		serveDryRun(w, r)
+		s.serveDryRun(w, r)
 	default:
 		s.cluster.ServeHTTP(w, r)
 	}
 }
 
 // serveDryRun denies an agent's writes on behalf of another node, as the policies in examples/cluster do.
-func serveDryRun(w http.ResponseWriter, r *http.Request) {
+func (s *apiServer) serveDryRun(w http.ResponseWriter, r *http.Request) {
 	var object struct {
 		Metadata  struct{ Name string }
 		Spec      struct{ HolderIdentity string }
 		Regarding struct{ Name string }
 	}
-	if err := json.NewDecoder(r.Body).Decode(&object); err != nil {
+	body, err := io.ReadAll(r.Body)
+	if err := errors.Join(err, json.Unmarshal(body, &object)); err != nil {
 		writeStatus(w, http.StatusBadRequest, err.Error())
 		return
 	}
@@ -100,10 +104,10 @@ func serveDryRun(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var kind, node string
-	switch name := path.Base(r.URL.Path); name {
-	case "leases":
+	switch name := path.Base(r.URL.Path); {
+	case strings.HasPrefix(r.URL.Path, fakes.LeasesPath):
 		kind, node = "lease", object.Spec.HolderIdentity
-	case "events":
+	case name == "events":
 		kind, node = "event", object.Regarding.Name
 	default:
 		kind, node = "node", name
@@ -112,7 +116,8 @@ func serveDryRun(w http.ResponseWriter, r *http.Request) {
 		writeStatus(w, http.StatusForbidden, "ValidatingAdmissionPolicy 'perch-nodes-"+kind+"' denied request")
 		return
 	}
-	writeStatus(w, http.StatusOK, "")
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	s.cluster.ServeHTTP(w, r)
 }
 
 func writeStatus(w http.ResponseWriter, code int, message string) {

@@ -134,7 +134,7 @@ func TestInUse_TakesCommitsWithoutItsWebhook(t *testing.T) {
 		first := c.awaitStatus(ctx, "a node has begun", func(s nodeStatus) bool { return s.InFlight != nil })
 		setBackend(false)
 		c.awaitCommit(ctx, commit, rolloutTimeout)
-		c.runOnNode(ctx, first, "perch status | cat", "was confirmed although its API server admitted no Pod")
+		c.runOnNode(ctx, first, "perch status | cat", "was confirmed although admission failed on its API server")
 		setBackend(true)
 	})
 	c.run("the backend is killed during the soak", func(*testing.T) {

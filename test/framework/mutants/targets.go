@@ -35,7 +35,7 @@ var targets = []target{
 		"saveStartFailures", "endsIndirectly", "isBystander",
 		"endangers", "isAPIDown", "findDownServers", "noteRepairs",
 		// Kubelets that are starting
-		"canAwaitKubelet",
+		"canAwaitKubelet", "canAwaitRuntime",
 		// Start tests
 		"checkNodeStartsPods", "retryStartTest", "findStartTestFailure", "needsStartTest", "canRunStartTest",
 		"listReplacedPods", "listBrokenPods",
@@ -71,7 +71,8 @@ var targets = []target{
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
 	{dir: "sync/rollout/clusterchecks", testedBy: []string{"sync/rollout/clusterchecks", "sync/rollout"}, conditions: []string{
 		"BlameIfEndpointReturns", "mayProvideEndpoint", "mayListenOn", "FindPeerCutoffs", "isUsedByPeers", "MovesAPIServer",
-		"NeedsAccess", "findAccessLoss", "canAffectAccess", "awaitAccess", "checkAccess", "BlameIfAccessReturns",
+		"FindRequiredAccess", "findAccessLoss", "canAffectAccess", "awaitAccess", "checkAccess", "BlameIfAccessReturns",
+		"surveyAccess", "tryAccess", "isFailureShared",
 		"resolveAfterFailure",
 	}},
 	{dir: "sync/rollout/upgraderepair", testedBy: []string{"sync/rollout"}},
@@ -114,7 +115,7 @@ var targets = []target{
 		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart",
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
-	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun", "HasConfirmingPeer"}},
+	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun", "HasConfirmingPeer", "listWrites", "selectSlot"}},
 	{dir: "sync/rehearsal", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
 		"judgeTimeouts", "listSlow", "haveFinishedWithin", "excuseFailure", "isTimeout", "findBaselineShortage", "testArguments",
 		"judgeAdmission", "isBackendRefusal", "judgeStartTest", "listWorkingClients",

@@ -19,6 +19,7 @@ import (
 	"github.com/perch-gitops/perch/internal/kubeconfig"
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/certtest"
+	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 )
@@ -29,10 +30,13 @@ type leaseServer struct {
 	dir       string
 	authority *certtest.Pair
 	installed render.Manifests
+	url       string
+	cluster   *fakes.Cluster
 
 	mutex sync.Mutex
-	// denied is the beginning of the description of the requests that get 403, or empty.
-	denied string
+	// denied is the beginning of the description of the requests that get denialCode, or empty.
+	denied     string
+	denialCode int
 	// requests holds the token, the impersonated user and the name of the object of each request.
 	requests [][3]string
 }
@@ -44,22 +48,22 @@ func (s *leaseServer) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	s.requests = append(s.requests, [3]string{header.Get("Authorization"), header.Get("Impersonate-User"), path.Base(request.URL.Path)})
 	switch {
 	case s.denied != "" && strings.HasPrefix(request.Method+" "+request.URL.Path, s.denied):
-		w.WriteHeader(http.StatusForbidden)
-	case request.Method == http.MethodGet:
-		w.WriteHeader(http.StatusNotFound)
-	case request.URL.Query().Has("dryRun"):
-		w.WriteHeader(http.StatusBadRequest)
-	default:
+		w.WriteHeader(s.denialCode)
+	case request.Method != http.MethodGet && !request.URL.Query().Has("dryRun"):
 		s.t.Errorf("%s %s is no dry run", request.Method, request.URL)
+	default:
+		s.cluster.ServeHTTP(w, request)
 	}
 }
 
-func startLeaseServer(t *testing.T, denied string) *leaseServer {
+// startLeaseServer starts a server whose certificate also has the given addresses.
+func startLeaseServer(t *testing.T, denied string, addresses ...net.IP) *leaseServer {
 	t.Helper()
-	s := &leaseServer{t: t, dir: t.TempDir(), authority: certtest.NewCA("cluster"), denied: denied}
+	s := &leaseServer{t: t, dir: t.TempDir(), authority: certtest.NewCA("cluster"), cluster: fakes.NewCluster("cp-1"), denied: denied,
+		denialCode: http.StatusForbidden}
 	template := certtest.Leaf("kube-apiserver")
 	template.DNSNames = []string{"api.invalid"}
-	template.IPAddresses = nil
+	template.IPAddresses = addresses
 	serving := []byte(certtest.New(template, s.authority).PEM())
 	certificate, certificateErr := tls.X509KeyPair(serving, serving)
 	server := httptest.NewUnstartedServer(s)
@@ -76,6 +80,7 @@ spec:
 	if err := errors.Join(certificateErr, err); err != nil {
 		t.Fatal(err)
 	}
+	s.url = server.URL
 	s.installed = render.Manifests{manifest}
 	s.writeKubeconfig("first")
 	return s
@@ -115,12 +120,13 @@ func TestAccessProber_AsksTheLocalServerAsTheAgent(t *testing.T) {
 		t.Run(kubernetes, func(t *testing.T) {
 			s := startLeaseServer(t, "")
 			prober := s.newProber(kubernetes)
-			err := prober.CheckAccess(t.Context(), s.installed)
+			_, firstErr := prober.CheckAccess(t.Context(), s.installed)
+			count := len(s.requests)
 			s.writeKubeconfig("rotated")
-			if err := errors.Join(err, prober.CheckAccess(t.Context(), s.installed)); err != nil {
-				t.Fatal(err)
+			if _, err := prober.CheckAccess(t.Context(), s.installed); err != nil || firstErr != nil {
+				t.Fatal(firstErr, err)
 			}
-			first, last := s.requests[1], s.requests[len(s.requests)-1]
+			first, last := s.requests[1], s.requests[count+1]
 			if !slices.Equal(last[:2], []string{"Bearer rotated", wantUser}) || first[2] == last[2] {
 				t.Errorf("requests = %q, want the current credential, the user %q, and a new name each time", s.requests, wantUser)
 			}
@@ -128,24 +134,44 @@ func TestAccessProber_AsksTheLocalServerAsTheAgent(t *testing.T) {
 	}
 }
 
-func TestAccessProber_NeedsEachKindOfRequest(t *testing.T) {
-	for _, denied := range []string{"GET /api/v1/nodes/cp-1", "GET /apis/coordination.k8s.io/", "PUT /apis/coordination.k8s.io/"} {
-		s := startLeaseServer(t, denied)
-		if err := s.newProber("identity: kubelet").CheckAccess(t.Context(), s.installed); !strings.Contains(fmt.Sprint(err), "403") {
-			t.Errorf("CheckAccess() = %v, want the denial of %s", err, denied)
+func TestAccessProber_TellsADenialFromAMissingVerdict(t *testing.T) {
+	for code, lacksVerdict := range map[int]bool{http.StatusBadRequest: false, http.StatusInternalServerError: true} {
+		s := startLeaseServer(t, "PATCH ")
+		s.denialCode = code
+		writes, err := s.newProber("identity: kubelet").CheckAccess(t.Context(), s.installed)
+		patchErr := writes["patchNode"]
+		if err != nil || patchErr == nil || errors.Is(patchErr, clusterchecks.ErrNoVerdict) != lacksVerdict || writes["createLease"] != nil {
+			t.Errorf("with status %d, CheckAccess() = %v, %v", code, writes, err)
+		}
+	}
+}
+
+func TestAccessProber_AsksThePeersThatServeItsReads(t *testing.T) {
+	for name, test := range map[string]struct {
+		server *leaseServer
+		want   int
+	}{
+		"a peer fails a write":                 {startLeaseServer(t, "PATCH ", net.IPv4(127, 0, 0, 1)), 1},
+		"a peer fails a read":                  {startLeaseServer(t, "GET ", net.IPv4(127, 0, 0, 1)), 0},
+		"a peer has no certificate of its own": {startLeaseServer(t, ""), 0},
+	} {
+		prober := test.server.newProber("identity: kubelet").(localKubelet).accessProber
+		prober.listPeers = func(string) []string { return []string{test.server.url} }
+		if results := prober.CheckPeerAccess(t.Context(), test.server.installed); len(results) != test.want {
+			t.Errorf("if %s, CheckPeerAccess() = %v, want %d results", name, results, test.want)
 		}
 	}
 }
 
 func TestAccessProber_AppliesOnlyWithSlotsAndAnAPIServer(t *testing.T) {
 	s := startLeaseServer(t, "")
-	for name, err := range map[string]error{
-		"no identity":     s.newProber("").CheckAccess(t.Context(), s.installed),
-		"no coordination": s.newProber("identity: kubelet, coordination: none").CheckAccess(t.Context(), s.installed),
-		"no API server":   s.newProber("identity: kubelet").CheckAccess(t.Context(), nil),
+	for kubernetes, installed := range map[string]render.Manifests{
+		"":                                      s.installed,
+		"identity: kubelet, coordination: none": s.installed,
+		"identity: kubelet":                     nil,
 	} {
-		if !errors.Is(err, clusterchecks.ErrAccessNotApplicable) {
-			t.Errorf("with %s, CheckAccess() = %v", name, err)
+		if _, err := s.newProber(kubernetes).CheckAccess(t.Context(), installed); !errors.Is(err, clusterchecks.ErrAccessNotApplicable) {
+			t.Errorf("with {%s} and %d Pods, CheckAccess() = %v", kubernetes, len(installed), err)
 		}
 	}
 }
