@@ -52,7 +52,7 @@ func ListSharedEndpoints(pods []*corev1.Pod) []string {
 	advertised := local.List("advertise-client-urls")
 	var endpoints []string
 	for _, endpoint := range server.EtcdServers() {
-		isLocal := isLoopbackURL(endpoint) || slices.Contains(advertised, endpoint) ||
+		isLocal := IsLoopbackURL(endpoint) || slices.Contains(advertised, endpoint) ||
 			slices.Contains(local.List("listen-client-urls"), endpoint)
 		if isLocal && len(advertised) > 0 {
 			endpoint = advertised[0]

@@ -154,7 +154,7 @@ func (t Topology) CountListedMembers(server Component) int {
 	count := 0
 	for _, endpoint := range server.EtcdServers() {
 		_, isIP := urlAddress(endpoint)
-		isLeftOver := hasOnlyAddresses && isIP && !isLoopbackURL(endpoint) && !slices.Contains(t.EtcdURLs, endpoint)
+		isLeftOver := hasOnlyAddresses && isIP && !IsLoopbackURL(endpoint) && !slices.Contains(t.EtcdURLs, endpoint)
 		if !isLeftOver {
 			count++
 		}

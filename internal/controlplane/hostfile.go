@@ -58,16 +58,18 @@ func IsMountedReadOnly(c corev1.Container, file string) bool {
 func ListFlagPaths(c corev1.Container) (paths []string) {
 	settings := ParseSettings(c)
 	for _, flag := range slices.DeleteFunc(settings.Flags(), IsLogFlag) {
-		// A value may list several files, as in --tls-sni-cert-key=a.crt,a.key:example.com.
 		for _, value := range settings.Values(flag) {
-			for word := range strings.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(",:=", r) }) {
-				if path.IsAbs(word) {
-					paths = append(paths, word)
-				}
-			}
+			paths = append(paths, ListPaths(value)...)
 		}
 	}
 	return paths
+}
+
+// ListPaths returns the absolute paths in the value of a flag. It may have several, as in
+// --tls-sni-cert-key=/a.crt,/a.key:example.com.
+func ListPaths(value string) []string {
+	words := strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(",:=", r) })
+	return slices.DeleteFunc(words, func(word string) bool { return !path.IsAbs(word) })
 }
 
 // fileFlagPattern matches the names of flags whose value is a file or a directory. Other flags, such as --etcd-prefix,

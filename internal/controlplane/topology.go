@@ -108,7 +108,7 @@ func (c Component) InitialClusterEntries() (entries []string) {
 // IsUsedBy reports whether an API server stores its data in the topology's etcd members, rather than in an external etcd.
 func (t Topology) IsUsedBy(server Component) bool {
 	return t.EtcdMembers > 0 && slices.ContainsFunc(server.EtcdServers(), func(endpoint string) bool {
-		return isLoopbackURL(endpoint) || strings.Contains(endpoint, NodeIP) || slices.Contains(t.EtcdURLs, endpoint)
+		return IsLoopbackURL(endpoint) || strings.Contains(endpoint, NodeIP) || slices.Contains(t.EtcdURLs, endpoint)
 	})
 }
 
@@ -143,12 +143,12 @@ func findRemoteClientURL(member Component) string {
 func IsRemoteEtcdURL(clientURL string) bool {
 	address, isIP := urlAddress(clientURL)
 	isSpecific := urlHost(clientURL) != "" && (!isIP || !address.IsUnspecified())
-	return strings.HasPrefix(clientURL, "https://") && IsResolved(clientURL) && isSpecific && !isLoopbackURL(clientURL)
+	return strings.HasPrefix(clientURL, "https://") && IsResolved(clientURL) && isSpecific && !IsLoopbackURL(clientURL)
 }
 
 // canServe reports whether an entry of --listen-client-urls can accept the connections to an advertised URL.
 func canServe(listener, advertised string) bool {
-	if !strings.HasPrefix(listener, "https://") || urlPort(listener) != urlPort(advertised) || isLoopbackURL(listener) {
+	if !strings.HasPrefix(listener, "https://") || urlPort(listener) != urlPort(advertised) || IsLoopbackURL(listener) {
 		return false
 	}
 	bound, _ := urlAddress(listener)
@@ -156,7 +156,8 @@ func canServe(listener, advertised string) bool {
 	return !isIP || bound.IsUnspecified() || bound == wanted
 }
 
-func isLoopbackURL(endpoint string) bool {
+// IsLoopbackURL reports whether a URL names a loopback address or localhost.
+func IsLoopbackURL(endpoint string) bool {
 	address, _ := urlAddress(endpoint)
 	return address.IsLoopback() || strings.EqualFold(urlHost(endpoint), "localhost")
 }

@@ -122,6 +122,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.drift = &driftKeeper{rollout: r, log: d.Log, faults: s.Faults, isOnlyReported: s.ReportDrift, mayMissCommit: true}
 	a.freshness = &freshness{alarms: s.Alarms, store: d.Store, log: d.Log}
 	a.pods = &podWatch{node: d.Node, nodeName: d.Poller.Node.Name, rollout: r, drift: a.drift, fleet: a.fleet, store: d.Store, log: d.Log, warnings: podWarnings}
+	a.pods.late = &lateWatch{rollout: r, fleet: a.fleet, store: d.Store, startClock: d.Store.State().Facts.Clock}
 	a.starts = &startWatch{node: d.Node, rollout: r}
 	a.standIns = &standInWatch{manager: r.StandIns(), store: d.Store, log: d.Log, onChange: a.PublishProgress}
 	a.certificates = &certificateWatch{node: d.Node, rollout: r, stateDir: d.Store.Dir(), log: d.Log, settings: s, warnings: a.warnings.newSource()}

@@ -24,6 +24,12 @@ func (a *Agent) pollCommit(ctx context.Context, req *request) PollResult {
 	if commit.Revision.Commit != "" {
 		a.Rollout.Images().SetDesired(commit.Revision)
 	}
+	if commit.step.hasBarrier { // Other nodes may pass it because this one runs its commit.
+		if err := a.Store.RecordBarrier(); err != nil {
+			commit.Err = errors.Join(commit.Err, err)
+			return commit
+		}
+	}
 	// The block must end before the commit is recorded as desired. Otherwise a crash would publish that commit as blocked.
 	if commit.Err == nil {
 		if commit.Err = a.Rollout.LiftOverriddenBlock(commit.Revision); commit.Err != nil {

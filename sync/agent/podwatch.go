@@ -17,7 +17,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// A failure between changes is never rolled back, because its cause may lie elsewhere.
+// A failure between changes is only reported, because its cause may lie elsewhere. late_rollback.go has the one exception.
 
 const (
 	// podCheckInterval is the shortest time between two checks. The agent wakes up for it only while a Pod has a problem,
@@ -36,6 +36,7 @@ type podWatch struct {
 	log      logrus.FieldLogger
 	warnings *warningSource
 
+	late    *lateWatch
 	tracker podTracker
 	// clock is the clock of the node's facts when the tracker was created. It advances whenever a change ends.
 	clock     state.Tick
@@ -56,6 +57,9 @@ func (p *podWatch) nextCheck() time.Time {
 // watchPods checks the Pods, and reports whether a sync must follow to send the news.
 func (a *Agent) watchPods(ctx context.Context) bool {
 	hasNews := a.pods.check(ctx)
+	if a.pods.late.isDue { // The rollback reports to the fleet without waiting for it.
+		return true
+	}
 	// Other nodes must not wait for that sync. A node with a regression also has to learn of an operator's retry.
 	if stored := a.Store.LastSync(); hasNews || (len(stored.Pods.Failing) > 0 && a.fleet.nextReport.IsZero()) {
 		a.fleet.report(ctx)
@@ -72,11 +76,13 @@ func (p *podWatch) check(ctx context.Context) bool {
 	}
 	if stored.Facts.Clock != p.clock { // The restarts of a change are no crashes.
 		p.tracker, p.clock, p.checkedAt = podTracker{}, stored.Facts.Clock, time.Time{}
+		p.late.forgetExits()
 	}
 	if time.Since(p.checkedAt) < podCheckInterval || ctx.Err() != nil {
 		return false
 	}
 	p.checkedAt = time.Now()
+	p.late.isDue = false
 	if stored.InProgress != nil { // The change has health checks of its own.
 		p.tracker = podTracker{}
 		if !stored.InProgress.IsActive() {
@@ -125,6 +131,7 @@ func (p *podWatch) check(ctx context.Context) bool {
 			next.Failing[i].LastSeen = stored.Facts.Clock
 		}
 	}
+	p.late.check(ctx, p.tracker, suspicion, next.Failing)
 	p.judgeConfirmedManifests(ctx, p.tracker, installed, func(m render.Manifest) bool { return p.hasFailed(next.Failing, m) })
 	if err := p.store.RecordSuspects(next.Failing); err != nil {
 		p.log.WithError(err).Debug("failed to record a suspect revision; the next check tries again")
@@ -149,7 +156,7 @@ func (p *podWatch) isInSoak(ctx context.Context, failure newFailure, update stat
 	return p.fleet.WasSoaking(ctx, current, failure.Since)
 }
 
-// save records the failing Pods, and reports whether one has started to fail or has recovered.
+// save records the failing Pods, and reports whether one has started to fail, has recovered, or has another explanation.
 func (p *podWatch) save(previous, next state.PodHealth) (hasNews bool) {
 	if slices.Equal(previous.Failing, next.Failing) {
 		return false
@@ -163,7 +170,9 @@ func (p *podWatch) save(previous, next state.PodHealth) (hasNews bool) {
 			p.log.WithField("pod", pod.Pod).Info("the Pod is no longer failing")
 		}
 	}
-	return !slices.EqualFunc(previous.Failing, next.Failing, isSamePod)
+	return !slices.EqualFunc(previous.Failing, next.Failing, func(a, b state.FailingPod) bool {
+		return isSamePod(a, b) && a.NoRollback == b.NoRollback
+	})
 }
 
 // warn raises a warning for each failing Pod.
@@ -179,6 +188,9 @@ func (p *podWatch) warn() {
 		if update := stored.FindSuspectUpdate(pod); update != nil {
 			advice.Problem = fmt.Sprintf("Pod %s began to fail after commit %.12s", pod.Pod, update.Commit)
 			advice.Fix = p.adviseOnRegression(*update)
+		}
+		if pod.NoRollback != "" {
+			advice.Detail += "; " + pod.NoRollback
 		}
 		advice.Fix = cmp.Or(pod.Fix, advice.Fix)
 		warnings = append(warnings, state.NewWarnings(state.WarningPod, advice)...)

@@ -75,6 +75,7 @@ func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result)
 	if err := a.handleRetries(ctx, req.retryImages); err != nil && a.Store.State().InProgress == nil {
 		return Result{Outcome: lifecycle.Failed, Err: err}
 	}
+	a.pods.rollBackIfDue(ctx)
 	if result, replaced := a.replaceChange(ctx, req); replaced {
 		return result
 	}

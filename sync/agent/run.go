@@ -188,7 +188,7 @@ func (a *Agent) sleep(ctx context.Context, events *eventQueue, duration time.Dur
 
 // requeueAfter returns the delay until the target should be retried, or zero.
 func (a *Agent) requeueAfter() time.Duration {
-	if a.fix.isPending || a.hasNextStep {
+	if a.fix.isPending || a.hasNextStep || a.pods.late.isDue {
 		return minRequeueDelay
 	}
 	retryAt := a.record.retryAt

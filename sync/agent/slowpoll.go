@@ -77,6 +77,9 @@ func (a *Agent) pollBesideWork(ctx context.Context, req *request, at position) (
 		if a.pods.check(ctx) {
 			a.fleet.report(ctx)
 		}
+		if a.pods.late.isDue { // Git may be down together with the API server.
+			cancel()
+		}
 	})
 	if ctx.Err() == nil && pollCtx.Err() != nil {
 		return PollResult{Err: errSuperseded}

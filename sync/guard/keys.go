@@ -43,14 +43,18 @@ func FindUnstagedTokenKey(c Change) string {
 
 // identifyFile returns a text that is equal for two files in containers if they have the same source.
 func (p instance) identifyFile(name string) string {
-	switch file := p.volumeFile(name); {
-	case file == nil:
-		return "path " + cmp.Or(p.hostFile(name), path.Clean(name))
-	case file.Encrypted != nil:
-		return "digest " + file.Encrypted.Digest
-	default:
-		return "data " + string(file.Data)
+	if file := p.volumeFile(name); file != nil {
+		return identifyContent(*file)
 	}
+	return "path " + cmp.Or(p.hostFile(name), path.Clean(name))
+}
+
+// identifyContent returns a text that is equal for two files of ConfigMaps or Secrets if they have the same content.
+func identifyContent(file configmap.File) string {
+	if file.Encrypted != nil {
+		return "digest " + file.Encrypted.Digest
+	}
+	return "data " + string(file.Data)
 }
 
 func (p instance) readKeyNames() keyring.Keyring { return keyring.ReadNames(p.settings, p.readFile) }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
@@ -43,6 +45,8 @@ type PodObservation struct {
 	LacksServer bool
 	// WasOOMKilled is true once for each time that a control-plane Pod has restarted after it ran out of memory.
 	WasOOMKilled bool
+	// ServerExits counts the exits of the Pod's API server. It is nil if that is unknown, or if the Pod runs none.
+	ServerExits *int32
 }
 
 // idleWatch holds what ObservePods keeps between calls.
@@ -149,9 +153,30 @@ func (n *Node) observeIdlePods(ctx context.Context, o *observer, manifests rende
 		if problem != nil && !observation.IsProbePending {
 			observation.Problem = sanitize.Message(problem.Error(), maxProblemBytes)
 		}
+		observation.ServerExits = n.countServerExits(ctx, manifest, sandboxes)
 		observations = append(observations, observation)
 	}
 	return observations, nil
+}
+
+// countServerExits returns PodObservation.ServerExits. The restart count alone would be late by the kubelet's backoff, which
+// lasts for up to five minutes.
+func (n *Node) countServerExits(ctx context.Context, manifest render.Manifest, sandboxes []*criv1.PodSandbox) *int32 {
+	server, isServer := controlplane.Find(manifest.Pod, controlplane.APIServer)
+	sandbox := n.findNewestSandbox(manifest, sandboxes)
+	if !isServer || sandbox == nil {
+		return nil
+	}
+	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id}) // The map is empty after an error.
+	container := containers[server.Container.Name]
+	if container == nil {
+		return nil
+	}
+	exits := kubelet.RestartCount(container)
+	if container.State == criv1.ContainerState_CONTAINER_EXITED {
+		exits++
+	}
+	return &exits
 }
 
 // explainProblems sets LacksServer and WasOOMKilled.

@@ -35,11 +35,10 @@ func (n *Node) newPodReport(ctx context.Context, o *observer, manifest render.Ma
 		}
 		return report
 	}
-	podSandboxes := n.filterSandboxes(manifest, sandboxes)
-	if len(podSandboxes) == 0 {
+	sandbox := n.findNewestSandbox(manifest, sandboxes)
+	if sandbox == nil {
 		return report
 	}
-	sandbox := slices.MaxFunc(podSandboxes, func(a, b *criv1.PodSandbox) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
 	report.UID = sandbox.Labels[kubelet.LabelPodUID]
 	report.RunningDigest = n.runningDigest(ctx, manifest, sandbox)
 	report.Since = time.Unix(0, sandbox.CreatedAt)
@@ -55,6 +54,15 @@ func (n *Node) newPodReport(ctx context.Context, o *observer, manifest render.Ma
 		report.Restarts += kubelet.RestartCount(container)
 	}
 	return report
+}
+
+// findNewestSandbox returns the newest of a Pod's sandboxes, or nil if it has none.
+func (n *Node) findNewestSandbox(manifest render.Manifest, sandboxes []*criv1.PodSandbox) *criv1.PodSandbox {
+	podSandboxes := n.filterSandboxes(manifest, sandboxes)
+	if len(podSandboxes) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(podSandboxes, func(a, b *criv1.PodSandbox) int { return cmp.Compare(a.CreatedAt, b.CreatedAt) })
 }
 
 func (p *PodReport) setRunningPod(pod *corev1.Pod) {

@@ -60,6 +60,9 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 // unhealthy and the change does not modify them. If etcd or the API server is exempt, so are the Pods that depend on it,
 // even if they were still healthy when the change began.
 func findExemptFiles(t *ledger.Change) []string {
+	if t.IsLateRollback() { // Its API server decides whether it has helped. Otherwise the revision would be tried again.
+		return manifestset.Files(slices.DeleteFunc(slices.Clone(t.FromManifests), manifestset.RunsServer))
+	}
 	confirmsEdits := t.Kind == state.KindUpdate && t.OriginalFrom != "" && t.PinnedRevision == nil
 	if !t.HasRollbackTarget() && t.Kind != state.KindRestart && !confirmsEdits {
 		return nil

@@ -23,6 +23,7 @@ import (
 //	           The first lockout of the agent                   package clusterchecks
 //	Blamed     A spent start budget, any other failed check     assignBlame                  is blocked if isToBlame,
 //	           The same check of the cluster has failed twice   assignBlame                  and otherwise backs off
+//	           The API server crashes after the confirmation    Rollout.BeginLateRollback
 //	           The rollback has brought the endpoint back       BlameIfEndpointReturns
 //	           The rollback has restored the agent's access     BlameIfAccessReturns
 //

@@ -83,6 +83,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 		NeedsAccess:    p.access.IsNeeded,
 		AgentWrites:    p.access.Writes,
 		MayDropKeys:    mayDropKeys(p.next),
+		HasBarrier:     p.next.HasBarrier,
 	}}
 	if len(p.replacedEdits) > 0 && p.from.Digest == p.next.Digest {
 		t.OriginalFrom = stored.Confirmed.Digest

@@ -51,7 +51,7 @@ func (r *Rollout) confirmChange(t *ledger.Change) (lifecycle.Outcome, error) {
 		record.Reason = "the node works only with a manual edit: " + t.StuckReason
 	}
 	stored.AddRecord(record)
-	recordUpdate(t, &stored, previous, failing)
+	recordUpdate(t, &stored, previous, r.store.Ownership(), failing)
 	if err := r.ledger.CloseChange(stored, ownership); err != nil {
 		return lifecycle.Interrupted, fmt.Errorf("the revision is running, but saving the state failed; the next sync will retry: %w", err)
 	}

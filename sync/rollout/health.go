@@ -208,6 +208,10 @@ func (c *healthChecker) checkWithExemptions(ctx context.Context, want health.Des
 		return err
 	}
 	c.skippedFiles = c.in.exemptFiles
+	if c.in.IsLateRollback() {
+		c.log.WithError(err).Warn("ignoring the other Pods, because this rollback is for the API server")
+		return nil
+	}
 	c.log.WithError(err).Warn("ignoring Pods that were already unhealthy and that this revision does not change")
 	return nil
 }

@@ -24,12 +24,13 @@ func isOperatorRollback(t *ledger.Change) bool {
 }
 
 // recordUpdate records a confirmed change as one that later failures count against. None counts against the first revision of
-// an empty node, or against one that an operator has selected.
-func recordUpdate(t *ledger.Change, stored *state.State, previous *state.Origin, failing []state.FailingPod) {
+// an empty node, or against one that an operator has selected. previous and owned describe the revision that was confirmed before.
+func recordUpdate(t *ledger.Change, stored *state.State, previous *state.Origin, owned state.Ownership, failing []state.FailingPod) {
 	if t.Source != state.SourceGit || isOperatorRollback(t) || t.Kind.IsRestore() || len(t.FromManifests) == 0 {
 		return
 	}
 	update := state.Update{Tick: stored.Facts.Clock, Digest: t.To.Digest, Commit: t.To.Commit, ConfirmedAt: state.Now()}
+	update.WayBack = newWayBack(t, owned)
 	if previous != nil {
 		update.Previous = previous.Commit
 	}

@@ -58,6 +58,8 @@ type RevisionFacts struct {
 	// AllowsReturn is true if the revision's last run has given no reason against a return to it; see returns.go. A release that
 	// drops the field thereby prevents one.
 	AllowsReturn bool `json:"allowsReturn,omitempty"`
+	// WasRolledBackLate is true if the revision has ever been rolled back after its confirmation; see late_rollback.go.
+	WasRolledBackLate bool `json:"rolledBackLate,omitempty"`
 	// LastRun is when the node was last known to run the revision.
 	LastRun Tick `json:"ran,omitempty"`
 	// LastFailure is when a change to the revision last failed, not counting an operator's rollback.

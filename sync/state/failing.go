@@ -43,6 +43,8 @@ type FailingPod struct {
 	Update Tick `json:"update,omitempty"`
 	// LastSeen is the clock of the node's facts when the Pod last had a problem.
 	LastSeen Tick `json:"lastSeen,omitempty"`
+	// NoRollback says why perch has not rolled back for a failing API server. It may be published, and is empty for other Pods.
+	NoRollback string `json:"noRollback,omitempty"`
 }
 
 // Update describes a confirmed change to a revision from Git.
@@ -57,6 +59,8 @@ type Update struct {
 	Unhealthy []string `json:"unhealthy,omitempty"`
 	// Unchanged lists the files whose Pods the change did not restart.
 	Unchanged []string `json:"unchanged,omitempty"`
+	// WayBack is nil if the node cannot undo the update by itself. It is replaced and never modified.
+	WayBack *WayBack `json:"wayBack,omitempty"`
 }
 
 // Regression is a failure that makes the confirmed revision suspect.
@@ -73,6 +77,8 @@ type Regression struct {
 	ReportedAt time.Time `json:"reportedAt"`
 	// IsPending is true if a later commit may have fixed the Pod, which has neither failed again nor recovered yet.
 	IsPending bool `json:"pending,omitempty"`
+	// NoRollback is that of the Pod.
+	NoRollback string `json:"noRollback,omitempty"`
 }
 
 // CurrentUpdate returns the update that brought the confirmed revision, or nil if no new failure can count against it.
@@ -137,6 +143,7 @@ func (s State) FindRegression(failing []FailingPod) (regression *Regression) {
 				Reason:     pod.Reason,
 				ReportedAt: pod.ReportedAt,
 				IsPending:  isPending,
+				NoRollback: pod.NoRollback,
 			}
 		}
 	}
@@ -150,6 +157,7 @@ func (s *State) AddUpdate(next Update, failing []FailingPod) {
 	for i, update := range updates {
 		isRecent := len(updates)-i <= maxEarlierUpdates && next.ConfirmedAt.Sub(update.ConfirmedAt) <= RegressionWindow
 		if isRecent || update.isSuspect(failing) {
+			update.WayBack = nil // Otherwise one rollback could lead to the next.
 			kept = append(kept, update)
 		}
 	}

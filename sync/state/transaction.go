@@ -71,6 +71,8 @@ type Transaction struct {
 	AgentWrites []string `json:"agentWrites,omitempty"`
 	// MayDropKeys is true if an override lets the target lack encryption keys that stored objects need.
 	MayDropKeys bool `json:"mayDropKeys,omitempty"`
+	// HasBarrier is that of the target's Revision.
+	HasBarrier bool `json:"hasBarrier,omitempty"`
 }
 
 // Inherited holds the facts that outlast a change, such as what it may have done to the cluster's data. A change that replaces
@@ -182,6 +184,8 @@ type Rollback struct {
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
 	// manual upgrade caused the rollback.
 	Blameless bool `json:"asked,omitempty"`
+	// IsLate is true if the revision had been confirmed; see late_rollback.go.
+	IsLate bool `json:"late,omitempty"`
 }
 
 // Describe returns the reason for the rollback, and names the keys that it may have lost.
@@ -277,6 +281,9 @@ func (t Transaction) IsActive() bool { return t.IsInstalling() || t.IsRestoring(
 
 // IsRollingBack reports whether the change is restoring, postponed or degraded.
 func (t Transaction) IsRollingBack() bool { return t.Rollback != nil }
+
+// IsLateRollback reports whether the change rolls back a revision that had been confirmed.
+func (t Transaction) IsLateRollback() bool { return t.IsRollingBack() && t.Rollback.IsLate }
 
 // Problem returns the reason why the change is not active, or an empty string.
 func (t Transaction) Problem() string {

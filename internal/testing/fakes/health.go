@@ -103,6 +103,9 @@ func (k *Kubelet) ObservePods(ctx context.Context, manifests render.Manifests) (
 		if err := k.checkPod(manifest); err != nil {
 			observations[i].Problem = err.Error()
 		}
+		if controlplane.HasComponent(manifest.Pod, controlplane.APIServer) {
+			observations[i].ServerExits = k.CountExits(manifest.File)
+		}
 	}
 	return observations, nil
 }

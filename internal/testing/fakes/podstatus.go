@@ -121,3 +121,14 @@ func (k *Kubelet) InspectContainer(file string) (startedAt time.Time, restarts i
 		return p.startsAt, p.crashes
 	}
 }
+
+// CountExits returns how often the container of the Pod in a file has exited, or nil if there is no such Pod.
+func (k *Kubelet) CountExits(file string) *int32 {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	k.syncPods()
+	if p := k.pods[file]; p != nil {
+		return new(p.crashes)
+	}
+	return nil
+}

@@ -18,7 +18,7 @@ func (s Slot) IsRestart() bool { return s.Holder != "" && s.Commit == "" }
 // all groups and the node's own group, and holders must hold the Nodes of all slot holders.
 func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 	group := w.Place.Group.Name
-	if pause, isPaused := f.Control.findPause(group); isPaused {
+	if pause, isPaused := f.Control.FindPause(group); isPaused {
 		return Slot{}, w.newRestartWaitError("the rollout was paused %s; run `perch fleet resume` to continue", pause)
 	}
 	members := f.Groups[group].Members
@@ -57,8 +57,8 @@ func DecideRestart(w Request, f *Fleet, holders []Node) (Slot, error) {
 	return queue.availableSlots()[0], nil
 }
 
-// findPause returns the operator's pause that applies to a group.
-func (c Control) findPause(group string) (OperatorAction, bool) {
+// FindPause returns the operator's pause that applies to a group.
+func (c Control) FindPause(group string) (OperatorAction, bool) {
 	if c.Paused != nil {
 		return *c.Paused, true
 	}

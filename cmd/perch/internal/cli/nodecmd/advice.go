@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"strings"
@@ -265,7 +266,8 @@ func (v statusView) suggestRevert() string {
 	if v.Regression == nil || v.InProgress != nil || !isStuck {
 		return ""
 	}
-	advice := "run `git revert " + sanitize.ShortHash(v.Regression.Commit) + "` and push; perch does not roll back a confirmed revision by itself"
+	advice := "run `git revert " + sanitize.ShortHash(v.Regression.Commit) + "` and push; " +
+		cmp.Or(v.Regression.NoRollback, "perch rolls back a confirmed revision only for an API server")
 	if v.IsBehindBarrier() || v.isWaitingFor(lifecycle.CheckBarrier) {
 		advice += ". Newer commits wait behind a barrier, so revert that too, or add the trailer Cancel-Barrier"
 	}

@@ -160,7 +160,8 @@ func (w *Watcher) emitConfirmation() {
 	gainedCommit := w.memory.Adopted && hasCommit
 	isNew := confirmed != nil && (confirmed.Digest != w.memory.Confirmed || gainedCommit)
 	isCommitWithoutRollback := hasCommit && w.findEmitted(RolledBack) == nil
-	if isNew && (w.isLastChangeConfirmed() || isCommitWithoutRollback) {
+	isRollingBackLate := w.node.InProgress != nil && w.node.InProgress.IsLateRollback()
+	if isNew && !isRollingBackLate && (w.isLastChangeConfirmed() || isCommitWithoutRollback) {
 		w.emit(Confirmed, w.syncTime(), "", w.healthCheckNotice(), newRevision(confirmed))
 	}
 	w.memory.Confirmed = digestOrEmpty(confirmed)
