@@ -69,7 +69,7 @@ func (w *lateWatch) check(ctx context.Context, tracker podTracker, s suspicion, 
 		return
 	}
 	i := slices.IndexFunc(failing, func(pod state.FailingPod) bool { return pod.File == file })
-	w.observe(ctx, s.stored, history, i >= 0)
+	w.collectEvidence(ctx, s.stored, history, i >= 0)
 	if i < 0 {
 		return
 	}
@@ -82,8 +82,8 @@ func (w *lateWatch) check(ctx context.Context, tracker podTracker, s suspicion, 
 	w.isDue = true
 }
 
-// observe collects the evidence about the API server, as long as the last update could be rolled back for it.
-func (w *lateWatch) observe(ctx context.Context, stored state.State, server *podHistory, isFailing bool) {
+// collectEvidence watches the API server and its etcd, as long as the last update could be rolled back for it.
+func (w *lateWatch) collectEvidence(ctx context.Context, stored state.State, server *podHistory, isFailing bool) {
 	update := stored.CurrentUpdate()
 	if update == nil || update.WayBack == nil || slices.Contains(update.Unchanged, server.last.Manifest.File) {
 		return
@@ -101,7 +101,7 @@ func (w *lateWatch) observe(ctx context.Context, stored state.State, server *pod
 		return
 	}
 	if hasRead := w.rollout.CanReadEtcd(ctx, server.last.Manifest); ctx.Err() == nil {
-		w.exits.observe(server.last, hasRead, time.Now())
+		w.exits.countExits(server.last, hasRead, time.Now())
 	}
 	if hasTrouble {
 		w.readPause(ctx)
@@ -166,8 +166,8 @@ type exitCounter struct {
 	failedAt time.Time
 }
 
-// observe records an observation of the API server, and the result of the read that has followed it.
-func (c *exitCounter) observe(server health.PodObservation, hasRead bool, now time.Time) {
+// countExits records an observation of the API server, and the result of the read that has followed it.
+func (c *exitCounter) countExits(server health.PodObservation, hasRead bool, now time.Time) {
 	if !hasRead {
 		*c = exitCounter{failedAt: now}
 		return

@@ -168,7 +168,9 @@ func (r *Rollout) unownedFiles(p *plan) []string {
 // replaceChange ends an unfinished change in the state, and carries its data over to the change that replaces it.
 func (r *Rollout) replaceChange(stored *state.State, replaced state.Transaction, t *ledger.Change) {
 	t.ReplacesActiveChange = replaced.IsActive()
-	if len(replaced.Baseline) > 0 || replaced.IsRollingBack() { // The baseline from before the replaced change still applies.
+	// The baseline from before the replaced change still applies, unless the API server has failed with both of its revisions.
+	hasOtherCause := replaced.IsLateRollback() && replaced.IsDegraded()
+	if !hasOtherCause && (len(replaced.Baseline) > 0 || replaced.IsRollingBack()) {
 		t.Baseline = replaced.Baseline
 	}
 	t.Inherited = replaced.Inherited

@@ -47,6 +47,9 @@ var targets = []target{
 		"recordEncryptionChange", "pinEncryption", "pinNeededKey", "loadInquiry", "listDroppedServers", "checkDroppedKeys", "finishInquiry",
 		"recoverNeededKey", "findKeyToKeep", "checkCanKeep", "isCleared", "reportInquiry", "checkKeysOfReplacedChange", "mayDropKeys",
 		"dropsServedKey",
+		// Rollbacks after the confirmation
+		"planLateRollback", "checkWayBack", "newWayBack", "checkUndoIsSafe", "listChangedHelpers", "describeHelpers", "mayUseEtcdProxy",
+		"selectPossiblePlugins", "checkNoOperator",
 		// Full disks
 		"checkSpaceToStart", "explainFailedWrites",
 		// Checks that ask the node
@@ -92,6 +95,8 @@ var targets = []target{
 		"findReadOnlyEtcdData", "mayOtherPodWrite",
 		// Overrides
 		"acceptsName", "hasEffectOf", "IsRevived", "allowsTokenLoss",
+		// Rollbacks after the confirmation
+		"ExplainUnsafeUndo", "mayUpgradeAPIServer", "listLastingSettings", "holdsCredential",
 		// Commands
 		"checkContainerCommands",
 		// Removals
@@ -136,6 +141,8 @@ var targets = []target{
 		"exemptFromSlot", "canSkipSlot", "hasContact", "canFix", "noteFix", "rolloutOptions", "restartOptions",
 		// Blame
 		"findUpdate", "canAffect", "mayUseLoadBalancer", "isUnreadinessExplained", "isLocalServerDisturbed", "isInSoak",
+		// Rollbacks after the confirmation
+		"checkConditions", "isWorking", "readPause", "countExits", "collectEvidence", "containsBarrier",
 		// Both outageWatch and podTracker have this method.
 		"observe",
 	}},

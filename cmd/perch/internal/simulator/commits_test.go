@@ -140,6 +140,9 @@ func manifestOf(name, version string) string {
 	if behaves == "defragments" {
 		command += ", --bootstrap-defrag-threshold-megabytes=32"
 	}
+	if flag := map[string]string{"etcd": "--listen-client-urls", "kube-apiserver": "--etcd-servers"}[name]; flag != "" && strings.HasPrefix(version, withEtcdServers) {
+		command += `, "` + flag + `=http://localhost:2379"`
+	}
 	image := imageOf(name, version)
 	if tag != "" {
 		image = name + ":" + tag

@@ -42,6 +42,8 @@ type simNode struct {
 
 	wasWorking bool // wasWorking is true if the Pod of the last write was healthy before it.
 
+	runsLastRelease atomic.Bool // runsLastRelease is true if the next agent behaves like 0.11.0; see switchRelease.
+
 	sawLostMember  atomic.Int64 // sawLostMember is when the agent last found its etcd member down or without a leader, in Unix seconds.
 	isSyncingAlone atomic.Bool  // isSyncingAlone is true while an operator waits for `perch sync --alone`.
 

@@ -32,6 +32,7 @@ var (
 	failedPartitionSeeds   []uint64
 	failedCutoffSeeds      = []uint64{2027010232, 2027010382}
 	failedWorkerSeeds      = []uint64{107055, 107461, 109358}
+	failedCrashSeeds       []uint64
 	failedRebootSeeds      []uint64
 	failedIncidentSeeds    = []uint64{19, 60000018, 60000032, 60000090, 60000099, 60000131, 60000136, 60000137, 60000160, 60000282, 60000299, 86100091}
 )

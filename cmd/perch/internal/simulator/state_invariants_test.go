@@ -211,7 +211,7 @@ func (n *simNode) blames(stored state.State, r state.Rejection) {
 			tried = record
 		}
 	}
-	if broken := n.kubelet.BrokenUntil().After(tried.Started); len(n.world.nodes) == 1 && !broken && !n.world.names(r.Commit).on(n.name).bad() {
+	if broken := n.kubelet.BrokenUntil().After(tried.Started); len(n.world.nodes) == 1 && !broken && !n.world.names(r.Commit).on(n.name).bad() && !starves(n.world.names(r.Commit)["kube-apiserver"]) {
 		n.world.fault("blamed: node %s blocks revision %s, which is good: %s", n.name, r.Short(), r.Reason)
 	}
 }
