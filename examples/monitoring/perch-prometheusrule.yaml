@@ -30,7 +30,7 @@ spec:
         summary: A static Pod on {{ $labels.instance }} is failing
         description: >-
           The Pod has not been ready for two minutes, or keeps crashing. Run `perch status NODE` for the Pod and the
-          reason. If it began to fail after a commit, perch holds that commit back but does not roll it back: revert it.
+          reason. If it began to fail after a commit, perch holds that commit back, and you should revert it.
     - alert: PerchRolledBack
       expr: increase(perch_syncs_total{outcome="RolledBack"}[1h]) > 0
       for: 0m

@@ -74,6 +74,7 @@ func blockForTransaction(change state.Transaction) *rule.Block {
 	block := &rule.Block{Commit: change.To.Commit, Digest: change.To.Digest, Reason: change.Problem(), Time: change.Started, FailedOnWorker: change.To.Commit}
 	if change.Rollback != nil {
 		block.Time = change.Rollback.Time
+		block.Late = change.IsLateRollback()
 	}
 	switch {
 	case block.Reason != "":
@@ -86,5 +87,8 @@ func blockForTransaction(change state.Transaction) *rule.Block {
 }
 
 func blockForRejection(commit string, r status.Rejection) *rule.Block {
-	return &rule.Block{Commit: commit, Digest: r.Digest, Reason: r.Reason, Time: r.Time, Until: r.Until, Rehearsed: r.Rehearsed, FailedOnWorker: r.Commit}
+	return &rule.Block{
+		Commit: commit, Digest: r.Digest, Reason: r.Reason, Time: r.Time, Until: r.Until,
+		Rehearsed: r.Rehearsed, Late: r.Check == state.CheckLate, FailedOnWorker: r.Commit,
+	}
 }

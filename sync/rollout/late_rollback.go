@@ -54,7 +54,7 @@ func (r *Rollout) BeginLateRollback(late LateRollback) error {
 		}
 	}
 	reason := fmt.Sprintf("Pod %s began to fail after commit %.12s was confirmed: %s", late.Pod.Pod, update.Commit, late.Pod.Reason)
-	t.Rollback = &state.Rollback{Reason: reason, Blamed: true, IsLate: true, Attempt: t.Attempt, Time: t.Started}
+	t.Rollback = &state.Rollback{Reason: reason, Blamed: true, Check: state.CheckLate, Attempt: t.Attempt, Time: t.Started}
 	if err := r.store.ReopenUpdate(t.Clone()); err != nil {
 		return err
 	}

@@ -184,8 +184,6 @@ type Rollback struct {
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
 	// manual upgrade caused the rollback.
 	Blameless bool `json:"asked,omitempty"`
-	// IsLate is true if the revision had been confirmed; see late_rollback.go.
-	IsLate bool `json:"late,omitempty"`
 }
 
 // Describe returns the reason for the rollback, and names the keys that it may have lost.
@@ -283,7 +281,7 @@ func (t Transaction) IsActive() bool { return t.IsInstalling() || t.IsRestoring(
 func (t Transaction) IsRollingBack() bool { return t.Rollback != nil }
 
 // IsLateRollback reports whether the change rolls back a revision that had been confirmed.
-func (t Transaction) IsLateRollback() bool { return t.IsRollingBack() && t.Rollback.IsLate }
+func (t Transaction) IsLateRollback() bool { return t.IsRollingBack() && t.Rollback.Check == CheckLate }
 
 // Problem returns the reason why the change is not active, or an empty string.
 func (t Transaction) Problem() string {

@@ -76,7 +76,8 @@ func NewStatus(v fleet.Verdict) Status {
 	switch {
 	case v.Failure != nil:
 		reason := strings.ReplaceAll(v.Failure.Reason, "`perch status` on the node", "`perch status "+v.Failure.Node+"`")
-		return Status{State: Failure, Description: describeFailure(v) + ": " + reason, isRegression: v.Failure.Suspect != ""}
+		isRegression := v.Failure.Suspect != "" || v.Failure.IsLate
+		return Status{State: Failure, Description: describeFailure(v) + ": " + reason, isRegression: isRegression}
 	case v.Outcome == lifecycle.Confirmed && v.Ahead == v.Nodes:
 		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit" + describeUncounted(v)}
 	case v.Outcome == lifecycle.Confirmed:

@@ -28,8 +28,8 @@ type trackedState struct {
 	Open []openCommit `json:"open,omitempty"`
 	// IsStandby is true if enough other nodes were reporting when this one last checked.
 	IsStandby bool `json:"standby,omitempty"`
-	// HasRegressed is true if this node has had a regression since Head last succeeded. The other reporters may have closed
-	// that commit, so this node reports on it even as a standby.
+	// HasRegressed is true if this node has had a regression, or a late rollback, since Head last succeeded. The other
+	// reporters may have closed that commit, so this node reports on it even as a standby.
 	HasRegressed bool                `json:"regressed,omitempty"`
 	Failures     fleet.LocalFailures `json:"failures,omitzero"`
 }
@@ -94,15 +94,16 @@ func (t *tracker) observe(node status.Node) (hasChanged bool) {
 	t.self = self
 	// An empty list is read from the disk as nil, and must not count as a change.
 	t.state.Failures = fleet.LocalFailures{Refused: slices.Concat(failures.Refused), RolledBack: slices.Concat(failures.RolledBack)}
+	hasRegressed := self.Regression != nil || (self.Blocked != nil && self.Blocked.Late)
 	if node.Newest == nil || node.Newest.Commit == t.state.Head {
-		if self.Regression != nil && !t.state.HasRegressed && t.state.Head != "" {
+		if hasRegressed && !t.state.HasRegressed && t.state.Head != "" {
 			t.state.HasRegressed = true
 			t.reopenHead()
 			return true
 		}
 		return hasChanged
 	}
-	t.state.HasRegressed = self.Regression != nil
+	t.state.HasRegressed = hasRegressed
 	head := openCommit{Hash: node.Newest.Commit, PreviousHead: t.state.Head}
 	open := append(withoutCommit(t.state.Open, head.Hash), head)
 	t.state.Head = head.Hash
