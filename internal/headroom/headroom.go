@@ -56,27 +56,6 @@ func (d Disk) Check(dir string, size int64) error {
 	return nil
 }
 
-// A file system with less than these amounts may have no room for the directories, logs and metadata of a new Pod.
-const (
-	minPodBytes  = 4 << 20
-	minPodInodes = 200
-	// internalReserveBytes is the most that ext4 counts as free, but withholds even from root (fs/ext4/super.c,
-	// ext4_set_resv_clusters).
-	internalReserveBytes = 16 << 20
-)
-
-// IsFull reports whether the file system of a directory is known to have no room for root to start a Pod.
-func IsFull(dir string) bool {
-	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
-		return false
-	}
-	blockSize := uint64(fs.Bsize) //nolint:gosec // The size is positive.
-	lacksBlocks := fs.Bavail*blockSize < minPodBytes && fs.Bfree*blockSize < minPodBytes+internalReserveBytes
-	lacksInodes := fs.Files > 0 && fs.Ffree < minPodInodes // btrfs reports no inodes.
-	return lacksBlocks || lacksInodes
-}
-
 // SpaceError means that a file system has too little free space.
 type SpaceError struct {
 	Dir string
@@ -99,12 +78,11 @@ func IsSameFileSystem(a, b string) bool {
 		return true
 	}
 	// Each btrfs subvolume has its own device, so the type and the size must do.
-	const btrfsMagic = 0x9123683e
 	var fsA, fsB unix.Statfs_t
 	if unix.Statfs(a, &fsA) != nil || unix.Statfs(b, &fsB) != nil {
 		return false
 	}
-	return uint32(fsA.Type) == btrfsMagic && fsA.Type == fsB.Type && fsA.Blocks == fsB.Blocks //nolint:gosec // The type has 32 bits.
+	return isBtrfs(&fsA) && isBtrfs(&fsB) && fsA.Blocks == fsB.Blocks
 }
 
 // ParseThreshold returns the bytes that an eviction threshold stands for, given the capacity of its resource. It returns zero

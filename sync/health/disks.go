@@ -12,7 +12,7 @@ import (
 const diskQueryTimeout = 2 * time.Second
 
 // FindFullDisk returns a directory of the kubelet or the container runtime in which there is no room to start a Pod. It
-// returns an empty string if none is known.
+// returns an empty string if none is known. It writes to these disks, which may be etcd's, so an idle agent must not call it.
 func (n *Node) FindFullDisk(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, diskQueryTimeout)
 	defer cancel()
