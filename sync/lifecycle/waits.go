@@ -92,7 +92,7 @@ var WaitReasons = map[string]WaitReason{
 		NeedsFix: true,
 	},
 	CheckRuntime: {
-		Summary:  "the node could not start a container, so it stops no Pod; run `perch status` on the node for details",
+		Summary:  "the node could not start a container, or lacks the space for one, so it stops no working Pod; run `perch status` on the node for details",
 		NextStep: RuntimeAdvice,
 		NeedsFix: true,
 	},
@@ -120,6 +120,9 @@ const EtcdFixAdvice = `if an earlier commit has harmed etcd, see "A fix waits fo
 // RuntimeAdvice accompanies the wait for a node that could not start a container.
 const RuntimeAdvice = "check that the container runtime has its pause image or can pull it, and that the disks have space; " +
 	"`journalctl -u kubelet -g perch-rehearsal` has the cause; perch tries again every few minutes, and after `perch retry`"
+
+// ForceRollbackAdvice accompanies RuntimeAdvice if an automatic rollback is waiting.
+const ForceRollbackAdvice = "to stop the working Pods anyway, run `perch sync --alone`"
 
 // RehearsalAdvice accompanies the wait for a rehearsal that did not finish.
 const RehearsalAdvice = "perch tries again every few minutes, with more time after a timeout; relieve the node and run " +

@@ -24,6 +24,8 @@ type StartTest struct {
 	Pod string
 	// IsBusy is true if the failure says nothing about the node, because another process was running temporary Pods.
 	IsBusy bool
+	// IsUntried is true if the failure came before the kubelet was given a Pod, as with a lock or a write that fails.
+	IsUntried bool
 }
 
 // RunStartTest tests whether the node can start a container of an installed control plane Pod. If suspect, which may be
@@ -32,7 +34,8 @@ type StartTest struct {
 func (r *Rehearser) RunStartTest(ctx context.Context, installed render.Manifests, suspect string) (StartTest, error) {
 	lock, err := r.lockNodeWithin(ctx, installed, startTestLockTimeout)
 	if err != nil {
-		return StartTest{Failure: err.Error(), IsBusy: errors.Is(err, manifestdir.ErrRehearsalRunning)}, context.Cause(ctx)
+		isBusy := errors.Is(err, manifestdir.ErrRehearsalRunning)
+		return StartTest{Failure: err.Error(), IsBusy: isBusy, IsUntried: true}, context.Cause(ctx)
 	}
 	defer r.Release(lock)
 	candidates := temppod.ListStartTestPods(installed)
@@ -51,7 +54,7 @@ func (r *Rehearser) RunStartTest(ctx context.Context, installed render.Manifests
 		if err := r.Start(ctx, lock, pods); errors.Is(err, temppod.ErrNodeFull) {
 			break
 		} else if err != nil {
-			return StartTest{Failure: err.Error()}, context.Cause(ctx)
+			return StartTest{Failure: err.Error(), IsUntried: true}, context.Cause(ctx)
 		}
 		result := r.Await(ctx, pods, temppod.Timeout)[0]
 		if startTest, isFinal := judgeStartTest(result, isFaithful); isFinal || ctx.Err() != nil {

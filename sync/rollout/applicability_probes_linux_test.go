@@ -180,6 +180,9 @@ var checkProbes = []checkProbe{
 		n.Etcd.Snapshot = func(context.Context, render.Manifest) error { return n.noteRequest() }
 	}},
 	{name: "StopWarnings", provoke: func(n *probedNode) { n.onWarning = func() { n.hasAsked = true } }},
+	{name: "RoomForPods", objection: "has no space left for a new Pod", provoke: func(n *probedNode) {
+		n.Node = &fullNode{Node: n.Node, dir: "/var/log/pods"}
+	}},
 	{name: "StartTest", objection: "has created no sandbox", provoke: func(n *probedNode) {
 		n.useRehearsals("{}")
 		n.runtime.WithholdSandboxes(time.Hour)

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/perch-gitops/perch/internal/wait"
@@ -43,6 +44,9 @@ type waiter struct {
 
 	// lastWrite describes the write whose Pod has yet to become healthy.
 	lastWrite string
+	// unhealthyPods holds the Pods that a health check found unhealthy at observedAt.
+	unhealthyPods render.Manifests
+	observedAt    time.Time
 }
 
 func newWaiter(d Dependencies, standIns *standins.Manager, volumes *mounts.Manager) *waiter {
@@ -121,9 +125,21 @@ func (w *waiter) Sleep(ctx context.Context, duration time.Duration) {
 
 // waitForHealth calls Node.Wait as a blocking step.
 func (w *waiter) waitForHealth(ctx context.Context, want health.DesiredState) (err error) {
-	want.OnObserved = func(healthy render.Manifests, isHealthy bool) { w.reportObservation(want, healthy, isHealthy) }
+	want.OnObserved = func(healthy render.Manifests, isHealthy bool) {
+		w.unhealthyPods = manifestset.WithoutFilesOf(want.Running, healthy)
+		w.observedAt = time.Now()
+		w.reportObservation(want, healthy, isHealthy)
+	}
 	w.RunBlocking(ctx, func() { err = w.node.Wait(ctx, want) })
 	return err
+}
+
+// hasJustSeenUnhealthy reports whether the last health check has just found one of the Pods unhealthy. Node.UnhealthyPods
+// takes seconds to say so, by which it would prolong an outage.
+func (w *waiter) hasJustSeenUnhealthy(pods render.Manifests) bool {
+	const maxAge = 10 * time.Second
+	isUnhealthy := func(m render.Manifest) bool { return manifestset.Contains(w.unhealthyPods, m) }
+	return time.Since(w.observedAt) < maxAge && slices.ContainsFunc(pods, isUnhealthy)
 }
 
 // waitForTermination calls Node.ReplaceAndAwaitTermination as a blocking step.

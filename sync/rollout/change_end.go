@@ -122,6 +122,7 @@ func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Out
 	t.Rollback.AwaitsImages = hasOnlyWaited && t.Rollback.Obstacle == state.ObstacleImages
 	t.Rollback.AwaitsQuorum = hasOnlyWaited && t.Rollback.Obstacle == state.ObstacleQuorum
 	t.Rollback.AwaitsSpace = hasOnlyWaited && t.Rollback.Obstacle == state.ObstacleSpace
+	t.Rollback.AwaitsRuntime = hasOnlyWaited && t.Rollback.Obstacle == state.ObstacleRuntime
 	if !isOnlyWaiting {
 		t.PendingBlocks = nil // The node is unhealthy without these revisions too, so its recovery proves nothing about them.
 	}

@@ -56,7 +56,8 @@ func (pf *preflight) isHeldAtOtherRevision(next state.Revision) bool {
 
 // checkDegradedHolds returns an error if a hold forbids writes to a degraded node, where they would interfere with an
 // operator's manual repair. A change that may still succeed is finished regardless. So is a rollback to the held revision
-// that has nothing left to write but its postponed stop of etcd, because the operator is waiting for it.
+// that has nothing left to write but its postponed stop of etcd, or what waits for a start test, because the operator is
+// waiting for it.
 func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	holds := r.store.Holds()
 	hasHolds := holds.Node != nil || len(holds.Pods) > 0
@@ -67,7 +68,8 @@ func (r *Rollout) checkDegradedHolds(change state.Transaction) error {
 	if hold := holds.Node; hold != nil {
 		isRollbackToHeld := change.IsRollingBack() && isAllowedByHold(*hold, change.From.Digest)
 		hasOtherWrites := err != nil || slices.ContainsFunc(changes, func(c manifestdir.Change) bool {
-			return !etcddata.StopsMember(c) || !manifestset.IsInAny(r.ledger.LoadManifestSets(change)[1:], *c.Old)
+			isPostponed := etcddata.StopsMember(c) || (c.Old != nil && change.RollbackObstacle() == state.ObstacleRuntime)
+			return !isPostponed || !manifestset.IsInAny(r.ledger.LoadManifestSets(change)[1:], *c.Old)
 		})
 		if !isRollbackToHeld || hasOtherWrites {
 			return fmt.Errorf("degraded: %s; the node is %s; perch will not modify it; %s", change.Problem(), hold, hold.ReleaseHint())

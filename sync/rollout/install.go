@@ -55,6 +55,7 @@ type installer struct {
 	repairer   upgraderepair.Repairer
 	updater    inPlaceUpdater
 	edits      keptEdits
+	starts     *startTester
 
 	clusterChecks *clusterchecks.Checker
 }

@@ -144,7 +144,7 @@ func New(d Dependencies, s Settings) *Rollout {
 	r.installer = &installer{
 		settings: s, dir: d.Dir, store: d.Store, ledger: r.ledger, log: d.Log, node: d.Node, leases: d.Leases, clusterChecks: r.clusterChecks,
 		waiter: r.waiter, gate: gate, etcd: r.etcd, images: r.images, mirrors: r.mirrors, repairer: r.repairer, updater: r.updater, edits: r.edits,
-		member: d.Etcd, readFile: r.planner.readFile, host: d.Host,
+		member: d.Etcd, readFile: r.planner.readFile, host: d.Host, starts: r.starts,
 		encryption: encryption,
 	}
 	return r

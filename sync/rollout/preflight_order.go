@@ -94,6 +94,7 @@ func (pf *preflight) checksBeforeSlot() []preflightCheck {
 		[]preflightCheck{
 			{row: safeguard.SecondEtcdCluster, run: pf.checkEtcdBootstrap, hasSideEffects: true},
 			{row: safeguard.Images, run: pf.pullImages, hasSideEffects: true},
+			{row: safeguard.RoomForPods, run: pf.starts.checkRoomForPods, hasSideEffects: true},
 			{row: safeguard.StartTest, run: pf.starts.withStoredVerdict(pf.starts.retryStartTest), hasSideEffects: true},
 			{row: safeguard.FleetBlock, run: pf.checkNotBlockedByFleet, hasSideEffects: true},
 		},
@@ -138,6 +139,7 @@ func (pf *preflight) rechecks() []preflightCheck {
 			{row: safeguard.Regression, run: pf.checkNoRegression, hasSideEffects: true},
 			{row: safeguard.Quorum, run: pf.checkQuorum, hasSideEffects: true},
 			{row: safeguard.EtcdDowngrade, run: pf.checkEtcdDowngrade, hasSideEffects: true},
+			{row: safeguard.RoomForPods, run: pf.starts.checkRoomForPods, hasSideEffects: true},
 			// A snapshot may have outlasted the time slice.
 			{row: safeguard.TimeSlice, run: pf.awaitTimeSlice, hasSideEffects: true},
 			{row: safeguard.StandIns, run: pf.standInChecker.checkStandIns, hasSideEffects: true},
@@ -180,6 +182,7 @@ func (pf *preflight) restartChecks(p *plan) []preflightCheck {
 			{row: safeguard.Kubelet, run: pf.kubelet.checkKubelet, hasSideEffects: true},
 			{row: safeguard.Secrets, run: pf.checkSecrets},
 			{row: safeguard.Images, run: pf.ensureRestartImages, hasSideEffects: true},
+			{row: safeguard.RoomForPods, run: pf.starts.checkRoomForPods, hasSideEffects: true},
 			{row: safeguard.StartTest, run: pf.starts.withStoredVerdict(pf.starts.retryStartTest), hasSideEffects: true},
 			{row: safeguard.Quorum, run: pf.checkQuorum, hasSideEffects: true},
 			{row: safeguard.Peers, run: pf.checkPeers, hasSideEffects: true},

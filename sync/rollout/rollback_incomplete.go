@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
@@ -46,6 +47,8 @@ func newIncompleteRollbackError(change state.Transaction) error {
 		condition = "etcd can spare this node's member; bring the missing member back, replace it, or push a fix that leaves etcd as it is"
 	case state.ObstacleSpace:
 		condition = "the kubelet can start Pods again; free up disk space"
+	case state.ObstacleRuntime:
+		condition = "this node can start a container; " + lifecycle.RuntimeAdvice + "; " + lifecycle.ForceRollbackAdvice
 	default:
 		condition = "it can write its files"
 	}

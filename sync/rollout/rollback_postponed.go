@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/health"
@@ -30,7 +31,7 @@ const (
 
 // postponedError reports that a rollback has left a Pod in place.
 type postponedError struct {
-	// cause is a *missingImageError or a *fullDiskError, unless the write waits to stop an etcd member.
+	// cause is a *missingImageError, a *fullDiskError or a *failedStartTestError, unless the write waits to stop an etcd member.
 	cause error
 	// isRestHealthy is true if all other Pods are restored and healthy.
 	isRestHealthy bool
@@ -45,6 +46,8 @@ func (e *postponedError) obstacle() state.Obstacle {
 		return state.ObstacleImages
 	case errors.As(e.cause, new(*fullDiskError)):
 		return state.ObstacleSpace
+	case errors.As(e.cause, new(*failedStartTestError)):
+		return state.ObstacleRuntime
 	default:
 		return state.ObstacleQuorum
 	}
@@ -79,6 +82,15 @@ func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthC
 	if err := ins.checkSpaceToStart(ctx, checker, change, successors); err != nil {
 		return err
 	}
+	if len(successors) > 0 {
+		hasWaited, err := ins.checkRollbackStartsPods(ctx, checker.in, change)
+		if err == nil && hasWaited { // The API server may have used a new key in the meantime.
+			err = ins.prepareWrite(ctx, checker.in, change)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	missing, _ := ins.node.FindMissingImages(ctx, successors) // An unreachable runtime must not stop a rollback.
 	lackedImages := len(missing) > 0
 	// An unhealthy Pod is restored immediately, and the kubelet pulls its images.
@@ -110,11 +122,11 @@ func (ins *installer) prepareRollbackWrite(ctx context.Context, checker *healthC
 
 // checkSpaceToStart returns a *postponedError if a change would stop a working Pod for one that has no space to start.
 func (ins *installer) checkSpaceToStart(ctx context.Context, checker *healthChecker, change manifestdir.Change, successors render.Manifests) error {
-	if len(successors) == 0 {
+	if len(successors) == 0 || !checker.in.mayStopWorkingPod(change) {
 		return nil
 	}
 	dir := ins.node.FindFullDisk(ctx)
-	if dir == "" || !checker.stopsWorkingPod(ctx, change) {
+	if dir == "" || checker.isUnhealthy(ctx, change.Old) {
 		return nil
 	}
 	// A kubelet that is down must find the old manifests when it starts, or it would start the failed version.
@@ -122,6 +134,15 @@ func (ins *installer) checkSpaceToStart(ctx context.Context, checker *healthChec
 		return context.Cause(ctx)
 	}
 	return &postponedError{cause: &fullDiskError{pod: change.Pod(), dir: dir}}
+}
+
+// mayStopWorkingPod reports whether a write of a rollback stops a Pod that works unless it is unhealthy. If the endpoint was
+// lost, a changed Pod outside the control plane is broken even if it is ready, as a load balancer with a wrong backend is.
+func (in installation) mayStopWorkingPod(change manifestdir.Change) bool {
+	if change.Action == manifestdir.Add || change.Old == nil {
+		return false
+	}
+	return in.Rollback.Check != state.CheckEndpoint || len(controlplane.Detect(change.Old.Pod)) > 0
 }
 
 // waitToStopMember returns once a rollback may stop the etcd member of a change, if that has one, or a *postponedError.

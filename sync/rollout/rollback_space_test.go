@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/state"
@@ -86,5 +88,89 @@ func TestRollback_RestoresTheManifestsIfAFullDiskHasStoppedTheKubelet(t *testing
 		})
 		_, _ = m.Rollout.Apply(t.Context(), revision("c2", "web=web:bad"), rollout.Standalone())
 		m.wantFiles("web.yaml=web:1")
+	})
+}
+
+func TestRollback_RestoresAReadyPodOnAFullDiskIfTheEndpointWasLost(t *testing.T) {
+	for check, want := range map[string]string{
+		state.CheckEndpoint:  "balancer.yaml=balancer:1 kube-apiserver.yaml=a:2",
+		state.CheckAdmission: "balancer.yaml=balancer:2 kube-apiserver.yaml=a:2",
+	} {
+		t.Run(check, func(t *testing.T) {
+			m, node := newMachineWithDisk(t, "balancer=balancer:1", "kube-apiserver=a:1")
+			m.judge = func(context.Context, health.DesiredState) error {
+				if node.dir != "" || m.files() != "balancer.yaml=balancer:2 kube-apiserver.yaml=a:2" {
+					return nil
+				}
+				node.dir = "/var/log/pods"
+				return &health.UnhealthyError{Check: check, IsExternal: true, Reason: "it does not answer"}
+			}
+			m.mustApply(revision("c2", "balancer=balancer:2", "kube-apiserver=a:2"), lifecycle.Degraded, "free up disk space")
+			m.wantFiles(want)
+		})
+	}
+}
+
+// newMachineWithDisk returns a node that has confirmed the given Pods, and whose disk is not full yet.
+func newMachineWithDisk(t *testing.T, pods ...string) (*machine, *fullNode) {
+	t.Helper()
+	m := newMachine(t)
+	node := &fullNode{Node: m.Node}
+	m.Node = node
+	m.rebuild()
+	m.mustApply(revision("c1", pods...), lifecycle.Confirmed)
+	return m, node
+}
+
+func TestRollout_ReplacesNoWorkingPodOnAFullDisk(t *testing.T) {
+	next := revision("c2", "db=db:1", "web=web:2")
+	run := func(name string, test func(*testing.T, *machine, *fullNode)) {
+		t.Run(name, func(t *testing.T) {
+			m, node := newMachineWithDisk(t, "db=db:1", "web=web:1")
+			node.dir = "/var/log/pods"
+			test(t, m, node)
+		})
+	}
+	run("an update waits without a slot or blame until there is space", func(t *testing.T, m *machine, node *fullNode) {
+		fleet := m.among()
+		wait, isWait := errors.AsType[*rollout.PreflightError](m.apply(next, lifecycle.Held))
+		if !isWait || wait.Check != lifecycle.CheckRuntime || !wait.RetryAt.After(time.Now()) {
+			t.Fatalf("got %+v, want a wait for the runtime that is retried", wait)
+		}
+		m.mustApply(next, lifecycle.Held, "/var/log/pods", "kube-system/web", "perch sync --alone")
+		fleet.were(t, "")
+		m.wantFate(next, fateFree)
+		node.dir = ""
+		m.mustApply(next, lifecycle.Confirmed)
+	})
+	run("an update waits if the disk fills up after its first check", func(_ *testing.T, m *machine, node *fullNode) {
+		node.dir = ""
+		m.AcquireSlot = func(context.Context, state.Revision, bool) error {
+			node.dir = "/var/log/pods"
+			return nil
+		}
+		m.mustApply(next, lifecycle.Held, "no space left")
+	})
+	run("a restart waits, unless it is alone", func(t *testing.T, m *machine, _ *fullNode) {
+		wantErrorText(t, m.restartPods(rollout.Restart{}, lifecycle.Held), "perch restart --alone")
+		m.IsAlone = alwaysAlone
+		requireNoError(t, m.restartPods(rollout.Restart{}, lifecycle.Confirmed))
+	})
+	run("an update of an unhealthy Pod begins, unless it also replaces a working one", func(_ *testing.T, m *machine, _ *fullNode) {
+		m.reportUnhealthy("web.yaml")
+		m.mustApply(revision("c3", "db=db:2", "web=web:2"), lifecycle.Held, "kube-system/db")
+		m.mustApply(next, lifecycle.Confirmed)
+	})
+	run("an unready moment does not end the wait, but a lasting failure does", func(t *testing.T, m *machine, _ *fullNode) {
+		m.mustApply(next, lifecycle.Held)
+		m.reportUnhealthy("web.yaml")
+		m.mustApply(next, lifecycle.Held)
+		failing := []state.FailingPod{{File: "web.yaml", Digest: m.read("web.yaml").Digest}}
+		requireNoError(t, m.Store.SaveLastSync(state.LastSync{Pods: state.PodHealth{Failing: failing}}))
+		m.mustApply(next, lifecycle.Confirmed)
+	})
+	run("an update that only adds or removes a Pod begins", func(_ *testing.T, m *machine, _ *fullNode) {
+		m.mustApply(revision("c2", "added=added:1", "db=db:1", "web=web:1"), lifecycle.Confirmed)
+		m.mustApply(revision("c3", "db=db:1"), lifecycle.Confirmed)
 	})
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
-// This file keeps a commit or a restart from replacing a working Pod on a node that has not just started a container.
-// Running Pods do not prove that: they outlive the loss of the pause image, for example, and no rollback would bring
-// one back. If no rehearsal has provided the evidence, a start test does; see temppod.NewStartTest.
+// This file keeps a commit, a restart or an operator's rollback from replacing a working Pod on a node that has not just
+// started a container. Running Pods do not prove that: they outlive the loss of the pause image, for example, and no
+// rollback would bring one back. If no rehearsal has provided the evidence, a start test does; see temppod.NewStartTest.
 
 const (
 	// startTestRetryInterval is the pause after a start test that never ran, in which the agent does its other work.
@@ -43,8 +43,8 @@ func (t *startTester) retryStartTest(ctx context.Context, p *plan) error {
 	if failure == nil || !t.needsStartTest(ctx, p) {
 		return nil
 	}
-	if failure.IsPending() {
-		return newStartTestError(p, *failure)
+	if failure.IsPending() && !t.isRequestedAfter(p, *failure) {
+		return t.newStartTestError(p, *failure)
 	}
 	suspect := failure.Pod
 	if p.omitFromAutomaticRestart(suspect) {
@@ -92,17 +92,23 @@ func (t *startTester) needsStartTest(ctx context.Context, p *plan) bool {
 		return false
 	}
 	replaced := p.listReplacedPods()
-	return len(t.listBrokenPods(ctx, p, replaced)) < len(replaced)
+	p.starts.brokenPods = t.listBrokenPods(ctx, p, replaced)
+	return len(p.starts.brokenPods) < len(replaced)
 }
 
 // canRunStartTest reports whether a change may wait for a start test. The kubelet sends the mirror Pod before it starts a Pod
 // (pkg/kubelet, SyncPod), so an unhealthy API server may delay the start test, and the change may be its repair.
 func (t *startTester) canRunStartTest(ctx context.Context, p *plan) bool {
-	isRehearsed := t.rehearsals.isSubjectToRehearsal(p)
-	if p.restart != nil {
-		isRehearsed = !t.rehearsals.areSkipped
+	var isTested bool
+	switch {
+	case p.restart != nil:
+		isTested = !t.rehearsals.areSkipped
+	case p.isHeldAtTarget(t.store):
+		isTested = !t.skipsRollbackStartTest(p.next.Digest)
+	default:
+		isTested = t.rehearsals.isSubjectToRehearsal(p)
 	}
-	if !isRehearsed || !p.needs(safeguard.StartTest) || len(temppod.ListStartTestPods(p.inPlace)) == 0 {
+	if !isTested || !p.needs(safeguard.StartTest) || len(temppod.ListStartTestPods(p.inPlace)) == 0 {
 		return false
 	}
 	if t.node.CheckReachable(ctx, p.inPlace) != nil && t.kubelet.checkKubelet(ctx, p) == nil {
@@ -140,18 +146,13 @@ func (t *startTester) listBrokenPods(ctx context.Context, p *plan, pods render.M
 // runStartTest reports whether a start test has run. If it never did, runStartTest adds that to the verdict, and returns
 // the wait.
 func (t *startTester) runStartTest(ctx context.Context, p *plan, suspect string) (hasRun bool, err error) {
-	t.waiter.ReportProgress("checking that this node can start a container")
-	var result rehearsal.StartTest
-	t.waiter.RunBlocking(ctx, func() { result, err = t.rehearsals.rehearser.RunStartTest(ctx, p.inPlace, suspect) })
+	result, err := t.startTemporaryPod(ctx, p.inPlace, suspect)
 	if err != nil {
 		return false, err
 	}
 	p.starts.hasTried = true
 	p.starts.wasBusy = result.IsBusy
 	if result.Failure == "" {
-		if !result.HasRun {
-			t.log.Warn("continuing, although no start test could show that this node can start a container")
-		}
 		if p.findStartTestFailure() != nil { // The failure of another commit's Pod is not disproved.
 			p.starts.delay = nil
 		}
@@ -168,14 +169,29 @@ func (t *startTester) runStartTest(ctx context.Context, p *plan, suspect string)
 		failure.Digest = p.starts.delay.Digest
 	}
 	p.starts.delay = failure
-	return false, newStartTestError(p, *failure)
+	return false, t.newStartTestError(p, *failure)
 }
 
-func newStartTestError(p *plan, failure state.Delay) error {
+// startTemporaryPod runs a start test as a blocking step.
+func (t *startTester) startTemporaryPod(ctx context.Context, installed render.Manifests, suspect string) (result rehearsal.StartTest, err error) {
+	t.waiter.ReportProgress("checking that this node can start a container")
+	t.waiter.RunBlocking(ctx, func() { result, err = t.rehearsals.rehearser.RunStartTest(ctx, installed, suspect) })
+	if err == nil && result.Failure == "" && !result.HasRun {
+		t.log.Warn("continuing, although no start test could show that this node can start a container")
+	}
+	return result, err
+}
+
+func (t *startTester) newStartTestError(p *plan, failure state.Delay) error {
 	cause := describeFailedStartTest(failure) + ": " + failure.Reason
-	reason := fmt.Sprintf("the restart is waiting because %s\n%s; to restart anyway, run `perch restart --alone`",
-		cause, lifecycle.RuntimeAdvice)
-	if p.restart == nil {
+	var reason string
+	switch {
+	case p.restart != nil:
+		reason = fmt.Sprintf("the restart is waiting because %s\n%s; to restart anyway, run `perch restart --alone`",
+			cause, lifecycle.RuntimeAdvice)
+	case p.isHeldAtTarget(t.store):
+		reason = formatRollbackWait(p, cause)
+	default:
 		override := formatOverrideAdvice("not even a rollback may bring a stopped Pod back; to proceed anyway",
 			guard.Rehearsal.OverrideFor(p.next.ContentID))
 		reason = fmt.Sprintf("revision %s of commit %s is waiting because %s; nothing was changed\n%s\n%s",

@@ -29,6 +29,8 @@ type startTester struct {
 	waiter     startWaiter
 	// alwaysInterrupts is true if the agent configuration makes each change of etcd kill the API server.
 	alwaysInterrupts bool
+	// digestsWithoutRoom lists the revisions that checkRoomForPods has delayed since the disk became full.
+	digestsWithoutRoom []string
 }
 
 // startWaiter runs the slow steps of a startTester; see waiter.
@@ -58,6 +60,8 @@ type startVerdict struct {
 	hasTried bool
 	// wasBusy is true if the last start test could not run, because another process was running temporary Pods.
 	wasBusy bool
+	// brokenPods holds the replaced Pods that were broken before the start test.
+	brokenPods render.Manifests
 	// downServers holds the result of findDownServers.
 	downServers render.Manifests
 	// serverStart is nil until the installed API server has been rehearsed, and then the zero value unless it has started.

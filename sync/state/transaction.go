@@ -179,6 +179,10 @@ type Rollback struct {
 	AwaitsQuorum bool `json:"awaitsQuorum,omitempty"`
 	// AwaitsSpace is like AwaitsImages for a Pod that keeps running until the kubelet has the space to start another one.
 	AwaitsSpace bool `json:"awaitsSpace,omitempty"`
+	// AwaitsRuntime is like AwaitsImages for a Pod that keeps running until the node passes a start test.
+	AwaitsRuntime bool `json:"awaitsRuntime,omitempty"`
+	// HasStartedContainer is true once the node is known to have started a container since the rollback began.
+	HasStartedContainer bool `json:"hasStartedContainer,omitempty"`
 	// Obstacle is what has kept the last attempt from making all its writes, even if another Pod is unhealthy too.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	// Blameless is true if the revision is known not to be at fault, because an operator's request, etcd's quorum or a
@@ -212,10 +216,11 @@ type Obstacle string
 
 // These are the possible obstacles.
 const (
-	ObstacleImages Obstacle = "images" // An old image is unavailable.
-	ObstacleQuorum Obstacle = "quorum" // etcd cannot spare the member.
-	ObstacleSpace  Obstacle = "space"  // The kubelet has no space to start a Pod.
-	ObstacleWrite  Obstacle = "write"  // A manifest could not be written.
+	ObstacleImages  Obstacle = "images"  // An old image is unavailable.
+	ObstacleQuorum  Obstacle = "quorum"  // etcd cannot spare the member.
+	ObstacleRuntime Obstacle = "runtime" // The node has failed a start test.
+	ObstacleSpace   Obstacle = "space"   // The kubelet has no space to start a Pod.
+	ObstacleWrite   Obstacle = "write"   // A manifest could not be written.
 )
 
 // RollbackObstacle returns why a part of the failed revision is still in place, or an empty string.
@@ -265,7 +270,8 @@ func (t Transaction) IsRestoring() bool { return t.IsRollingBack() && t.Rollback
 
 // IsPostponed reports whether a rollback is waiting to make a write, and the restored Pods have been healthy at each check.
 func (t Transaction) IsPostponed() bool {
-	return t.IsRollingBack() && (t.Rollback.AwaitsImages || t.Rollback.AwaitsQuorum || t.Rollback.AwaitsSpace)
+	r := t.Rollback
+	return t.IsRollingBack() && (r.AwaitsImages || r.AwaitsQuorum || r.AwaitsSpace || r.AwaitsRuntime)
 }
 
 // IsDegraded reports whether the node has been unhealthy even after the rollback.

@@ -212,6 +212,13 @@ var (
 		Summary: "the pull of the images",
 		Kinds:   allKinds,
 	})
+	// Any other change may be what frees the space, or the way back itself.
+	RoomForPods = define(Check{
+		Name:          "RoomForPods",
+		Summary:       "the wait for the disk space that a new Pod, and thus a rollback, needs",
+		Kinds:         plannedChanges,
+		IsWaivedAlone: true,
+	})
 	FleetBlock = define(Check{
 		Name:          "FleetBlock",
 		Summary:       "the refusal of a fix that another node has blocked",
@@ -338,10 +345,11 @@ var (
 		Summary: "the warnings about a missing image or host path of a Pod that is about to stop",
 		Kinds:   plannedChanges,
 	})
+	// A rollback, a fix or a revert has a start test only if `perch rollback` holds the node at its target.
 	StartTest = define(Check{
 		Name:          "StartTest",
-		Summary:       "the wait until this node has shown that it can start a container",
-		Kinds:         plannedChanges,
+		Summary:       "the wait of an update, a restart or `perch rollback` until this node has started a container",
+		Kinds:         kinds{update, rollback, fix, revert, restart},
 		IsWaivedAlone: true,
 	})
 	Interruption = define(Check{

@@ -112,7 +112,7 @@ func TestWayBack_IsReportedTrulyAfterTheWrite(t *testing.T) {
 		{name: "space", lose: fillsDisk(testutil.SmallDisk.FillBlocks), report: "the rollback is incomplete", keepsStore: true},
 		{name: "inodes", lose: fillsDisk(testutil.SmallDisk.FillInodes), report: "the rollback is incomplete", keepsStore: true},
 		{name: "the old image", lose: losesImage(node.App2), report: unhealthy},
-		{name: "the sandbox image", lose: losesImage(node.PauseImage), report: unhealthy},
+		{name: "the sandbox image", lose: losesImage(node.PauseImage), report: "the rollback is incomplete", keepsStore: true},
 		{name: "a host path", lose: loseHostFile, report: unhealthy},
 		{name: "the key and the volumes", lose: loseKeyAndVolumes, report: unhealthy},
 		{name: "the volumes", lose: loseVolumes},

@@ -19,7 +19,8 @@ var equivalents = map[string]string{
 	check + "Leaders applies to bootstrap":      noOldPods,
 	check + "Snapshot exempts bootstrap":        noOldPods,
 	check + "ReplacedKeys applies to all kinds": "No other kind replaces a change, so it has no keys of one to ask for.",
-	check + "StartTest applies to all kinds":    "Only a restart, or a change that is rehearsed, can run a start test.",
+	check + "StartTest applies to bootstrap":    noOldPods,
+	check + "StartTest applies to driftRepair":  "A drift repair is neither rehearsed nor begun on a held node.",
 	check + "Rehearsal applies to driftRepair":  sameEnds,
 	check + "Rehearsal applies to revert":       sameEnds,
 

@@ -40,6 +40,8 @@ var targets = []target{
 		"checkNodeStartsPods", "retryStartTest", "findStartTestFailure", "needsStartTest", "canRunStartTest",
 		"listReplacedPods", "listBrokenPods",
 		"runStartTest", "judgeUnstarted", "noteStarts", "rehearseAgain", "checkRestartedPodsStart", "omitFromAutomaticRestart",
+		"checkRollbackStartsPods", "needsRollbackStartTest", "hasRestoredPodStarted", "hasBrokenPod", "runRollbackStartTest",
+		"skipsRollbackStartTest", "isRequestedAfter", "restoreBrokenPods", "restoreBrokenPod", "hasJustSeenUnhealthy",
 		// The start of the only API server
 		"newStartBudget", "writesOnlyWithOnePlugin", "isSpentBy", "selectPrerequisites", "beginCheck", "sampleStart", "spend",
 		"arePrerequisitesHealthy",
@@ -51,7 +53,7 @@ var targets = []target{
 		"planLateRollback", "checkWayBack", "newWayBack", "checkUndoIsSafe", "listChangedHelpers", "describeHelpers", "mayUseEtcdProxy",
 		"selectPossiblePlugins", "checkNoOperator",
 		// Full disks
-		"checkSpaceToStart", "explainFailedWrites",
+		"checkSpaceToStart", "mayStopWorkingPod", "checkRoomForPods", "explainFailedWrites",
 		// Checks that ask the node
 		"checkConnections", "awaitKMSSockets", "checkEtcdDowngrade",
 		// The last API server

@@ -165,6 +165,8 @@ func (v statusView) suggestNextStep() string {
 	}
 	isDegraded := v.State == lifecycle.PhaseDegraded
 	switch {
+	case isDegraded && v.isRollbackAwaitingRuntime():
+		return lifecycle.RuntimeAdvice + "; " + lifecycle.ForceRollbackAdvice
 	case isDegraded && v.Held != nil:
 		return "perch does not touch a held node: repair it, then run `" + v.releaseCommand() + "`"
 	case v.isRollbackPending():
@@ -235,6 +237,15 @@ func (v statusView) suggestNextStep() string {
 		return "remove the cause of the last error, and run `perch sync --wait`"
 	}
 	return ""
+}
+
+// isRollbackAwaitingRuntime reports whether a rollback continues by itself once the node passes a start test. Only the hold of
+// `perch rollback` for the same revision permits that.
+func (v statusView) isRollbackAwaitingRuntime() bool {
+	if v.InProgress == nil || v.InProgress.RollbackObstacle() != state.ObstacleRuntime {
+		return false
+	}
+	return v.Held == nil || (v.Held.File == "" && v.Held.Revision == v.InProgress.From.Digest)
 }
 
 // suggestOverride returns a clause about the override of a rejection, or an empty string if it has none. The last error lacks the

@@ -52,11 +52,22 @@ func TestStatusView_PrefersAKnownRemedyToARevert(t *testing.T) {
 func TestStatusView_SaysThatARollbackIsIncomplete(t *testing.T) {
 	for obstacle, want := range map[state.Obstacle]string{
 		state.ObstacleSpace: "free up space on the disk shown", state.ObstacleWrite: "make it writable", state.ObstacleImages: "push a fix",
+		state.ObstacleRuntime: "pause image",
 	} {
 		change := &state.Transaction{Rollback: &state.Rollback{DegradedReason: "the cause", Obstacle: obstacle}}
 		view := statusView{Node: status.Node{State: lifecycle.PhaseDegraded, InProgress: change}}
 		if phase, next := view.describePhase(), view.suggestNextStep(); !strings.Contains(phase, "still runs") || !strings.Contains(next, want) {
 			t.Errorf("with the obstacle %s, the phase is %q, and the next step is %q; want %q", obstacle, phase, next, want)
+		}
+	}
+}
+
+func TestStatusView_AdvisesAReleaseOnlyIfAHoldStopsTheRollback(t *testing.T) {
+	for revision, want := range map[string]string{"old": "pause image", "other": "perch release", "": "perch release"} {
+		change := &state.Transaction{From: state.Origin{Digest: "old"}, Rollback: &state.Rollback{Obstacle: state.ObstacleRuntime}}
+		view := statusView{Node: status.Node{State: lifecycle.PhaseDegraded, InProgress: change, Held: &state.Hold{Revision: revision}}}
+		if next := view.suggestNextStep(); !strings.Contains(next, want) {
+			t.Errorf("with a hold at %q, the next step is %q; want %q", revision, next, want)
 		}
 	}
 }

@@ -43,6 +43,10 @@ does not become healthy on the requested revision, it returns to the revision th
 it started from and stays held. If the rollback fails for an unrelated reason,
 such as a full disk, it is retried with backoff.
 
+A working Pod is stopped only after this node has started a temporary one. If it
+cannot, only the unhealthy Pods are restored, and the rest follows once the node
+is repaired. To skip that test, add --override "Rehearsal: rehearsal".
+
 Other nodes continue to roll out the commit that this node leaves. To stop them,
 run "perch fleet pause" or "perch hold", or push a revert.
 
@@ -58,7 +62,7 @@ Exit codes:
   0  the node is running the requested revision and is healthy
   1  failed
   3  the requested revision was unhealthy and was rolled back
-  4  refused
+  4  refused, or waiting
   5  degraded`,
 		Example: `  # Show what a rollback to the previous revision would undo
   perch rollback --dry-run
