@@ -71,11 +71,12 @@ func (a *Agent) reconcileOnce(ctx context.Context, req *request) (result Result)
 	ctx, req.supersede = a.Requests.withCancel(ctx)
 	defer func() { result = a.finishAttempt(ctx, req, result) }()
 
+	err := a.handleRetries(ctx, req.retryImages)
+	a.pods.rollBackIfDue(ctx)
 	// A change in progress is finished even if the disk is full, since the change may have filled it.
-	if err := a.handleRetries(ctx, req.retryImages); err != nil && a.Store.State().InProgress == nil {
+	if err != nil && a.Store.State().InProgress == nil {
 		return Result{Outcome: lifecycle.Failed, Err: err}
 	}
-	a.pods.rollBackIfDue(ctx)
 	if result, replaced := a.replaceChange(ctx, req); replaced {
 		return result
 	}
