@@ -38,9 +38,9 @@ $(cat "$work/page")
 This shell is in a clone of the fleet's repository, $PWD. Try these:
 
   1. Look around:        perch fleet status; perch status cp-2; ssh cp-3 sudo perch history
-  2. Roll out a change:  sed -i 's/cpu: 250m/cpu: 300m/' base/kube-apiserver.yaml
+  2. Roll out a change:  sed -i 's/cpu: 250m/cpu: 300m/' base/kube-apiserver.yaml &&
                          git commit -am 'Request more CPU' && git push && perch fleet wait
-  3. Make a mistake:     sed -i 's/--leader-elect=/--leader-elcet=/' base/kube-scheduler.yaml
+  3. Make a mistake:     sed -i 's/--leader-elect=/--leader-elcet=/' base/kube-scheduler.yaml &&
                          git commit -am 'Tune the scheduler' && git push && perch fleet wait
   4. Revert it:          git revert --no-edit HEAD && git push && perch fleet wait
 

@@ -68,7 +68,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Plain kubeadm":                    {"sh": 1, "yaml": 1},
 		"Restart a Pod":                    {"sh": 1},
 		"Retry a revision":                 {"sh": 1},
-		"Roll back":                        {"sh": 1},
+		"Roll back":                        {"sh": 2},
 		"See where a node stands":          {"sh": 1},
 	},
 	"docs/pull-requests.md": {
@@ -83,7 +83,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 	},
 	"docs/secrets.md": {
 		"Rotate a node's key": {"sh": 1},
-		"Encryption at rest":  {"sh": 2},
+		"Encryption at rest":  {"sh": 3},
 		"Set up":              {"yaml": 1},
 	},
 	"docs/several-clusters.md": {

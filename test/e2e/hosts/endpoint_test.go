@@ -39,7 +39,7 @@ type plainRig struct {
 
 func TestEndpoint_LetsAPlainClusterGrow(t *testing.T) {
 	r := newPlainRig(t)
-	additions := slices.Collect(strings.Lines(r.readBlock(nodesPage, "Add a node", 0)))
+	additions := strings.Split(r.readBlock(nodesPage, "Add a node", 0), "&&\n")
 	preflight := r.preparePreflight(r.ControlPlanes[1])
 	firstProcesses := r.listProcesses(r.first)
 	stopClient := r.startOldClient()

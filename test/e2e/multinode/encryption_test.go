@@ -88,8 +88,8 @@ func (c *keyCluster) runInClone(ctx context.Context, commands string) string {
 }
 
 var (
-	printedCommandPattern = regexp.MustCompile(`(?m)^  ((?:git|perch) .*)$`)
-	wayBackPattern        = regexp.MustCompile(`(?s)To restore an older one.*?\n\n(.*?\n)\n`)
+	printedCommandPattern = regexp.MustCompile(`(?m)^  ((?:git|perch) (?:.*&&\n)*.*)$`)
+	wayBackPattern        = regexp.MustCompile(`To restore an older one.*\n\n(.*\n)\n.*\n\n(.*\n)\n`)
 	firstKeyPattern       = regexp.MustCompile(`used for writing: ([\w-]+)`)
 )
 

@@ -51,7 +51,7 @@ func TestInUse_GetsItsEndpointBack(t *testing.T) {
 	})
 	c.run("the runbook brings haproxy back", func(t *testing.T) {
 		revert := c.revertAfterKubeletRestarts(ctx, override, mistake)
-		edit, needsRestart := strings.CutSuffix(useOwnAPIServer, "systemctl restart kubelet\n")
+		edit, needsRestart := strings.CutSuffix(useOwnAPIServer, "&&\nsystemctl restart kubelet\n")
 		if !needsRestart {
 			t.Fatalf("the runbook does not end by restarting the kubelet:\n%s", edit)
 		}

@@ -89,7 +89,7 @@ func TestNodes_GrowsFromOneToThree(t *testing.T) {
 
 	c.run("one push adds both nodes", func(*testing.T) {
 		addresses := strings.NewReplacer("192.0.2.12", c.Nodes[1].IP, "192.0.2.13", c.Nodes[2].IP)
-		for command := range strings.Lines(manual.Blocks(t, "docs/nodes.md", "Add a node", "sh")[0]) {
+		for command := range strings.SplitSeq(manual.Blocks(t, "docs/nodes.md", "Add a node", "sh")[0], "&&\n") {
 			printed = append(printed, c.runInClone(ctx, addresses.Replace(command)))
 			c.commands++
 		}
@@ -115,7 +115,7 @@ func TestNodes_GrowsFromOneToThree(t *testing.T) {
 		c.reinstall(ctx, m)
 		steps, _, _ := strings.Cut(printed[1], "  cp-1# scp")
 		for _, block := range manual.Blocks(t, "docs/nodes.md", "Join from a clone", "sh") {
-			steps += "cp-3# " + strings.ReplaceAll(strings.TrimSpace(block), "\n", "; ") + "\n"
+			steps += "cp-3# " + strings.ReplaceAll(strings.TrimSpace(block), "\n", " ") + "\n"
 		}
 		c.followJoinSteps(ctx, strings.Replace(steps, "git clone", "cd "+m.Dir+"; git clone", 1), m)
 		c.awaitCommit(ctx, c.readHead(), time.Minute)

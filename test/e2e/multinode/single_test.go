@@ -83,11 +83,12 @@ git commit -qam 'Shorten API server shutdown'; kubectl create secret generic old
 	backup := regexp.MustCompile(`Saved (\S+)`).FindStringSubmatch(c.runOnNode(ctx, m, "perch etcd backup"))[1]
 	c.runOnNode(ctx, m, "cp "+backup+" /var/lib/perch/old.tar.zst")
 	c.followOutput(ctx, "perch encryption enable")
-	printed := wayBackPattern.FindStringSubmatch(c.runInClone(ctx, "perch encryption enable --retire identity --dry-run"))[1]
+	wayBack := wayBackPattern.FindStringSubmatch(c.runInClone(ctx, "perch encryption enable --retire identity --dry-run"))
+	printed := wayBack[1] + wayBack[2]
 	c.followOutput(ctx, "perch encryption enable --retire identity")
 	c.runInClone(ctx, "perch fleet wait")
 
-	documented := manual.Blocks(t, "docs/secrets.md", "Encryption at rest", "sh")[1]
+	documented := strings.Join(manual.Blocks(t, "docs/secrets.md", "Encryption at rest", "sh")[1:], "")
 	if normalizeOutput(printed) != normalizeOutput(documented) {
 		t.Errorf("the command prints\n%s\nbut the manual has\n%s", printed, documented)
 	}
@@ -99,6 +100,6 @@ git commit -qam 'Shorten API server shutdown'; kubectl create secret generic old
 		t.Fatalf("the restore has succeeded without the key:\n%s", output)
 	}
 	c.Say("%v\n%s", err, output)
-	c.runOnNode(ctx, m, "set +e\n"+rest, "this node runs revision")
+	c.runOnNode(ctx, m, rest, "this node runs revision")
 	c.runInClone(ctx, "kubectl get secret old")
 }

@@ -181,7 +181,9 @@ func TestExampleFleet_ChangesSomeNodesAsItsREADMESays(t *testing.T) {
 
 func TestOperationsAsTheyAreWritten(t *testing.T) {
 	s := fleetSite(t)
-	block := func(heading string) string { return manual.Blocks(t, "docs/operations.md", heading, "sh")[0] }
+	block := func(heading string) string {
+		return strings.Join(manual.Blocks(t, "docs/operations.md", heading, "sh"), "")
+	}
 	agent := s.run("perch.yaml")
 	agent.says("confirmed: the node runs", 1)
 	s.write("agent.pid", strconv.Itoa(agent.Pid))

@@ -80,6 +80,9 @@ func editExitError(err error) error {
 
 func normalizeLineEndings(text string) []byte { return []byte(strings.ReplaceAll(text, "\r\n", "\n")) }
 
+// formatChain returns indented lines of shell commands that stop at the first failure when they are pasted together.
+func formatChain(commands ...string) string { return "  " + strings.Join(commands, " &&\n  ") + "\n" }
+
 // formatCommitCommand returns the shell command that commits some files, and nothing else that is modified or staged.
 func formatCommitCommand(dir, subject string, isBarrier bool, files []string) string {
 	args := []string{"commit", "-m", subject}

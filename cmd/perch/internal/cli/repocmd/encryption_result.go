@@ -118,9 +118,10 @@ func (r EncryptionResult) printRetirementWarning(w *terminal.Writer) {
 	name := sanitizeLine(r.request.Retire)
 	w.Printf("All objects must have been rewritten since the key %s came into use. If you are not sure, run this first:\n\n  %s\n\n", sanitizeLine(r.Keys[0]), r.Rewrite)
 	w.Printf("Backups from before that rewrite still need %s. Before you push, take a new one on each control-plane node:\n\n  perch etcd backup\n\n", name)
-	w.Printf("To restore an older one later, push a revert of this commit, and run these on each control-plane node:\n\n" +
-		"  perch etcd restore BACKUP --ignore-drill    # ends with an API server that is not ready\n" +
-		"  perch release\n  perch retry\n  perch sync --alone --wait\n\n")
+	w.Printf("To restore an older one later, push a revert of this commit, and run this on each control-plane node:\n\n" +
+		"  perch etcd restore BACKUP --ignore-drill\n\n" +
+		"It fails at its end, because the API server is not ready without the key. If that is its only failure, continue:\n\n" +
+		"  perch release && perch retry && perch sync --alone --wait\n\n")
 }
 
 func (r EncryptionResult) printSteps(w *terminal.Writer) {
@@ -139,7 +140,7 @@ func (r EncryptionResult) printCommands(w *terminal.Writer) {
 		return
 	}
 	if r.Commit != "" {
-		w.Printf("\nCommit it, and push it or open a pull request for this step alone:\n\n  %s\n  %s\n", r.Commit, r.push)
+		w.Printf("\nCommit it, and push it or open a pull request for this step alone:\n\n%s", formatChain(r.Commit, r.push))
 	}
 	switch {
 	case r.request.Retire != "":
@@ -148,8 +149,9 @@ func (r EncryptionResult) printCommands(w *terminal.Writer) {
 		w.Printf("\nThen run this command again for the next step.\n")
 	default:
 		w.Printf("\nStored objects change only when they are written. Wait for the nodes, and rewrite them all:\n\n  %s\n", r.Rewrite)
-		w.Printf("\nThe old values stay in etcd's files, and in each new snapshot. Wait ten minutes for the API server to compact them, and\n" +
-			"run these on a control-plane node, or the first on an etcd host if etcd is external:\n\n  perch etcd defrag --all\n  perch etcd backup\n")
+		w.Printf("\nThe old values stay in etcd's files, and in each new snapshot. Wait ten minutes for the API server to compact them, and\n"+
+			"run these on a control-plane node, or the first on an etcd host if etcd is external:\n\n%s",
+			formatChain("perch etcd defrag --all", "perch etcd backup"))
 		if len(r.Keys) > 1 {
 			w.Printf("\nThat is the last step. Older objects and backups stay readable through %s, until you pass such a name to --retire.\n",
 				sanitizeLine(strings.Join(r.Keys[1:], ", ")))

@@ -188,8 +188,8 @@ func (r NodeResult) printText(out io.Writer) error {
 	}
 	if len(r.Files) > 0 {
 		// The commit takes all changes of the cluster, which include an earlier addition and the edits by hand.
-		w.Printf("\nCommit and push, and wait for the nodes:\n\n  %s\n  %s\n  %s\n",
-			formatCommitCommand(r.dir, subject, false, []string{"."}), formatGitCommand(r.dir, []string{"push"}), formatWaitCommand(r.dir))
+		w.Printf("\nCommit and push, and wait for the nodes:\n\n%s", formatChain(
+			formatCommitCommand(r.dir, subject, false, []string{"."}), formatGitCommand(r.dir, []string{"push"}), formatWaitCommand(r.dir)))
 	}
 	if r.edit.IsEtcdHost {
 		r.printEtcdHostSteps(w)

@@ -260,6 +260,7 @@ func (p JoinPreparation) printText(out io.Writer) error {
 	if p.address != "" { // kubeadm issues the certificates for this address, and would take that of the default route.
 		flags += " --apiserver-advertise-address " + p.address
 	}
-	w.Printf("Add these flags to the join command for a control-plane node, and then start perch:\n\n  kubeadm join … %s\n  %s\n", flags, p.setupCommand)
+	w.Printf("Add these flags to the join command for a control-plane node:\n\n  kubeadm join … %s\n\n"+
+		"Once the join has succeeded, start perch:\n\n  %s\n", flags, p.setupCommand)
 	return w.Err
 }

@@ -102,7 +102,7 @@ func TestUpgrade_PrintsCommandsThatKubeadmAccepts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			out, _ := newAPIServerRepo(t, controlPlanePod("kube-apiserver", c.from)).run("--dry-run --to " + c.to)
-			if want := "kubeadm upgrade apply " + c.version + skip + c.flag + " "; !strings.Contains(out, want) {
+			if want := "kubeadm upgrade apply " + strings.TrimSpace(c.version+skip+c.flag) + "\n"; !strings.Contains(out, want) {
 				t.Errorf("the output lacks %q:\n%s", want, out)
 			}
 			if _, rest, found := strings.Cut(out, "--kubernetes-version "); found && !strings.HasPrefix(rest, c.version+"\n") {
@@ -113,7 +113,7 @@ func TestUpgrade_PrintsCommandsThatKubeadmAccepts(t *testing.T) {
 	t.Run("1.31 cannot skip the control plane in upgrade apply", func(t *testing.T) {
 		for _, from := range []string{"v1.30.9", "v1.31.4", "v1.31.14"} {
 			out, _ := newAPIServerRepo(t, controlPlanePod("kube-apiserver", from)).run("--dry-run --to v1.31.14")
-			if strings.Contains(out, "kubeadm upgrade apply") || !strings.Contains(out, "kubeadm upgrade node"+skip) {
+			if strings.Contains(out, "kubeadm upgrade apply") || !strings.Contains(out, strings.TrimSpace("kubeadm upgrade node"+skip)+"\n") {
 				t.Errorf("from %s:\n%s", from, out)
 			}
 		}

@@ -108,13 +108,15 @@ func (r UpgradeResult) printSteps(w *terminal.Writer) {
 }
 
 func printKubeadmCommands(w *terminal.Writer, indent string, part upgrade.KubeadmPart) {
+	lead := "On"
 	if part.Apply == "" {
-		w.Printf("%s# Do not run \"upgrade apply\" of kubeadm %s, which would replace the manifests.\n", indent, part.Version)
+		w.Printf("%sDo not run \"upgrade apply\" of kubeadm %s, which would replace the manifests.\n", indent, part.Version)
 	} else {
-		w.Printf("%s# Caution: %s.\n", indent, controlplane.KubeProxyCaution)
-		w.Printf("%s%s    # on one control-plane node\n", indent, part.Apply)
+		w.Printf("%sCaution: %s.\n", indent, controlplane.KubeProxyCaution)
+		w.Printf("%[1]sOn one control-plane node:\n%[1]s  %[2]s\n", indent, part.Apply)
+		lead = "Once that has succeeded, on"
 	}
-	w.Printf("%s%s    # on each node, with its new kubelet\n", indent, part.Node)
+	w.Printf("%[1]s%[2]s each node, with its new kubelet:\n%[1]s  %[3]s\n", indent, lead, part.Node)
 }
 
 func printEditedFiles(w *terminal.Writer, files []editedFile, isDryRun bool) {
