@@ -42,6 +42,7 @@ type crashingState struct {
 	sandbox                              time.Time
 	isDown, hasUnknownExits, isUnwatched bool
 	isEtcdDown                           bool
+	etcdLatency                          time.Duration
 	reads                                int
 	isPaused, isClusterDown              bool
 }
@@ -73,11 +74,12 @@ type crashingEtcd struct {
 	site *crashingSite
 }
 
-func (m crashingEtcd) HasExternalQuorum(context.Context, etcd.Storage) bool {
+func (m crashingEtcd) HasExternalQuorum(ctx context.Context, _ etcd.Storage) bool {
 	m.site.mutex.Lock()
-	defer m.site.mutex.Unlock()
 	m.site.reads++
-	return !m.site.isEtcdDown
+	current := m.site.crashingState
+	m.site.mutex.Unlock()
+	return wait.Sleep(ctx, current.etcdLatency) && !current.isEtcdDown
 }
 
 type pausingFleet struct {
@@ -190,6 +192,14 @@ func TestAgent_RollsBackAnAPIServerThatKeepsCrashing(t *testing.T) {
 			sleepAndSettle(10 * time.Minute)
 			s.wantNoRollback(tooFewExits)
 			s.crash(1)
+			s.wantRollback()
+		},
+		"an etcd that is too slow for the server's liveness probe vouches for no exit": func(s *crashingSite) {
+			s.set(func(c *crashingState) { c.etcdLatency = 3 * time.Second })
+			s.crash(4)
+			s.wantNoRollback("etcd has failed a read")
+			s.set(func(c *crashingState) { c.etcdLatency = time.Second })
+			s.crash(4)
 			s.wantRollback()
 		},
 		"a ready server is not blamed on an earlier outage of etcd": func(s *crashingSite) {

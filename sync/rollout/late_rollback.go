@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -20,6 +21,10 @@ import (
 
 // This file decides whether the node may undo its last update after the confirmation, and begins that rollback. Package agent
 // decides whether the API server needs one.
+
+// etcdHealthTimeout is the default of kube-apiserver's --etcd-healthcheck-timeout. With an etcd that is slower, any API server
+// fails its probes.
+const etcdHealthTimeout = 2 * time.Second
 
 // LateRollback describes the failure for which a confirmed update is rolled back.
 type LateRollback struct {
@@ -221,10 +226,14 @@ func (r *Rollout) checkNoOperator(t *ledger.Change) error {
 	return nil
 }
 
-// CanReadEtcd reports whether each etcd cluster of an API server answers a linearizable read, at that server's addresses and
-// with its certificates.
+// CanReadEtcd reports whether each etcd cluster of an API server answers a linearizable read within etcdHealthTimeout, at
+// that server's addresses and with its certificates.
 func (r *Rollout) CanReadEtcd(ctx context.Context, server render.Manifest) bool {
-	return !slices.ContainsFunc(r.listStorage(server), func(s etcd.Storage) bool { return !r.preflight.member.HasExternalQuorum(ctx, s) })
+	return !slices.ContainsFunc(r.listStorage(server), func(s etcd.Storage) bool {
+		ctx, cancel := context.WithTimeout(ctx, etcdHealthTimeout)
+		defer cancel()
+		return !r.preflight.member.HasExternalQuorum(ctx, s)
+	})
 }
 
 func (r *Rollout) listStorage(server render.Manifest) []etcd.Storage {
