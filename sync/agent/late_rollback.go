@@ -39,7 +39,7 @@ type lateWatch struct {
 	// hasWorked is true once this agent has confirmed an update, or has seen the API server work.
 	hasWorked bool
 	exits     exitCounter
-	// isPaused is the last answer of the cluster since the API server began to exit.
+	// isPaused is the last answer of the cluster. It is false while the node does not ask.
 	isPaused bool
 	// next is the rollback, which must begin if isDue is true.
 	next  rollout.LateRollback
@@ -91,21 +91,19 @@ func (w *lateWatch) collectEvidence(ctx context.Context, stored state.State, ser
 	w.hasWorked = w.hasWorked || update.Tick > w.startClock || (!isFailing && server.isWorking())
 	hasTrouble := isFailing || server.isDisturbed || len(server.crashes) > 0
 	if !hasTrouble {
-		w.isPaused = false
 		w.next.WaitingDigest = ""
 		if desired := w.store.LastSync().Desired; desired != nil {
 			w.next.WaitingDigest = desired.Digest
 		}
 	}
 	if !w.hasWorked || (!hasTrouble && time.Since(update.ConfirmedAt) > state.RegressionWindow) {
+		w.isPaused = false
 		return
 	}
 	if hasRead := w.rollout.CanReadEtcd(ctx, server.last.Manifest); ctx.Err() == nil {
 		w.exits.countExits(server.last, hasRead, time.Now())
 	}
-	if hasTrouble {
-		w.readPause(ctx)
-	}
+	w.readPause(ctx)
 }
 
 // isWorking reports whether the API server is ready, and has either never exited or stayed ready for steadyTime.
@@ -114,7 +112,7 @@ func (h *podHistory) isWorking() bool {
 	return !h.steadySince.IsZero() && (hasNeverExited || time.Since(h.steadySince) >= steadyTime)
 }
 
-// readPause asks the cluster for a pause at each check, because it may respond only between two crashes.
+// readPause asks the cluster for a pause at each check, because it may not respond again after the first exit.
 func (w *lateWatch) readPause(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pauseQueryTimeout)
 	defer cancel()

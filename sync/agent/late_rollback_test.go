@@ -299,12 +299,30 @@ func TestAgent_RollsBackAnAPIServerThatKeepsCrashing(t *testing.T) {
 			sleepAndSettle(time.Minute)
 			s.wantRollback()
 		},
+		"a pause from before the first exit outlasts the only API server": func(s *crashingSite) {
+			s.set(func(c *crashingState) { c.isPaused = true })
+			sleepAndSettle(10 * time.Minute)
+			s.set(func(c *crashingState) { c.isClusterDown = true })
+			s.crash(4)
+			s.wantNoRollback("paused")
+		},
 		"the pause of an earlier incident is forgotten": func(s *crashingSite) {
 			s.set(func(c *crashingState) { c.isPaused = true })
 			s.crash(1)
 			s.set(func(c *crashingState) { c.isDown = false })
 			sleepAndSettle(15 * time.Minute)
+			s.set(func(c *crashingState) { c.isPaused = false })
+			sleepAndSettle(2 * time.Minute)
 			s.set(func(c *crashingState) { c.isClusterDown = true })
+			s.crash(3)
+			s.wantRollback()
+		},
+		"a pause that the node no longer asks about is forgotten": func(s *crashingSite) {
+			s.set(func(c *crashingState) { c.isPaused = true })
+			sleepAndSettle(2 * time.Hour)
+			s.set(func(c *crashingState) { c.isPaused, c.isClusterDown = false, true })
+			s.pushServer("1", "Change the API server back")
+			s.pushServer("2", "Change the API server again")
 			s.crash(3)
 			s.wantRollback()
 		},
