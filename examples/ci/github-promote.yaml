@@ -4,6 +4,7 @@
 # For each of CLUSTERS, create an environment of that name, restrict it to main, and give it required reviewers and these secrets:
 #   STAGING_KUBECONFIG, PRODUCTION_KUBECONFIG   kubeconfigs that may read Nodes and Leases, in staging and in that cluster
 #   PROMOTION_KEY                               a deploy key, which a ruleset makes the only writer of the cluster's branch
+# If staging or that cluster has hosts without a Node, also set the variable STAGING_SKIP or PRODUCTION_SKIP, as in: etcd-1,etcd-2
 name: promote
 on:
   push:
@@ -72,6 +73,8 @@ jobs:
         CLUSTER: ${{ matrix.cluster }}
         STAGING: ${{ secrets.STAGING_KUBECONFIG }}
         PRODUCTION: ${{ secrets.PRODUCTION_KUBECONFIG }}
+        STAGING_SKIP: ${{ vars.STAGING_SKIP }}
+        PRODUCTION_SKIP: ${{ vars.PRODUCTION_SKIP }}
       run: |
         umask 077
         export STAGING_KUBECONFIG="$RUNNER_TEMP/staging.conf" PRODUCTION_KUBECONFIG="$RUNNER_TEMP/production.conf"

@@ -4,6 +4,7 @@
 # For each CLUSTER, protect the environment of that name, and give it these variables:
 #   STAGING_KUBECONFIG, PRODUCTION_KUBECONFIG   of type File: kubeconfigs that may read Nodes and Leases, in staging and in that cluster
 #   PROMOTION_TOKEN                             a project access token, whose user alone may push to the cluster's branch
+#   STAGING_SKIP, PRODUCTION_SKIP               optional: the hosts without a Node in staging and in that cluster, as in: etcd-1,etcd-2
 promote:
   image: !reference [fleet, image]
   parallel:

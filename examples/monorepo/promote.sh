@@ -12,6 +12,7 @@
 # read Nodes and Leases, in staging and in CLUSTER. SOAK is the time on staging, 10m by default.
 # TIMEOUT limits the wait for each cluster, 2h by default. It must cover any wait for a maintenance window, and the
 # soaks of the rollout groups, which repeat for each step of an upgrade.
+# STAGING_SKIP and PRODUCTION_SKIP list the nodes not to wait for, such as standalone etcd hosts. Separate them with commas.
 set -euo pipefail
 clusters_dir=${CLUSTERS_DIR:-control-planes}
 staging=$clusters_dir/${STAGING_CLUSTER:-staging}
@@ -58,10 +59,10 @@ fetch_branch "$cluster" > /dev/null || {
 }
 
 # This fails if staging refuses the commit or rolls it back.
-perch fleet wait "$commit" --path "$staging" --timeout "$timeout" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json
+perch fleet wait "$commit" --path "$staging" --timeout "$timeout" --fetch --skip "${STAGING_SKIP:-}" --kubeconfig "$STAGING_KUBECONFIG" -o json
 
 # This also fails if a Pod begins to fail after the commit. Its default timeout grows with the soak.
-result=$(perch fleet wait "$commit" --path "$staging" --soak "$soak" --fetch --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
+result=$(perch fleet wait "$commit" --path "$staging" --soak "$soak" --fetch --skip "${STAGING_SKIP:-}" --kubeconfig "$STAGING_KUBECONFIG" -o json) || {
   code=$?
   echo "$result"
   exit "$code"
@@ -83,4 +84,4 @@ perch diff "$base" "$commit" "$production" --not-above "$staging" || {
 
 # Without --force, Git only ever moves the branch forward.
 git push origin "$commit:refs/heads/$cluster"
-perch fleet wait "$commit" --path "$production" --timeout "$timeout" --fetch --kubeconfig "$PRODUCTION_KUBECONFIG"
+perch fleet wait "$commit" --path "$production" --timeout "$timeout" --fetch --skip "${PRODUCTION_SKIP:-}" --kubeconfig "$PRODUCTION_KUBECONFIG"

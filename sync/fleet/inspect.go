@@ -37,6 +37,10 @@ type Fleet struct {
 	Unseen []string
 	// Unenrolled lists the nodes whose agents lack a grant. Those that are in no group are also Unseen or Uncoordinated.
 	Unenrolled []UnenrolledNode
+	// Outsiders is the result of FindOutsiders. Inspect does not set it.
+	Outsiders []Outsider
+	// Skipped lists the nodes that need not run a commit for it to succeed. Inspect does not set it.
+	Skipped []string
 	// Leaders describes the elections that the agents have published. Inspect does not set it.
 	Leaders []Leader
 	// EndpointFailure is set if the node that has read the fleet gets no answer from the control-plane endpoint. Inspect does not set it.

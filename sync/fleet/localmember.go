@@ -49,8 +49,9 @@ func NewLocalMember(node status.Node, previous LocalFailures, now time.Time) (Me
 	if block != nil && !block.Replaced {
 		m.Blocked = block
 	}
-	if node.State == lifecycle.PhaseDegraded {
-		m.Outcome = lifecycle.Degraded
+	if node.State == lifecycle.PhaseDegraded || node.State == lifecycle.PhaseRollingBack {
+		m.Outcome = lifecycle.Outcome(node.State)
 	}
+	m.Overview.HasDrift = hasDrift(node)
 	return m, failures
 }

@@ -38,7 +38,7 @@ type Overview struct {
 
 func encodeOverview(node status.Node, agentVersion string, polling Polling) string {
 	overview := Overview{Agent: agentVersion, Polling: polling, Subjects: listSubjects(node), IsHeld: node.Held != nil || len(node.HeldPods) > 0}
-	overview.HasDrift = node.LastSync != nil && len(node.LastSync.Drift) > 0
+	overview.HasDrift = hasDrift(node)
 	if failure := node.FetchFailure(); failure != nil {
 		overview.FetchFailingSince = failure.Since
 	}
@@ -49,6 +49,8 @@ func encodeOverview(node status.Node, agentVersion string, polling Polling) stri
 	}
 	return toJSON(overview)
 }
+
+func hasDrift(node status.Node) bool { return node.LastSync != nil && len(node.LastSync.Drift) > 0 }
 
 // limitPods omits healthy Pods first.
 func limitPods(pods []status.StaticPod) []status.StaticPod {

@@ -29,6 +29,10 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations := statusAnnotations(c.standing)
 	c.progress.isEnabled = node.ControlPlane != nil
 	c.mutex.Unlock()
+	// The summary may predate the rollback, whose block would then look like that of a finished one.
+	if outcome := annotations[AnnotationOutcome]; node.State == lifecycle.PhaseRollingBack && outcome != "" && outcome != string(lifecycle.Degraded) {
+		annotations[AnnotationOutcome] = string(lifecycle.PhaseRollingBack)
+	}
 	labels := map[string]string{LabelCommit: running, LabelBlocked: "", LabelRolledBack: ""}
 	maps.Copy(annotations, map[string]string{AnnotationWaitingFor: waitReason(node), AnnotationRunningSince: "", AnnotationBlocked: "", AnnotationRolledBack: "",
 		AnnotationAPIServer: c.config.ServerAddress(), AnnotationHistory: toJSON(recentChanges(node.Records))})

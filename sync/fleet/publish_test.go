@@ -13,6 +13,7 @@ import (
 
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
@@ -90,5 +91,17 @@ func TestOnePatchHasAllThatANodeSays(t *testing.T) {
 	serving.Wait()
 	if got := c.requests(); !slices.Equal(got, []string{"POST " + eventsPath}) {
 		t.Errorf("beside the agent's loop it asks %v", got)
+	}
+}
+
+func TestCluster_PublishesARollbackBeforeItsSummaryDoes(t *testing.T) {
+	c := newCluster(t, "a")
+	agent := c.agent("a", t.TempDir())
+	agent.Report(standing(lifecycle.Confirmed))
+	node := in(cp, c1).node(false)
+	node.State = lifecycle.PhaseRollingBack
+	agent.SyncStatus(t.Context(), node)
+	if got := c.says("a", "annotations", AnnotationOutcome); got != string(lifecycle.PhaseRollingBack) {
+		t.Errorf("the outcome is %q, want %s", got, lifecycle.PhaseRollingBack)
 	}
 }

@@ -33,6 +33,8 @@ type unenrolledStatus struct {
 	// Agent is the version of perch. 0.11.0 needs it to show a node that was enrolled before.
 	Agent  string `json:"agent"`
 	Missed string `json:"missed,omitempty"`
+	// Commit is the newest commit whose manifests the node is known to run.
+	Commit string `json:"commit,omitempty"`
 }
 
 // UnenrolledNode is a Node whose agent is not enrolled.
@@ -44,6 +46,8 @@ type UnenrolledNode struct {
 	Command string `json:"command"`
 	// Namespace is that of the fleet's rollout slots.
 	Namespace string `json:"-"`
+
+	commit string
 }
 
 // EnrollCommand returns one command that enrolls all the given nodes of a fleet, or "" if there are none.
@@ -66,8 +70,9 @@ func (c *Cluster) markIfUnenrolled(ctx context.Context, node status.Node, reques
 	if !errors.Is(requestErr, apiclient.ErrNotEnrolled) {
 		return
 	}
-	next := unenrolledStatus{Agent: c.config.Version}
+	next := unenrolledStatus{Agent: c.config.Version, Commit: commitOrEmpty(node.Desired)}
 	if !node.IsDesiredConfirmed() {
+		next.Commit = commitOrEmpty(node.Confirmed)
 		next.Missed = commitOrEmpty(node.Desired)
 	}
 	if c.mark.unenrolledStatus == next && time.Since(c.mark.time) < unenrolledInterval {
@@ -96,7 +101,7 @@ func (c *apiClient) listUnenrolledNodes(ctx context.Context) (nodes []Unenrolled
 		var mark unenrolledStatus
 		_ = json.Unmarshal([]byte(item.Annotations[AnnotationUnenrolled]), &mark)
 		command := apiclient.EnrollCommand(item.Name, c.Namespace)
-		nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: command, Namespace: c.Namespace})
+		nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: command, Namespace: c.Namespace, commit: mark.Commit})
 	}
 	slices.SortFunc(nodes, func(a, b UnenrolledNode) int { return rule.CompareNames(a.Name, b.Name) })
 	return nodes, err

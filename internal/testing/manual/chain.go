@@ -60,6 +60,9 @@ func findIgnoredFailureIn(statement *syntax.Stmt, hasErrexit, allowsErrexit bool
 	case *syntax.Block:
 		return findIgnoredFailure(command.Stmts, hasErrexit, allowsErrexit)
 	case *syntax.ForClause:
+		if len(command.Do) == 1 && isRetry(command.Do[0]) {
+			return nil
+		}
 		// The next iteration follows the last statement.
 		return findIgnoredFailure(append(slices.Clone(command.Do), &syntax.Stmt{}), hasErrexit, allowsErrexit)
 	}
@@ -69,6 +72,12 @@ func findIgnoredFailureIn(statement *syntax.Stmt, hasErrexit, allowsErrexit bool
 func isAndList(statement *syntax.Stmt) bool {
 	command, isBinary := statement.Cmd.(*syntax.BinaryCmd)
 	return isBinary && command.Op == syntax.AndStmt
+}
+
+// isRetry reports whether the body of a loop ends it after the first success. The loop then fails if every attempt does.
+func isRetry(statement *syntax.Stmt) bool {
+	command, isBinary := statement.Cmd.(*syntax.BinaryCmd)
+	return isBinary && command.Op == syntax.AndStmt && isCall(command.Y, "break")
 }
 
 // canFail reports whether a statement runs a program, and does not end the shell if that fails.

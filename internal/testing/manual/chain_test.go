@@ -64,6 +64,7 @@ func TestCheckChain_AgreesWithAnInteractiveShell(t *testing.T) {
 		"{ false || true; } && false && echo later":                          true,
 		"true &&\n(\nset -eu\nfalse\necho later\n)":                          true,
 		"(for a in false true; do true && $a || exit; done) &&\necho later":  true,
+		"for try in 1 2; do false && break; done && echo later":              true,
 		"cat <<END &&\ntext\nEND\nfalse && echo later":                       true,
 		"false && echo later\necho cleanup    # even after a failure":        true,
 		"false\necho cleanup    # even after a failure\necho later # always": false,

@@ -46,7 +46,9 @@ func TestClient_WaitsForRetryAfter(t *testing.T) {
 		"a delay of an hour":                          {server: busyServer{code: busy, failures: 99, retryAfter: "3600"}, want: []int{0}},
 		"a delay past the deadline":                   {server: busyServer{code: busy, failures: 99, retryAfter: "36"}, want: []int{0}},
 		"a timeout, which may have applied the write": {server: busyServer{code: http.StatusGatewayTimeout, failures: 1, retryAfter: "1"}, want: []int{0}},
-		"an agent": {server: busyServer{code: busy, failures: 1, retryAfter: "1"}, isAgent: true, want: []int{0}},
+		"a server that is shutting down":              {server: busyServer{code: http.StatusServiceUnavailable, failures: 2, retryAfter: "1"}, want: []int{0, 1, 2}},
+		"a proxy without a backend":                   {server: busyServer{code: http.StatusServiceUnavailable, failures: 1}, want: []int{0}},
+		"an agent":                                    {server: busyServer{code: busy, failures: 1, retryAfter: "1"}, isAgent: true, want: []int{0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

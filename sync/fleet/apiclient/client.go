@@ -38,7 +38,7 @@ type Access struct {
 	Transport http.RoundTripper
 	// RequiresAdmin is true if the requests need more permissions than the group perch:operators has.
 	RequiresAdmin bool
-	// WaitsWhenBusy is true if a request is repeated a few times after a 429 response. It is for commands; an agent must not block,
+	// WaitsWhenBusy is true if a request is repeated a few times while IsBusy holds. It is for commands; an agent must not block,
 	// and has a backoff of its own.
 	WaitsWhenBusy bool
 	// MaxBusyDelay replaces the default limit on the sum of those delays for one request, if it is not zero.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // This registers the only auth-provider that kubectl still has.
@@ -17,6 +18,14 @@ import (
 // each refresh token only once, so that an interrupted refresh ends the login.
 const oidcTimeout = 30 * time.Second
 
+var (
+	// refreshTimeout is the time after which a refresh counts as hung. Tests shorten it.
+	refreshTimeout = oidcTimeout
+	// hungRefreshes is part of the key of each provider. client-go holds a provider's mutex during a refresh, so the
+	// requests after one that hangs need a new provider.
+	hungRefreshes atomic.Int64
+)
+
 // installAuthProvider replaces the auth-provider of config, which must belong to the current context of file, with a wrapper of
 // its transport. A refreshed token is saved to the file that defines the user.
 func installAuthProvider(config *rest.Config, file *api.Config) error {
@@ -27,7 +36,7 @@ func installAuthProvider(config *rest.Config, file *api.Config) error {
 	origin := &clientcmd.ClientConfigLoadingRules{ExplicitPath: file.AuthInfos[name].LocationOfOrigin, DoNotResolvePaths: true}
 	// client-go keeps the first provider for each address, with its tokens, for the life of the process. With the settings in
 	// place of the address, a command that keeps running uses the tokens that kubectl or a new login has saved since.
-	cacheKey := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, origin.ExplicitPath, name, config.AuthProvider.Config)))
+	cacheKey := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, origin.ExplicitPath, name, config.AuthProvider.Config, hungRefreshes.Load())))
 	provider, err := rest.GetAuthProvider(cacheKey, config.AuthProvider, clientcmd.PersisterForUser(origin, name))
 	if err != nil {
 		return fmt.Errorf("user %q: auth-provider oidc: %w", name, err)
@@ -51,9 +60,12 @@ func (t cancelableTransport) RoundTrip(request *http.Request) (*http.Response, e
 	}
 	ctx := request.Context()
 	done := make(chan result)
+	// A request that is canceled earlier says nothing about the refresh, whose token must not be sent a second time.
+	hung := time.AfterFunc(refreshTimeout, func() { hungRefreshes.Add(1) })
 	// This goroutine cannot be stopped. If it outlives the request, it still saves the token, but sends nothing to the cluster.
 	go func() {
 		response, err := t.next.RoundTrip(request)
+		hung.Stop()
 		select {
 		case done <- result{response, err}:
 		case <-ctx.Done():

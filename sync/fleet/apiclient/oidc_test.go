@@ -161,6 +161,40 @@ func TestOIDC_StopsWaitingForAnIssuerThatHangs(t *testing.T) {
 	}
 }
 
+func TestOIDC_RefreshesAgainAfterARefreshThatHangs(t *testing.T) {
+	for name, isHung := range map[string]bool{"a hung refresh is repeated": true, "a slow refresh is not": false} {
+		t.Run(name, func(t *testing.T) {
+			if isHung {
+				refreshTimeout = time.Millisecond
+				t.Cleanup(func() { refreshTimeout = oidcTimeout })
+			}
+			c := newOIDCCluster(t)
+			first, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var refreshes atomic.Int32
+			c.onRefresh = func() {
+				if refreshes.Add(1) > 1 {
+					return
+				}
+				time.Sleep(100 * time.Millisecond)
+				cancel()
+				if isHung {
+					<-t.Context().Done()
+				}
+				time.Sleep(200 * time.Millisecond)
+			}
+			file := c.write("config", c.formatContexts()+c.formatUser(c.expired, "first"))
+			if _, err := sendRequest(first, file); err == nil {
+				t.Fatal("the first request has succeeded")
+			}
+			c.wantToken(file, c.fresh)
+			if isRepeated := refreshes.Load() > 1; isRepeated != isHung {
+				t.Errorf("got %d refreshes", refreshes.Load())
+			}
+		})
+	}
+}
+
 func TestOIDC_KeepsTheRefusals(t *testing.T) {
 	c := newOIDCCluster(t)
 	valid := strings.Replace(c.formatContexts(), "current-context: other", "current-context: oidc", 1) + c.formatUser(c.fresh, "first")

@@ -166,7 +166,7 @@ func (r *plainRig) addEndpoint() {
 	}
 	r.git.Edit("base/kustomization.yaml", "resources:\n", "resources:\n- ../load-balancer\n")
 	r.inClone("git add -A; perch validate . --since HEAD; git commit -qm 'Add a load balancer and two nodes'", 0)
-	r.awaitFleet()
+	r.awaitFleet(r.ControlPlanes[1:]...)
 	r.awaitOutput(r.worker, "curl -sk -m 5 https://"+r.VirtualAddress()+":8443/readyz", "ok")
 
 	switchCluster := r.withKubectl + r.readBlock(nodesPage, endpointHeading, 0)

@@ -50,7 +50,7 @@ func TestExternalEtcd_ReplacesMachines(t *testing.T) {
 		testutil.Await(r.t, time.Minute, "the Node is deleted", func() bool {
 			return cluster.IsNotFound(r.Do(t.Context(), http.MethodDelete, "/api/v1/nodes/"+lost.Name, nil, nil))
 		})
-		r.awaitFleet()
+		r.awaitFleet(append(slices.Clone(r.EtcdHosts), lost)...)
 		r.followSteps(printed, lost)
 		r.awaitOutput(lost, "perch fleet status", "2 of 2 nodes updated")
 		r.proveBackup(lost)

@@ -163,7 +163,15 @@ func (r *rig) pushEdit(component, script string) {
 	r.inClone(fmt.Sprintf(`sed -i '%s' "$(git ls-files '*/%s.yaml' ':!components')"; git commit -qam 'Change %[2]s'`, script, component), 0)
 }
 
-func (r *rig) awaitFleet() { r.t.Helper(); r.inClone("perch fleet wait --timeout 10m", 0) }
+// awaitFleet waits for all machines but the given ones, which have no Node.
+func (r *rig) awaitFleet(skipped ...*node.Host) {
+	r.t.Helper()
+	command := "perch fleet wait --timeout 10m"
+	for _, h := range skipped {
+		command += " --skip " + h.Name
+	}
+	r.inClone(command, 0)
+}
 
 func (r *rig) setUp(h *node.Host, settings string, want ...string) {
 	r.t.Helper()

@@ -137,7 +137,8 @@ func (r *standaloneRig) restoreOnNewMachines() {
 		r.on(h, r.followBlock(2, h))
 	}
 	r.wantSeparateRoles()
-	r.awaitFleet()
+	r.awaitFleet(r.EtcdHosts...)
+	r.inClone("perch fleet wait --timeout 1m", 4, "--skip etcd-1,etcd-2,etcd-3")
 }
 
 func (r *standaloneRig) wantSeparateRoles() {

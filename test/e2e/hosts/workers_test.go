@@ -75,6 +75,7 @@ until curl -fs http://127.0.0.1:10248/healthz; do sleep 1; done`, r.Switch.IP, c
 
 	r.pushProxyEdit("s/retries 4/retries 5/")
 	r.awaitOutput(r.ControlPlanes[0], "perch fleet status", "node "+worker.Name+" is not enrolled, and misses a commit")
+	r.inClone("perch fleet wait --timeout 10s -o json", 4, "run `perch fleet enroll "+worker.Name+"`")
 	r.inClone("perch fleet enroll "+worker.Name, 0)
 	r.awaitWorkers()
 }

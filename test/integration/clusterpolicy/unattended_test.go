@@ -7,6 +7,7 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 
@@ -49,6 +50,17 @@ func TestEnroll_Unattended(t *testing.T) {
 		current := status.Node{Desired: &state.Origin{Commit: "c2", Digest: "2"}, Confirmed: &state.Origin{Commit: "c1", Digest: "1"}}
 		agent.SyncStatus(t.Context(), current)
 		s.run(t, 0, `"missed": "c2"`, "fleet", "status", "-o", "json", "--kubeconfig", s.adminKubeconfig)
+		expectMark := func(want string) {
+			t.Helper()
+			var node metav1.PartialObjectMetadata
+			if s.Do(t, http.MethodGet, nodes+"/w", nil, &node); !strings.Contains(node.Annotations[fleet.AnnotationUnenrolled], want) {
+				t.Errorf("want %s in the mark: %v", want, node.Annotations)
+			}
+		}
+		expectMark(`"missed":"c2","commit":"c1"`)
+		unaffected := status.Node{Desired: &state.Origin{Commit: "c3", Digest: "1"}, Confirmed: current.Confirmed}
+		agent.SyncStatus(t.Context(), unaffected)
+		expectMark(`"commit":"c3"`)
 		runTimer(t, 0, "enrolled w")
 		eventually(t, "the status is published", func() bool { return agent.SyncStatus(t.Context(), current) == 0 })
 		var node metav1.PartialObjectMetadata

@@ -67,6 +67,8 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 	staging := startCluster(t, perch, fmt.Sprintf("url: %q, path: control-planes/staging", url))
 	production := startCluster(t, perch, fmt.Sprintf("url: %q, path: control-planes/production, ref: production", url))
 
+	t.Setenv("PRODUCTION_SKIP", "cp-2,cp-3") // The example lists three nodes, of which this test starts one.
+
 	// run runs a command in a new clone, as a pipeline would.
 	run := func(t *testing.T, wantCode int, wantText, script string, cloneFlags ...string) {
 		t.Helper()
@@ -95,6 +97,7 @@ func TestPromotion_ThroughStaging(t *testing.T) {
 		run(t, 0, "runs on 1 of 1", "./promote.sh HEAD")
 		production.expect(t, scheduler, "--v=2")
 		expectPromoted(t, promoted)
+		run(t, 4, "add `--skip cp-2,cp-3`", "PRODUCTION_SKIP= ./promote.sh HEAD")
 	})
 	t.Run("an unrelated commit does not promote one that staging has refused", func(t *testing.T) {
 		origin.Edit(component, "/spec/containers/0", "/spec/containers/7")

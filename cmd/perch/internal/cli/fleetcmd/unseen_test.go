@@ -27,7 +27,12 @@ import (
 // serveNodes starts a cluster with the given Nodes, and returns its kubeconfig.
 func serveNodes(t *testing.T, nodes ...string) string {
 	t.Helper()
-	server := httptest.NewTLSServer(fakes.NewCluster(nodes...))
+	return serveCluster(t, fakes.NewCluster(nodes...))
+}
+
+func serveCluster(t *testing.T, cluster *fakes.Cluster) string {
+	t.Helper()
+	server := httptest.NewTLSServer(cluster)
 	t.Cleanup(server.Close)
 	authority := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	const format = "current-context: c\ncontexts: [{name: c, context: {cluster: c, user: u}}]\nusers: [{name: u, user: {token: t}}]\n" +
@@ -95,6 +100,12 @@ func TestFleetCommands_NameUnseenHosts(t *testing.T) {
 				t.Errorf("the verdict is not limited: %s", text)
 			}
 			for _, args := range commands {
+				if args[0] == "wait" && dir == r.Dir {
+					if text := run(t, append(args, "--skip", host)...); !strings.Contains(text, "skipped, and not checked: "+host) {
+						t.Errorf("fleet wait printed %s", text)
+					}
+					continue
+				}
 				if text := run(t, args...); !strings.Contains(text, ": "+host+" (in no rollout group)") {
 					t.Errorf("fleet %s printed %s", args[0], text)
 				}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -32,7 +32,8 @@ func newWaitCommand(o *cli.Options, cluster *ClusterFlags) *cobra.Command {
 		Long: `Wait until every node of the fleet runs COMMIT or one of its descendants, and show
 the progress on standard error. COMMIT is a hash, a branch or a tag, and defaults to
 HEAD. If a node has refused the commit or rolled it back, the command exits at once
-with the node and the reason, even if the nodes run a revert by then.
+with the node and the reason, even if the nodes run a revert by then. It first waits for
+the end of a rollback, which may leave the node degraded.
 
 Descendants are looked up in the Git repository that contains the working directory.
 Without one, COMMIT must be a hash, and the nodes must run exactly that commit.
@@ -45,9 +46,13 @@ That can take minutes to show, so use --soak before you promote a commit: the co
 then succeeds only once every node has run the commit for that long, without a Pod
 beginning to fail.
 
-A host that is in no rollout group is not waited for. The result names it if it is
-a control plane node, an etcd host, or listed in the fleet file of the working tree.
-It also names the nodes that keep a manual edit, which does not affect the exit code.
+A ready Node in no rollout group counts too if the commit's fleet file lists it, or if
+it is not enrolled. It must report the commit, or one that renders the same manifests
+for it. Without the fleet file, every ready control plane node counts. A node that keeps
+a manual edit does not run the commit.
+
+Use --skip to succeed without a node. A listed host that has no Node, such as a
+standalone etcd host, always needs it. A failure on a skipped node still counts.
 
 The command keeps waiting while the API server is unavailable. It only reads Nodes
 and Leases.
@@ -56,17 +61,21 @@ With --status-host, --status-url and --status-cluster, it also posts the progres
 the result as a commit status, using the token in $PERCH_STATUS_TOKEN.
 
 Exit codes:
-  0  every node runs the commit or a descendant
+  0  every node that is not skipped runs the commit or a descendant
   1  the fleet has no nodes or cannot be read, the status of a successful commit was
      not posted, or the command was interrupted
   2  invalid usage, or the nodes follow another path
   3  the commit was rolled back
-  4  the commit was refused, or is still waiting at the timeout
+  4  the commit was refused, is still waiting at the timeout, or lacks only hosts without
+     a Node and nodes with a manual edit
   5  the commit has left a node degraded, or a Pod has been failing since`,
 		Example: `  git push && perch fleet wait
 
   # In a pipeline, where a later push may overtake this one
   perch fleet wait "$CI_COMMIT_SHA" --fetch --timeout 1h
+
+  # With standalone etcd hosts
+  perch fleet wait --skip etcd-1,etcd-2,etcd-3
 
   # Show the result on the commit
   perch fleet wait --status-host gitea --status-cluster production \
@@ -86,6 +95,7 @@ Exit codes:
 	cmd.Flags().DurationVar(&w.timeout, "timeout", defaultWaitTimeout, "give up after this `duration`; 0 waits indefinitely")
 	cmd.Flags().DurationVar(&w.soak.duration, "soak", 0, "also wait until every node has run the commit for this `duration`; extends the default timeout")
 	cmd.Flags().BoolVar(&w.shouldFetch, "fetch", false, "run git fetch origin for commits that nodes run and this clone lacks")
+	cmd.Flags().StringSliceVar(&w.skipped, "skip", nil, "succeed without this `node`; may be repeated, or list several with commas")
 	w.status.addFlags(cmd.Flags())
 	return cmd
 }
@@ -94,6 +104,7 @@ Exit codes:
 type waiter struct {
 	timeout     time.Duration
 	shouldFetch bool
+	skipped     []string
 	soak        soak
 	status      statusPoster
 
@@ -104,8 +115,10 @@ type waiter struct {
 	commit string
 	// awaitedCommit is the last commit up to commit that concerns the cluster in awaitedDir.
 	awaitedDir, awaitedCommit string
-	// lastLine and lastWarning are not printed again.
-	lastLine, lastWarning string
+	// lastLine is not printed again.
+	lastLine string
+	// printedErrors holds the errors and warnings that have been printed, without their numbers.
+	printedErrors []string
 }
 
 // complete validates the flags and resolves the commit.
@@ -164,11 +177,11 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 	}
 	var readErr error
 	for interval := time.Duration(0); wait.Sleep(ctx, interval); {
-		f, err := fleet.Inspect(ctx, w.config)
+		f, err := w.inspectFleet(ctx)
 		interval = max(f.PollInterval(), apiclient.RetryAfter(err))
 		switch {
-		// The client returns a 429 response if the timeout ends its wait for a busy server. Any other error may only reflect the timeout.
-		case err != nil && ctx.Err() != nil && !apiclient.HasStatusCode(err, http.StatusTooManyRequests):
+		// The client returns a busy server's response if the timeout ends its wait for that server. Any other error may only reflect the timeout.
+		case err != nil && ctx.Err() != nil && !apiclient.IsBusy(err):
 			continue
 		case errors.As(err, new(*fleet.WrongClusterError)):
 			return nil, wrapClusterError(w.config, err)
@@ -177,7 +190,7 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 			return nil, wrapClusterError(w.config, err)
 		case err != nil:
 			readErr = err
-			w.printProgress(fmt.Sprintf("cannot read the fleet; retrying: %v", err))
+			w.printError(fmt.Sprintf("cannot read the fleet; retrying: %v", err))
 			continue
 		case len(f.Members) == 0:
 			return result, cli.WrapFailure(errors.New("the fleet has no nodes: no agent in this cluster has joined a rollout group; " +
@@ -195,9 +208,13 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 			return result, cli.WrapFailure(err)
 		}
 		result = w.judgeFleet(ctx, f, awaited)
-		if result.Outcome != lifecycle.Held {
+		if result.Nodes == 0 {
+			return nil, cli.WithExitCode(cli.ExitUsage, errors.New("--skip leaves no node to wait for"))
+		}
+		if result.Outcome != lifecycle.Held || result.isStalled {
 			return result, nil
 		}
+		w.warnAboutUnseenHosts(result.Verdict)
 		w.printProgress(result.describeProgress())
 		if err := w.status.postProgress(ctx, result); err != nil && ctx.Err() == nil {
 			w.printWarning(fmt.Errorf("%w; retrying", err))
@@ -219,6 +236,7 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 
 // judgeFleet returns the state of the commit in a fleet whose nodes know it as awaited.
 func (w *waiter) judgeFleet(ctx context.Context, f fleet.Fleet, awaited string) *WaitResult {
+	w.excuseOutsiders(ctx, f, awaited)
 	unknown := map[string]bool{}
 	verdict := fleet.JudgeCommit(f, awaited, func(other string) bool {
 		if unknown[other] {
@@ -280,9 +298,15 @@ func (w *waiter) printProgress(line string) {
 	}
 }
 
-func (w *waiter) printWarning(err error) {
-	if err.Error() != w.lastWarning {
-		w.lastWarning = err.Error()
-		fmt.Fprintln(w.stderr, "perch:", sanitize.Text(w.lastWarning, maxMessageBytes)) //nolint:errcheck // A failed write to stderr cannot be reported.
+func (w *waiter) printWarning(err error) { w.printError("perch: " + err.Error()) }
+
+// numberPattern matches what differs between two occurrences of an error, such as a source port, a stream ID or a time.
+var numberPattern = regexp.MustCompile(`[0-9]+`)
+
+// printError prints each error once, even if it alternates with others, as behind a load balancer with a failing backend.
+func (w *waiter) printError(line string) {
+	if key := numberPattern.ReplaceAllString(line, ""); !slices.Contains(w.printedErrors, key) {
+		w.printedErrors = append(w.printedErrors, key)
+		w.printProgress(line)
 	}
 }

@@ -33,11 +33,13 @@ type clone struct {
 	// descendants caches the results for the commits that the repository contains.
 	descendants map[[2]string]bool
 	fetchedAt   map[string]time.Time
+	// digests caches the digest of a node's manifests, by commit and node name.
+	digests map[[2]string]string
 }
 
 // findClone returns the repository that contains the working directory, or the bare repository that it is.
 func findClone() *clone {
-	c := &clone{descendants: map[[2]string]bool{}, fetchedAt: map[string]time.Time{}}
+	c := &clone{descendants: map[[2]string]bool{}, fetchedAt: map[string]time.Time{}, digests: map[[2]string]string{}}
 	dir, err := os.Getwd()
 	if err != nil {
 		return c

@@ -24,6 +24,8 @@ const (
 	maxReasonBytes = 500
 	// maxWaitingNodes limits the number of nodes that the text output lists after a timeout.
 	maxWaitingNodes = 10
+
+	driftReason = "a manual edit still differs from Git; there, `perch plan` shows the edit, and `perch sync --repair-drift` undoes it"
 )
 
 // WaitResult is the output of `perch fleet wait`.
@@ -34,15 +36,15 @@ type WaitResult struct {
 	LastChange string `json:"lastChange,omitempty"`
 	TimedOut   bool   `json:"timedOut"`
 	// Waiting lists the nodes that run neither the commit nor a descendant. Changing nodes come first, and the others
-	// follow in rollout order. Once there are none, it lists the nodes that have yet to finish --soak.
+	// follow in rollout order, with those in no group last. Once there are none, it lists the nodes that have yet to finish --soak.
 	Waiting []WaitingNode `json:"waiting"`
 	// Unwatched lists, with --soak, the nodes whose agents do not check their Pods between changes.
 	Unwatched []string `json:"unwatched,omitempty"`
-	// Unseen lists the hosts that were not waited for, apart from those in Uncounted; see fleet.Fleet.
+	// Unseen lists the hosts that were not waited for, apart from those in Uncounted and Skipped; see fleet.Fleet.
 	Unseen []string `json:"unseen,omitempty"`
-	// Drifted lists the nodes that count as running the commit, but keep an edited manifest or mounted file, sorted by name.
-	Drifted []string `json:"drifted,omitempty"`
 
+	// isStalled is true if waiting would not help, because only hosts without a Node and nodes that keep a manual edit remain.
+	isStalled bool
 	// canReadStatus is true if `perch status NODE` can reach the node of the failure.
 	canReadStatus bool
 	// hasOverride is true if the status of that node has an override that the failure lacks.
@@ -78,21 +80,32 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 			}
 		}
 	}
-	result := &WaitResult{Verdict: verdict, Cluster: f.Identity, Unseen: f.Unseen}
+	result := &WaitResult{Verdict: verdict, Cluster: f.Identity}
+	result.Unseen = slices.DeleteFunc(slices.Clone(f.Unseen), f.HasOutsider)
+	stalledCount := 0
 	for _, m := range f.Members {
 		if verdict.Failure != nil && verdict.Failure.Node == m.Name {
 			result.canReadStatus = f.CanReadStatus(m)
 			result.hasOverride = m.Blocked != nil && m.Blocked.Rehearsed && !m.Blocked.Replaced && m.Blocked.Time.Equal(verdict.Failure.Time)
 		}
-		if m.Overview.HasDrift && !remaining[m.Name] {
-			result.Drifted = append(result.Drifted, m.Name)
+		if slices.Contains(verdict.Drifted, m.Name) {
+			others = append(others, WaitingNode{Node: m.Name, Running: m.Commit, Reason: driftReason})
+			if isRepairing := m.WaitingFor != "" || rule.FindHeldSlot(m.Name, f.Slots) != nil; !isRepairing {
+				stalledCount++
+			}
 		}
 		if slices.Contains(verdict.Recovering, m.Name) && !remaining[m.Name] {
 			changing = append(changing, WaitingNode{Node: m.Name, Running: m.Commit, Reason: "a Pod that was failing has not been ready for long enough yet"})
 		}
 	}
-	slices.SortFunc(result.Drifted, rule.CompareNames)
+	for _, o := range verdict.Outsiders {
+		others = append(others, WaitingNode{Node: o.Name, Running: o.Commit, Reason: explainOutsider(o)})
+		if !o.HasNode {
+			stalledCount++
+		}
+	}
 	result.Waiting = append([]WaitingNode{}, slices.Concat(changing, others)...)
+	result.isStalled = verdict.Failure == nil && stalledCount > 0 && stalledCount == len(result.Waiting)
 	return result
 }
 
@@ -135,6 +148,9 @@ func (r *WaitResult) describeSteps() string {
 
 // describeProgress returns one line with the count and the first node that remains.
 func (r *WaitResult) describeProgress() string {
+	if r.Failure != nil {
+		return r.describeCommit() + " is being rolled back on node " + r.Failure.Node + "; waiting for the result"
+	}
 	line := r.describeCommit() + ": " + r.describeCount()
 	if len(r.Steps) > 0 {
 		line += "; " + r.describeSteps()
@@ -166,10 +182,17 @@ func (r *WaitResult) formatLines() []string {
 			lifecycle.Refused:    " was refused on node %s: %s",
 			lifecycle.RolledBack: " was rolled back on node %s: %s",
 			lifecycle.Degraded:   " has left node %s degraded: %s",
+			lifecycle.Held:       " has failed on node %s, whose rollback has not ended yet: %s",
 		}
 		lines := []string{commit + fmt.Sprintf(verbs[r.Outcome], failure.Node, failure.Reason)}
+		if r.TimedOut {
+			lines[0] = "timed out: " + lines[0]
+		}
 		if failure.HasLeft {
 			return append(lines, "that node has left the fleet; push a fix, or run `perch retry --fleet --reason …` if the commit is not the cause")
+		}
+		if r.Outcome == lifecycle.RolledBack && slices.Contains(r.Failing, failure.Node) {
+			lines = append(lines, "a Pod is still failing on that node")
 		}
 		if !failure.RetryAfter.IsZero() {
 			lines = append(lines, "the commit may not be the cause; unless it is superseded, the node retries it after "+failure.RetryAfter.UTC().Format(time.RFC3339))
@@ -205,12 +228,14 @@ func (r *WaitResult) formatLines() []string {
 	if len(r.Failing) > 0 {
 		lines = append(lines, "a Pod is failing on "+listNodes(r.Failing)+"; run `perch fleet status` for details")
 	}
-	if len(r.Drifted) > 0 {
-		lines = append(lines, "a manual edit still differs from Git on "+listNodes(r.Drifted)+
-			"; there, `perch plan` shows the edit, and `perch sync --repair-drift` undoes it")
+	if names := r.listSkippable(); len(names) > 0 {
+		lines = append(lines, "to succeed without "+listNodes(names)+", add `"+formatSkipFlag(names)+"`")
+	}
+	if len(r.Skipped) > 0 {
+		lines = append(lines, "skipped, and not checked: "+listNodes(r.Skipped))
 	}
 	if len(r.Unwatched) > 0 {
-		lines = append(lines, "the soak cannot see the Pods on "+listNodes(r.Unwatched)+", where perch is too old, has no health checks, or runs from a timer")
+		lines = append(lines, "the soak cannot see the Pods on "+listNodes(r.Unwatched)+", where perch is too old, has no health checks or rollout slots, or runs from a timer")
 	}
 	for _, node := range r.Uncounted {
 		lines = append(lines, "control plane node "+node+" was not counted, because it is in no rollout group; run `perch status "+node+"` to see its commit")
@@ -223,6 +248,11 @@ func (r *WaitResult) formatLines() []string {
 			"; run `perch history "+r.Untested[0]+"` for the reason")
 	}
 	return lines
+}
+
+// listSkippable returns the remaining nodes that the rollout will not reach by itself.
+func (r *WaitResult) listSkippable() []string {
+	return slices.Concat(r.Drifted, lists.Map(r.Outsiders, func(o fleet.Outsider) string { return o.Name }))
 }
 
 // listNodes names the first few nodes.

@@ -60,10 +60,10 @@ func TestWaitResult_NamesNodesWithManualEdits(t *testing.T) {
 		never := func(string) bool { return false }
 		return newWaitResult(f, fleet.JudgeCommit(f, commit, never), never)
 	}
-	t.Run("a success names them, and remains a success", func(t *testing.T) {
+	t.Run("they do not count as running the commit", func(t *testing.T) {
 		result := judge(newMember("cp-10", commit, true), newMember("cp-1", commit, false), newMember("cp-2", commit, true))
 		lines := result.formatLines()
-		if result.Outcome != lifecycle.Confirmed || len(lines) != 2 || !strings.Contains(lines[1], "edit still differs from Git on cp-2, cp-10;") {
+		if result.Outcome != lifecycle.Held || len(lines) != 4 || !strings.HasSuffix(lines[3], "`--skip cp-2,cp-10`") {
 			t.Errorf("outcome = %s, lines = %q", result.Outcome, lines)
 		}
 		if data, err := json.Marshal(result); err != nil || !strings.Contains(string(data), `"drifted":["cp-2","cp-10"]`) {

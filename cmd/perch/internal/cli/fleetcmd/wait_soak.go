@@ -39,6 +39,9 @@ func (s *soak) apply(f fleet.Fleet, result *WaitResult) {
 	s.nodes = map[string]*nodeSoak{}
 	var soaking []WaitingNode
 	for _, m := range slices.SortedFunc(slices.Values(f.Members), func(a, b fleet.Member) int { return rule.CompareNames(a.Name, b.Name) }) {
+		if slices.Contains(f.Skipped, m.Name) {
+			continue
+		}
 		if !m.WatchesPods {
 			result.Unwatched = append(result.Unwatched, m.Name)
 		}
@@ -52,6 +55,11 @@ func (s *soak) apply(f fleet.Fleet, result *WaitResult) {
 		s.nodes[m.Name] = node
 		if reason := node.observe(f, m, s.duration); reason != "" {
 			soaking = append(soaking, WaitingNode{Node: m.Name, Running: m.Commit, Reason: sanitize.Message(reason, maxReasonBytes)})
+		}
+	}
+	for _, o := range f.Outsiders {
+		if !slices.Contains(f.Skipped, o.Name) {
+			result.Unwatched = append(result.Unwatched, o.Name)
 		}
 	}
 	if result.Outcome == lifecycle.Confirmed && len(soaking) > 0 {

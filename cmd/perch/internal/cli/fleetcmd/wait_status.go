@@ -117,9 +117,13 @@ func (p *statusPoster) postResult(ctx context.Context, result *WaitResult) error
 		return nil
 	}
 	status := commitstatus.NewStatus(result.Verdict)
-	if result.Outcome == lifecycle.Held && result.TimedOut {
+	switch {
+	case result.Outcome != lifecycle.Held || result.Failure != nil:
+	case result.TimedOut:
 		status = commitstatus.NewCanceledStatus(result.Verdict, "timed out")
-	} else if result.Outcome == lifecycle.Held {
+	case result.isStalled:
+		status = commitstatus.NewCanceledStatus(result.Verdict, "not seen on "+result.Waiting[0].Node)
+	default:
 		status = commitstatus.NewCanceledStatus(result.Verdict, "stopped waiting")
 	}
 	postCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalStatusTimeout)

@@ -42,9 +42,9 @@ func (r *EncryptionResult) setPlan(plan encryption.Plan, dir string, newFiles []
 	r.Keys = plan.Keys
 	r.Recipients = plan.Recipients
 	r.push = formatGitCommand(dir, []string{"push"})
-	r.wait = formatWaitCommand(dir)
+	r.wait = formatWaitCommand(dir, plan.OtherNodes)
 	if len(plan.Steps) < 2 {
-		r.Rewrite = formatRewriteCommand(dir, plan.Resources)
+		r.Rewrite = formatRewriteCommand(r.wait, plan.Resources)
 	}
 	if len(plan.Steps) == 0 || r.DryRun {
 		return
@@ -58,9 +58,9 @@ func (r *EncryptionResult) setPlan(plan encryption.Plan, dir string, newFiles []
 // formatRewriteCommand returns the shell command that stores every object again. An API server writes an unchanged object if
 // it was read with an old key, and retries an empty patch after a conflict (GuaranteedUpdate in
 // k8s.io/apiserver/pkg/storage/etcd3). The loop covers the objects that are deleted meanwhile.
-func formatRewriteCommand(dir string, resources []string) string {
-	return fmt.Sprintf("%s && (set -o pipefail; for try in 1 2 3; do kubectl get %s -A -o json | kubectl patch --type=merge -p '{}' -f - && break; done)",
-		formatWaitCommand(dir), formatResourceList(resources))
+func formatRewriteCommand(waitCommand string, resources []string) string {
+	return fmt.Sprintf("%s && (set -o pipefail && for try in 1 2 3; do kubectl get %s -A -o json | kubectl patch --type=merge -p '{}' -f - && break; done)",
+		waitCommand, formatResourceList(resources))
 }
 
 // formatResourceList returns the shell word that names those of some resources and wildcards that the cluster has. A configuration
@@ -85,11 +85,16 @@ func formatResourceList(resources []string) string {
 	return `"$(kubectl api-resources --verbs=list,patch -o name | grep -xE ` + shell.Quote(strings.Join(patterns, "|")) + ` | paste -sd, -)"`
 }
 
-func formatWaitCommand(dir string) string {
-	if dir == "." {
-		return "perch fleet wait"
+// formatWaitCommand returns the shell command that waits for the nodes of a cluster, apart from some.
+func formatWaitCommand(dir string, skipped []string) string {
+	command := "perch fleet wait"
+	if len(skipped) > 0 {
+		command += " --skip " + shell.Quote(strings.Join(skipped, ","))
 	}
-	return "(cd -- " + shell.Quote(dir) + " && perch fleet wait)"
+	if dir == "." {
+		return command
+	}
+	return "(cd -- " + shell.Quote(dir) + " && " + command + ")"
 }
 
 func (r EncryptionResult) printText(out io.Writer) error {

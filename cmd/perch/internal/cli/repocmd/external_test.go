@@ -1,16 +1,21 @@
 package repocmd
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/encryption"
+	"github.com/perch-gitops/perch/internal/shell"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
+	"github.com/perch-gitops/perch/internal/testing/manual"
 	"github.com/perch-gitops/perch/nodeselect"
 )
 
@@ -178,6 +183,62 @@ func TestNode_KnowsBothRoles(t *testing.T) {
 		_, err := runNodeCommand(t, newNodeRepository(t, "1.37").Dir, "add etcd-1 --ip 192.0.2.21 --etcd-host")
 		gittest.AssertErrorContains(t, err, "control-plane nodes run etcd")
 	})
+}
+
+func TestNode_PrintsAWaitThatCanSucceed(t *testing.T) {
+	r := newExternalRepo(t, "cp-1 cp-2 etcd-1 etcd-2")
+	chainPattern := regexp.MustCompile(`(?s)wait for the nodes:\n\n(.*?\n)\n`)
+	for commands, want := range map[string]string{
+		"add cp-3 --ip 192.0.2.13":                           "cp-3,etcd-1,etcd-2",
+		"add cp-3 --ip 192.0.2.13; add cp-4 --ip 192.0.2.14": "cp-3,cp-4,etcd-1,etcd-2",
+		"add cp-2 --ip 192.0.2.32 --replaces cp-2":           "cp-2,etcd-1,etcd-2",
+		"add etcd-3 --ip 192.0.2.23 --etcd-host":             "etcd-3,etcd-1,etcd-2",
+		"edit; add cp-3 --ip 192.0.2.13":                     "cp-3",
+	} {
+		t.Run(commands, func(t *testing.T) {
+			t.Cleanup(func() { r.Git("checkout", ".") })
+			var out string
+			for command := range strings.SplitSeq(commands, "; ") {
+				if command == "edit" { // The commit takes this change of the etcd hosts too.
+					r.Edit("base-etcd/etcd.yaml", "    - etcd\n", "    - etcd\n    - --log-level=warn\n")
+					continue
+				}
+				out = mustExecute(t, newNodeCommand, append(strings.Fields(command), r.Dir)...)
+			}
+			chain := chainPattern.FindStringSubmatch(out)
+			if chain == nil || !strings.Contains(chain[1], "perch fleet wait --skip "+shell.Quote(want)+")") {
+				t.Fatalf("want a wait without %s in:\n%s", want, out)
+			}
+			if err := manual.CheckChain(chain[1]); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestPrintedCommands_StopAtTheFirstFailure(t *testing.T) {
+	encrypted := EncryptionResult{request: encryption.Request{Rotate: true}}
+	encrypted.setPlan(encryption.Plan{
+		Steps: []encryption.Step{{Subject: "Use the key"}}, Keys: []string{"new"}, Resources: []string{"secrets"}, OtherNodes: []string{"etcd-1"},
+	}, ".", []string{"new.yaml"})
+	retired := encrypted
+	retired.request.Retire = "old"
+	var out strings.Builder
+	if err := errors.Join(encrypted.printText(&out), retired.printText(&out)); err != nil {
+		t.Fatal(err)
+	}
+	assertInOrder(t, out.String(), "perch fleet wait --skip etcd-1 && ")
+	out.WriteString(mustExecute(t, newLocalInit, t.TempDir(), "--from", "cp-1="+writeExternalNode(t, "cp-1")))
+
+	blocks := regexp.MustCompile(`(?m)^  (?:cd|git|perch) .*\n(?:  .*\n)*`).FindAllString(out.String(), -1)
+	if len(blocks) < 9 {
+		t.Errorf("found only %d blocks in:\n%s", len(blocks), &out)
+	}
+	for _, block := range blocks {
+		if err := manual.CheckChain(block); err != nil {
+			t.Errorf("%v in:\n%s", err, block)
+		}
+	}
 }
 
 func TestUpgrade_ExternalEtcd(t *testing.T) {

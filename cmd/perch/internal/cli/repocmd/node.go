@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/join"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/internal/shell"
@@ -36,6 +37,8 @@ type NodeResult struct {
 	edit   scaffold.NodeEdit
 	// endpointNote is the first of the Notes if it is not empty. The text output starts with it.
 	endpointNote string
+	// skipped lists the nodes that the wait for the commit leaves out.
+	skipped []string
 }
 
 const nodeHelp = `
@@ -148,6 +151,11 @@ func (r *NodeResult) run(ctx context.Context) error {
 		return nil
 	}
 	pending.Put(r.edit.Files)
+	committed := tree.Files
+	if head, err := review.OpenRevision(r.dir, "HEAD"); err == nil {
+		committed = head.Files
+	}
+	r.skipped = listSkippedNodes(ctx, committed, pending, r.change)
 	return pending.Write(r.dir)
 }
 
@@ -189,7 +197,7 @@ func (r NodeResult) printText(out io.Writer) error {
 	if len(r.Files) > 0 {
 		// The commit takes all changes of the cluster, which include an earlier addition and the edits by hand.
 		w.Printf("\nCommit and push, and wait for the nodes:\n\n%s", formatChain(
-			formatCommitCommand(r.dir, subject, false, []string{"."}), formatGitCommand(r.dir, []string{"push"}), formatWaitCommand(r.dir)))
+			formatCommitCommand(r.dir, subject, false, []string{"."}), formatGitCommand(r.dir, []string{"push"}), formatWaitCommand(r.dir, r.skipped)))
 	}
 	if r.edit.IsEtcdHost {
 		r.printEtcdHostSteps(w)

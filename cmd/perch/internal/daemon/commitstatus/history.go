@@ -2,9 +2,11 @@ package commitstatus
 
 import (
 	"context"
+	"io/fs"
 	"slices"
 
 	"github.com/perch-gitops/perch/gitsrc"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
@@ -37,6 +39,26 @@ func (h *history) isDescendant(ctx context.Context, commit, ancestor string) boo
 		h.descendants[key] = result
 	}
 	return result
+}
+
+// readFleetFile returns the fleet file in a directory of a commit, or nil if it cannot be read.
+func (h *history) readFleetFile(hash, dir string) *nodeselect.Fleet {
+	if h.repository == nil {
+		return nil
+	}
+	commit, err := h.repository.Commit(hash)
+	if err != nil {
+		return nil
+	}
+	data, err := fs.ReadFile(clusterdir.Open(commit.FS(), dir), nodeselect.File)
+	if err != nil {
+		return nil
+	}
+	file, err := nodeselect.Parse(data)
+	if err != nil {
+		return nil
+	}
+	return &file
 }
 
 // listSkipped returns the first-parent commits after previous and before commit, oldest first. No poll has seen them.

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -69,6 +70,7 @@ var failureVerbs = map[lifecycle.Outcome]string{
 	lifecycle.Refused:    "refused",
 	lifecycle.RolledBack: "rolled back",
 	lifecycle.Degraded:   "degraded",
+	lifecycle.Held:       "rolling back",
 }
 
 // NewStatus returns the status that shows a verdict.
@@ -111,13 +113,18 @@ func describeCount(v fleet.Verdict) string {
 	return fmt.Sprintf("%d of %d nodes", v.Running, v.Nodes)
 }
 
-// describeUncounted returns a suffix that names the control plane nodes for which a success does not hold.
+// describeUncounted returns a suffix that names the nodes for which a success does not hold.
 func describeUncounted(v fleet.Verdict) string {
-	if len(v.Uncounted) == 0 {
+	return describeNodes("not counted: ", slices.Concat(v.Uncounted, v.Skipped))
+}
+
+// describeNodes returns a suffix with the first of some names, or an empty string if there are none.
+func describeNodes(label string, names []string) string {
+	if len(names) == 0 {
 		return ""
 	}
-	suffix := "; not counted: " + sanitize.Message(v.Uncounted[0], maxNodeNameBytes)
-	if more := len(v.Uncounted) - 1; more > 0 {
+	suffix := "; " + label + sanitize.Message(names[0], maxNodeNameBytes)
+	if more := len(names) - 1; more > 0 {
 		suffix += fmt.Sprintf(" and %d more", more)
 	}
 	return suffix
@@ -140,6 +147,8 @@ func describeWait(v fleet.Verdict) string {
 		return "; step " + v.Steps[0] + " comes first"
 	case len(v.Steps) > 1:
 		return fmt.Sprintf("; %d steps come first, starting with %s", len(v.Steps), v.Steps[0])
+	case len(v.Outsiders) > 0:
+		return describeNodes("in no rollout group: ", lists.Map(v.Outsiders, func(o fleet.Outsider) string { return o.Name }))
 	}
-	return ""
+	return describeNodes("edited by hand: ", v.Drifted)
 }

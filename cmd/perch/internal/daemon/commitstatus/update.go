@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -33,7 +34,8 @@ func (r *Reporter) updateStatuses(ctx context.Context) (time.Duration, error) {
 	if isStandby && !state.HasRegressed {
 		return untilWoken, nil
 	}
-	o := observation{self: self, fleet: r.readFleet(ctx, self), history: openHistory(r.options.GitDir, r.options.Path)}
+	o := observation{self: self, history: openHistory(r.options.GitDir, r.options.Path)}
+	o.fleet = r.readFleet(ctx, self, o.history.readFleetFile(state.Head, r.options.Path))
 	for _, commit := range state.Open {
 		if commit.PreviousHead != "" {
 			r.tracker.addSkipped(commit.Hash, o.history.listSkipped(ctx, commit.PreviousHead, commit.Hash))
@@ -84,15 +86,24 @@ func (r *Reporter) isStandby(ctx context.Context, wasStandby bool) bool {
 }
 
 // readFleet returns the nodes for which this one reports, or none if they are unknown.
-func (r *Reporter) readFleet(ctx context.Context, self fleet.Member) fleet.Fleet {
+func (r *Reporter) readFleet(ctx context.Context, self fleet.Member, file *nodeselect.Fleet) fleet.Fleet {
 	if r.options.Cluster == nil {
 		return fleet.Fleet{Members: []fleet.Member{self}}
 	}
 	f, err := fleet.Inspect(ctx, *r.options.Cluster)
+	if err == nil {
+		f.Outsiders, err = fleet.FindOutsiders(ctx, *r.options.Cluster, f, file)
+	}
 	if err != nil {
 		// The API server is expected to be away at times, and the agent warns if the cluster rejects it.
 		r.log.WithError(err).Debug("failed to read the fleet for commit statuses; retrying")
 		return fleet.Fleet{}
+	}
+	// A host without a Node can only post a status of its own, so the cluster's status names it as not counted.
+	for _, o := range f.Outsiders {
+		if !o.HasNode {
+			f.Skipped = append(f.Skipped, o.Name)
+		}
 	}
 	return f
 }

@@ -63,6 +63,8 @@ type Plan struct {
 	Recipients []string
 	// Resources lists the resources and wildcards that the keys apply to.
 	Resources []string
+	// OtherNodes lists the nodes of the fleet file that have no API server, and that no step changes.
+	OtherNodes []string
 }
 
 // Prepare plans a request. It writes nothing to the repository. It returns an *upgrade.RefusalError for a cluster that it
@@ -76,13 +78,17 @@ func Prepare(ctx context.Context, cluster Cluster, request Request) (Plan, error
 	if err != nil {
 		return Plan{}, err
 	}
-	if source != nil {
-		return editConfiguration(ctx, cluster, request, *source)
-	}
-	if request.Rotate || request.Retire != "" {
+	var plan Plan
+	switch {
+	case source != nil:
+		plan, err = editConfiguration(ctx, cluster, request, *source)
+	case request.Rotate || request.Retire != "":
 		return Plan{}, refuse("the API servers have no encryption configuration; run `perch encryption enable` first")
+	default:
+		plan, err = createConfiguration(ctx, cluster, fleet, servers, request.Now)
 	}
-	return createConfiguration(ctx, cluster, fleet, servers, request.Now)
+	plan.OtherNodes = fleet.ListNodesWithoutAPIServer()
+	return plan, err
 }
 
 // createConfiguration plans the first step for API servers without a configuration.

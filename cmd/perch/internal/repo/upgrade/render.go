@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 )
@@ -41,6 +43,25 @@ func NewRenderer(o review.Options) (Renderer, error) {
 		}
 		return fleet, nil
 	}, nil
+}
+
+// ListNodesWithoutAPIServer returns the listed nodes that have no API server, in the order of the fleet file.
+func (f Fleet) ListNodesWithoutAPIServer() (names []string) {
+	hasAPIServer := func(m render.Manifest) bool {
+		_, isFound := controlplane.Find(m.Pod, controlplane.APIServer)
+		return isFound
+	}
+	for _, node := range f.rendered.File.Nodes {
+		if !slices.ContainsFunc(f.FindNodeManifests(node.Name), hasAPIServer) {
+			names = append(names, node.Name)
+		}
+	}
+	return names
+}
+
+// FindNodeManifests returns the manifests of a node, or nil.
+func (f Fleet) FindNodeManifests(name string) render.Manifests {
+	return f.Sets[review.Target{Node: nodeselect.Node{Name: name}}.String()]
 }
 
 func newInvalidRepositoryError(cause error) error {
