@@ -131,7 +131,7 @@ func (o observation) selectStatus(ctx context.Context, commit string, head fleet
 		return Status{}, false
 	case verdict.Outcome != lifecycle.Held || commit == head.Commit:
 		return NewStatus(verdict), true
-	case isTooOld || (head.Outcome != lifecycle.Held && !o.isBeingApplied(commit)):
+	case isTooOld || (head.Outcome != lifecycle.Held && verdict.Failure == nil && !o.isBeingApplied(commit)):
 		return newSupersededStatus(verdict, head), true
 	}
 	return Status{}, false
