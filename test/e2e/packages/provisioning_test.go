@@ -90,7 +90,7 @@ func (r *rig) runScript(script string) (string, error) {
 	return output, err
 }
 
-// purge removes the package with its configuration and state. The Pod keeps running.
+// purge removes the package with its configuration, its state and its backups. The Pod keeps running.
 func (r *rig) purge() {
 	r.Helper()
 	r.do("apt-get", "purge", "-q", "-y", "perch")

@@ -24,7 +24,8 @@ func removed(r *rig) {
 	r.wantPods("etcd", "web")
 }
 
-// purged: after an installation that finds what the last one has left, nothing is left but what Pods mount, and what is not perch's.
+// purged: after an installation that finds what the last one has left, a purge keeps only the snapshots and the key.
+// After the command that it prints, nothing is left but what Pods mount, and what is not perch's.
 func purged(r *rig) {
 	manifests, before := r.manifests(), r.lives()
 	r.install(r.built.newerDeb)
@@ -34,10 +35,25 @@ func purged(r *rig) {
 	}
 	r.undisturbed(before)
 
-	r.do("apt-get", "purge", "-q", "-y", "perch")
+	r.write("/etc/perch/age.txt", "AGE-SECRET-KEY-1EXAMPLE\n", 0o600)
+	const listFiles = "find /etc/perch /var/lib/perch ! -type d "
+	want := r.do("sh", "-c", listFiles+`! -path '*/.*' | grep -E '(/age\.txt|/backup-ledger\.json|\.db|\.tar\.zst)$' | sort`)
+	if !strings.Contains(want, "/var/lib/perch/etcd/") {
+		r.Errorf("the change of etcd has left no snapshot: %s", want)
+	}
+
+	output := r.do("apt-get", "purge", "-q", "-y", "perch")
 	r.tl.Add("test    apt has purged it")
 
 	r.gone()
+	if got := r.do("sh", "-c", listFiles+"| sort"); got != want {
+		r.Errorf("the purge has left\n%s\nwant\n%s", got, want)
+	}
+	const command = "rm -rf --one-file-system /var/lib/perch /etc/perch"
+	if !strings.Contains(output, "perch: to delete them, run: "+command) {
+		r.Errorf("the purge has not printed %q:\n%s", command, output)
+	}
+	r.do("sh", "-c", command)
 	for _, path := range []string{"/etc/perch", "/var/lib/perch", "/run/perch", "/usr/share/doc/perch"} {
 		if r.exists(path) {
 			r.Errorf("%s is left: %s", path, r.do("ls", "-R", path))

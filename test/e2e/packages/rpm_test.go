@@ -39,7 +39,10 @@ func TestAnRPM(t *testing.T) {
 	r.write(configuration, "# changed\n"+r.read(configuration))
 	r.write(state, "{}")
 	r.write(token, "secret")
-	kept := r.all(manifest, configuration, state, token)
+	const backup, key = "var/lib/perch/backups/cp-1_f7d178bf_20261229T024935Z.tar.zst", "etc/perch/age.txt"
+	r.write(backup, "backup")
+	r.write(key, "key")
+	kept := r.all(manifest, configuration, state, token, backup, key)
 	r.rpm("-U", built.newerRPM)
 	r.perch(newerVersion)
 	r.same(kept, "the upgrade")
@@ -50,7 +53,9 @@ func TestAnRPM(t *testing.T) {
 		t.Errorf("rpm -V says %s", out)
 	}
 
-	r.rpm("-e", "perch")
+	if out := r.rpm("-e", "perch"); !strings.Contains(out, "run: rm -rf --one-file-system /var/lib/perch /etc/perch") {
+		t.Errorf("the removal has not printed the command that deletes the backups: %s", out)
+	}
 	r.gone("usr/bin/perch", "usr/lib/systemd/system/perch.service", configuration)
 	kept[configuration+".rpmsave"] = kept[configuration]
 	delete(kept, configuration)

@@ -48,15 +48,13 @@ install "$new"
 ln -s /usr/lib/systemd/system/perch.service "$wanted"
 
 say 'a downgrade works, too'
-mkdir -p /var/log/perch && touch /var/log/perch/status # A killed agent leaves this file.
 install --force-confold "$old"
-[ ! -e /var/log/perch ] || die 'the status file outlasts a downgrade'
 kept 'downgrade'
 install "$new"
 kept 'upgrade after a downgrade'
 
 say 'a removal leaves all that is not the program'
-mkdir -p /var/log/perch && touch /var/log/perch/status
+mkdir -p /var/log/perch && touch /var/log/perch/status # A killed agent leaves this file.
 dpkg --no-triggers -r perch | tee /tmp/said
 [ ! -e /var/log/perch ] || die 'the status file outlasts the package'
 grep -q 'manifests are untouched' /tmp/said || die 'it does not say so'
@@ -79,6 +77,26 @@ dpkg --no-triggers -P perch
 [ ! -e /var/lib/perch ] || die "there is $(ls -d /var/lib/perch/*)"
 [ ! -L "$wanted" ] || die 'it is enabled'
 [ "$(manifests)" = 'kind: Pod' ] || die 'the manifests have changed'
+
+say 'a purge keeps backups, snapshots and the keys for Secrets, and prints the command that deletes them'
+install "$new"
+mkdir -p /var/lib/perch/backups/.work /var/lib/perch/etcd /var/lib/perch/git /etc/perch/keys
+precious='/etc/perch/age.txt
+/etc/perch/keys/old key
+/etc/perch/keys/ssh
+/var/lib/perch/backup-ledger.json
+/var/lib/perch/backups/cp-1_f7d178bf_20261229T024935Z.tar.zst
+/var/lib/perch/etcd/kube-system-etcd-20261229T024935Z-cp-1.db'
+printf '%s\n' "$precious" | xargs -d '\n' touch
+touch /etc/perch/token /etc/perch/keys/deploy /var/lib/perch/state.json /var/lib/perch/git/HEAD /var/lib/perch/backups/.work/snapshot.db
+echo AGE-SECRET-KEY-1EXAMPLE >'/etc/perch/keys/old key'
+printf '%s\n' 'secrets:' '  identities:' '  - /etc/perch/keys/ssh # not /etc/perch/token' 'other: /etc/perch/keys/deploy' >>/etc/perch/perch.yaml
+dpkg --no-triggers -P perch | tee /tmp/said
+left=$(find /etc/perch /var/lib/perch ! -type d | LC_ALL=C sort)
+[ "$left" = "$precious" ] || die "these files are left: $left"
+grep -q 'kept /etc/perch/keys/ssh,' /tmp/said || die 'the SSH key is not named'
+sh -ec "$(sed -n 's/^perch: to delete them, run: //p' /tmp/said)"
+if [ -e /etc/perch ] || [ -e /var/lib/perch ]; then die 'the printed command has left something'; fi
 
 say 'a fresh installation creates the configuration, unless there is one'
 install "$new"
