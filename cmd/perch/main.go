@@ -26,10 +26,14 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/node/systemd"
 	"github.com/perch-gitops/perch/gitsrc/access"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/backup/store"
 )
 
 // renderChildArg is the argument that makes the process render a single overlay for its parent and exit.
 const renderChildArg = "render-child"
+
+// copyChildArg is the argument that makes the process write a copy of a backup for its parent and exit.
+const copyChildArg = "copy-child"
 
 // version and commit are set by the linker. See the Makefile.
 var version, commit string
@@ -44,12 +48,16 @@ func main() {
 	if len(os.Args) == 2 && os.Args[1] == renderChildArg {
 		os.Exit(render.Child(os.Stdin, os.Stdout, os.Stderr))
 	}
+	if len(os.Args) == 3 && os.Args[1] == copyChildArg {
+		os.Exit(store.Child(os.Args[2], os.Stdin, os.Stdout, os.Stderr))
+	}
 	if executable, err := os.Executable(); err == nil {
 		// /proc/self/exe refers to the running binary even after a package upgrade has replaced the file.
 		if _, err := os.Stat("/proc/self/exe"); err == nil {
 			executable = "/proc/self/exe"
 		}
 		render.Isolate(executable, renderChildArg)
+		store.Isolate(executable, copyChildArg)
 	}
 	os.Exit(Main(os.Args[1:], os.Stdout, os.Stderr))
 }

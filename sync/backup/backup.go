@@ -3,8 +3,9 @@
 // A backup is one file in the format of package archive. It is written to the state directory first, so that etcd never
 // streams to a slow target. Every other copy is encrypted, because it holds the cluster's CA keys.
 //
-// The agent's Scheduler and the commands use the same Manager, and a lock lets one of them work at a time. Neither touches
-// the node's revisions, so a backup needs no running agent, and never delays a change.
+// The agent's Scheduler and the commands use the same Manager, and a lock lets one of them work at a time. A copy holds only
+// the lock of its destination while it waits for that, so a destination that hangs delays nothing else. Neither the Scheduler
+// nor a command touches the node's revisions, so a backup needs no running agent, and never delays a change.
 package backup
 
 import (
@@ -60,7 +61,8 @@ type Manager struct {
 	NewDrillRunner func() (*drill.Runner, func() error, error)
 	// IsAgentRunning reports whether an agent would continue a change that the state shows as in progress.
 	IsAgentRunning func() bool
-	// OnLockBusy, if not nil, is called before a wait for the backup or the drill of another process.
+	// OnLockBusy, if not nil, is called before a wait for the backup, the copy or the drill of another process.
+	// Calls may be concurrent.
 	OnLockBusy func()
 	// OnDrillWait, if not nil, receives the reason for which a drill waits.
 	OnDrillWait func(reason string)
@@ -68,6 +70,9 @@ type Manager struct {
 
 	// clock replaces the time of new backups in tests, whose names would otherwise need a second each.
 	clock func() time.Time
+
+	// updateMutex lets concurrent copies take turns without polling the lock, and without a call of OnLockBusy.
+	updateMutex sync.Mutex
 
 	mutex sync.Mutex
 	// unsaved is the record if it could not be written.
@@ -82,7 +87,7 @@ func (m *Manager) localStore() store.Directory { return store.Directory{Path: m.
 // Take writes a backup to the state directory, and prunes the older ones there. If only that fails, it returns the backup
 // together with the error.
 func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
-	o, err := m.begin(ctx, state.BackupStep{})
+	o, err := m.begin(ctx)
 	if err != nil {
 		return state.StoredBackup{}, err
 	}
@@ -101,7 +106,9 @@ func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
 	o.record.Excluded = description.Excluded
 	m.Log.WithFields(logrus.Fields{"file": stored.Name, "bytes": stored.SizeBytes, "took": time.Since(started).Round(time.Millisecond)}).Info("saved backup")
 	if err = o.recordBackup(ctx, description, stored); err == nil {
-		_, err = o.prune(ctx, m.localStore(), m.Config.Retention, description.Name())
+		var pruned pruneResult
+		pruned, err = m.removeExpired(ctx, m.localStore(), m.Config.Retention, description.Name(), o.ledger, o.record.Proven)
+		err = o.recordPruning(m.Dir(), pruned, err)
 	}
 	if err != nil {
 		return stored, o.recordFailure(ctx, "", err)
@@ -158,7 +165,7 @@ func (m *Manager) capture(ctx context.Context, snapshotPath string) (archive.Des
 	}
 	standIns, standInErr := m.listInactiveStandIns(installed)
 	manifests := slices.Concat(installed, standIns)
-	files := m.collectFiles(manifests)
+	files := m.collectFiles(ctx, manifests)
 	if standInErr != nil {
 		files.omit("any stand-ins", standInErr)
 	}

@@ -102,7 +102,7 @@ func (d Destination) open(space headroom.Disk) store.Store {
 	if d.S3 != nil {
 		return *d.S3
 	}
-	return store.Directory{Path: filepath.Clean(d.Directory), CheckSpace: space.Check}
+	return store.Share{Directory: store.Directory{Path: filepath.Clean(d.Directory), CheckSpace: space.Check}}
 }
 
 // Validate returns the problems that do not depend on this machine, except those of the schedule.

@@ -1,11 +1,9 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"crypto/md5" //nolint:gosec // S3 confirms an upload with this hash.
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -13,59 +11,72 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
+	"sync"
 
-	"github.com/sirupsen/logrus"
-
-	"github.com/perch-gitops/perch/internal/headroom"
-	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/store"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// copyTimeout limits one copy, so that a slow destination does not keep the next backup waiting forever.
-const copyTimeout = 2 * time.Hour
-
-// Copy encrypts the newest local backup, stores it in the given destinations, and prunes each one that has verified it. A
-// failure in one destination does not affect the others. It returns the names of the destinations that have the copy.
-func (m *Manager) Copy(ctx context.Context, destinations []Destination) (copied []string, err error) {
-	if len(destinations) == 0 {
-		return nil, nil
+// Copy encrypts the newest local backup, stores it in the given destinations, and prunes each one that has verified it. The
+// copies run concurrently, so a destination that fails or hangs does not affect the others. It returns the paths and URLs
+// of the copies.
+func (m *Manager) Copy(ctx context.Context, destinations []Destination) ([]string, error) {
+	locations := make([]string, len(destinations))
+	errs := make([]error, len(destinations))
+	var copies sync.WaitGroup
+	for i, destination := range destinations {
+		copies.Go(func() {
+			t, err := m.startTransfer(ctx, destination, true)
+			if err == nil {
+				locations[i], err = t.run(ctx)
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("copy to %s: %w", destination, err)
+			}
+		})
 	}
-	o, err := m.begin(ctx, state.BackupStep{Destination: destinations[0].String()})
-	if err != nil {
-		return nil, err
-	}
-	defer o.end()
-	if o.record.Local.Last == nil {
-		return nil, errors.New("this node has no backup yet")
-	}
-	o.loadLedger(ctx)
-	stored := *o.record.Local.Last
-	source, encryptErr := m.encryptToFile(ctx, stored, o.workDir, slices.ContainsFunc(destinations, func(d Destination) bool { return d.S3 != nil }))
-	if encryptErr == nil {
-		defer source.File.Close() //nolint:errcheck // The file is temporary.
-		stored.SizeBytes = source.SizeBytes
-		stored.SHA256 = hex.EncodeToString(source.SHA256)
-	}
-	var errs []error
-	for _, destination := range destinations {
-		name := destination.String()
-		err := encryptErr
-		if err == nil {
-			err = o.copyTo(ctx, destination, stored, source)
-		}
-		if last := o.record.Destinations[name].Last; last != nil && last.Name == stored.Name {
-			copied = append(copied, name)
-		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("copy to %s: %w", name, o.recordFailure(ctx, name, err)))
-		}
-	}
-	return copied, errors.Join(errs...)
+	copies.Wait()
+	return slices.DeleteFunc(locations, func(location string) bool { return location == "" }), errors.Join(errs...)
 }
 
-// encryptToFile writes the ciphertext to a temporary file, because a store needs its size and hashes in advance.
+// startTransfer does the part of a copy that needs no access to the destination. The caller must run the transfer. If another
+// copy to the destination is in progress, it either waits or returns errClaimed.
+func (m *Manager) startTransfer(ctx context.Context, destination Destination, waits bool) (*transfer, error) {
+	c, err := m.claim(ctx, destination, waits)
+	if errors.Is(err, errClaimed) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, m.update(ctx, func(o *operation) error { return o.recordFailure(ctx, destination.String(), err) })
+	}
+	t := &transfer{manager: m, destination: destination, claim: c}
+	err = m.update(ctx, func(o *operation) error {
+		if err := c.begin(); err != nil {
+			return o.recordFailure(ctx, destination.String(), err)
+		}
+		return t.prepare(ctx, o)
+	})
+	if err != nil {
+		c.release()
+		return nil, err
+	}
+	return t, nil
+}
+
+// update runs a local step of a copy under the lock of the backups.
+func (m *Manager) update(ctx context.Context, step func(*operation) error) error {
+	m.updateMutex.Lock()
+	defer m.updateMutex.Unlock()
+	o, err := m.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer o.end()
+	return step(o)
+}
+
+// encryptToFile writes the ciphertext to a temporary file, because a store needs its size and hashes in advance. The
+// file outlasts workDir without a name, so its space is freed as soon as it is closed or the process ends.
 func (m *Manager) encryptToFile(ctx context.Context, stored state.StoredBackup, workDir string, needsMD5 bool) (store.Source, error) {
 	if err := m.Space.Check(workDir, stored.SizeBytes); err != nil {
 		return store.Source{}, err
@@ -101,63 +112,6 @@ func (m *Manager) encryptToFile(ctx context.Context, stored state.StoredBackup, 
 	source.MD5 = md5Hash.Sum(nil)
 	source.SHA256 = sha256Hash.Sum(nil)
 	return source, nil
-}
-
-func (o *operation) copyTo(ctx context.Context, destination Destination, stored state.StoredBackup, source store.Source) error {
-	m := o.manager
-	target := destination.open(m.Space)
-	o.record.Running = &state.BackupStep{Destination: target.String()}
-	o.save()
-	ctx, cancel := context.WithTimeoutCause(ctx, copyTimeout, fmt.Errorf("not finished after %s", copyTimeout))
-	defer cancel()
-	name := target.String()
-	result := o.record.Destinations[name]
-	// A retry after a failure to prune must not add another version to a bucket.
-	if result.Last == nil || result.Last.Name != stored.Name || result.IsOnNode {
-		if err := o.put(ctx, target, stored, source); err != nil {
-			return preferCause(ctx, err)
-		}
-		lastOffNode := result.LastOffNode()
-		result = state.BackupTarget{Last: &stored, KeepsVersions: result.KeepsVersions}
-		if result.IsOnNode = destination.S3 == nil && m.isOnNode(name); result.IsOnNode {
-			result.OffNodeTime = lastOffNode
-		}
-		m.Log.WithFields(logrus.Fields{"file": stored.Name + archive.EncryptedExtension, "destination": name, "sha256": stored.SHA256}).Info("copied backup")
-	}
-	current, _ := archive.ParseName(stored.Name) // This process has chosen the name.
-	retention := cmp.Or(destination.Retention, m.Config.Retention)
-	pruned, err := o.prune(ctx, target, retention, current)
-	if hasNoLimit := retention.maxCount() == 0 && retention.Age.Duration == 0; pruned.count > 0 || hasNoLimit {
-		result.KeepsVersions = pruned.keepsVersions
-	}
-	result.Failure = nil
-	o.setDestination(name, result)
-	return err
-}
-
-// put stores a copy. The ledger lists it first, so that a copy is known as this machine's even after a crash.
-func (o *operation) put(ctx context.Context, target store.Store, stored state.StoredBackup, source store.Source) error {
-	place := o.ledger.Place(target.String())
-	name := stored.Name + archive.EncryptedExtension
-	_, isRetry := place.Files[stored.Name]
-	if dir, isDirectory := target.(store.Directory); isDirectory && !isRetry && o.ledgerErr == nil {
-		if _, err := os.Lstat(filepath.Join(dir.Path, name)); err == nil {
-			return errors.New("another machine has written a backup of the same name; give each machine its own node name or directory")
-		}
-	}
-	place.Add(stored.Name, stored.SizeBytes)
-	_ = o.saveLedger() // A copy matters more than its pruning, which reports the error.
-	if err := target.Put(ctx, name, source); err != nil {
-		return err // The entry stays, because an upload may arrive although its response does not.
-	}
-	place.SetFailed(stored.Name, false)
-	return nil
-}
-
-// isOnNode reports whether a directory shares a file system with the node's system or state, as the mount point of a share
-// does while that is not mounted.
-func (m *Manager) isOnNode(dir string) bool {
-	return slices.ContainsFunc([]string{m.StateDir, "/", "/var"}, func(own string) bool { return headroom.IsSameFileSystem(dir, own) })
 }
 
 // forgetRemovedDestinations drops the results of the destinations that are no longer configured.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -64,7 +65,7 @@ type fileSet struct {
 // collectFiles returns the manifests, their ConfigMap and Secret files, and the host files that their flags name, directly
 // or through a configuration file. It adds the kubelet's files, and then whatever else the Pods mount, so that the limits
 // cannot cost the control plane a key.
-func (m *Manager) collectFiles(manifests render.Manifests) *fileSet {
+func (m *Manager) collectFiles(ctx context.Context, manifests render.Manifests) *fileSet {
 	files := &fileSet{locate: m.locateFile, seen: map[string]bool{}, directories: map[string]archive.Directory{}}
 	if m.Host.HasSELinux {
 		files.labels = &archive.SELinux{ContainerFiles: []string{}}
@@ -91,7 +92,7 @@ func (m *Manager) collectFiles(manifests render.Manifests) *fileSet {
 	if m.Host.DropInDir != "" {
 		files.addDropIns(m.Host.DropInDir)
 	}
-	m.addMounts(files, manifests)
+	m.addMounts(ctx, files, manifests)
 	files.omitted = shorten(files.omitted)
 	files.excluded = shorten(files.excluded)
 	return files

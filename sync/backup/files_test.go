@@ -69,7 +69,7 @@ func TestManager_CollectsTheFilesThatPodsUse(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	files := m.collectFiles(scan.Pods())
+	files := m.collectFiles(t.Context(), scan.Pods())
 	for _, file := range files.list {
 		name := strings.Replace(strings.TrimPrefix(file.Path, dir+"/"), configmap.Root, "volumes", 1)
 		if content, isWanted := wanted[name]; !isWanted || content != string(file.Data) {

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/perch-gitops/perch/sync/backup/archive"
@@ -45,11 +45,19 @@ func (m *Manager) List(ctx context.Context) ([]Entry, error) {
 	proven := m.readRecord().Proven
 	ledger, err := state.ReadBackupLedger(m.StateDir)
 	errs := []error{err}
-	for _, s := range m.listStores() {
-		entries, err := listStore(ctx, s)
-		hasNoLocalBackups := s.String() == m.Dir() && errors.Is(err, fs.ErrNotExist)
-		if err != nil && !hasNoLocalBackups {
-			errs = append(errs, fmt.Errorf("list %s: %w", s, err))
+	stores := m.listStores()
+	lists := make([][]Entry, len(stores))
+	listErrs := make([]error, len(stores))
+	var listers sync.WaitGroup
+	for i, s := range stores {
+		listers.Go(func() { lists[i], listErrs[i] = listStore(ctx, s) })
+	}
+	listers.Wait()
+	for i, s := range stores {
+		entries := lists[i]
+		hasNoLocalBackups := s.String() == m.Dir() && errors.Is(listErrs[i], fs.ErrNotExist)
+		if listErrs[i] != nil && !hasNoLocalBackups {
+			errs = append(errs, fmt.Errorf("list %s: %w", s, listErrs[i]))
 		}
 		m.annotate(entries, ledger, proven)
 		all = append(all, entries...)
@@ -92,12 +100,16 @@ func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCl
 		content, err := m.openURL(ctx, reference)
 		return content, reference, err
 	}
-	if info, err := os.Stat(reference); err == nil && info.IsDir() {
-		return nil, reference, errors.New("it is a directory; pass a backup in it, or the file member/snap/db of etcd's data")
-	}
+	info, err := store.Stat(ctx, reference)
 	_, isName := archive.ParseName(reference)
-	if file, err := os.Open(reference); !isName || !errors.Is(err, fs.ErrNotExist) {
-		return file, reference, err
+	switch {
+	case err == nil && info.IsDir():
+		return nil, reference, errors.New("it is a directory; pass a backup in it, or the file member/snap/db of etcd's data")
+	case err == nil:
+		content, err = store.OpenFile(ctx, reference)
+		return content, reference, err
+	case !isName || !errors.Is(err, fs.ErrNotExist):
+		return nil, reference, err
 	}
 	problems := []string{}
 	for _, s := range m.listStores() {

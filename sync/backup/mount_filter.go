@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
+	"github.com/perch-gitops/perch/sync/backup/store"
 	"github.com/perch-gitops/perch/sync/etcd"
 )
 
@@ -83,13 +85,15 @@ type mountFilter struct {
 	excluded []string
 }
 
-func (m *Manager) newMountFilter(manifests render.Manifests) *mountFilter {
+func (m *Manager) newMountFilter(ctx context.Context, manifests render.Manifests) *mountFilter {
 	own := append([]string{m.StateDir, m.ManifestDir, configmap.Root, m.locateFile(configmap.Root)}, m.Host.OwnDirs...)
-	for _, destination := range m.Config.Destinations {
-		own = append(own, destination.Directory)
-	}
 	f := &mountFilter{ownDirs: withTargets(own...), kubeletDirs: withTargets(m.Host.KubeletDir), logFiles: listLogFiles(manifests)}
-	f.excluded = withTargets(m.Config.Exclude...)
+	for _, destination := range m.Config.Destinations {
+		f.ownDirs = append(f.ownDirs, withTargetOnShare(ctx, destination.Directory)...)
+	}
+	for _, excluded := range m.Config.Exclude {
+		f.excluded = append(f.excluded, withTargetOnShare(ctx, excluded)...)
+	}
 	if member, err := etcd.SelectMember(manifests); err == nil {
 		data := etcd.LocateData(member)
 		f.memberDirs = withTargets(strings.TrimSuffix(data.DatabaseDir, "/member/snap"), data.WALDir)
@@ -114,6 +118,18 @@ func withTargets(dirs ...string) (all []string) {
 		if target, err := filepath.EvalSymlinks(dir); err == nil {
 			all = append(all, target)
 		}
+	}
+	return all
+}
+
+// withTargetOnShare is like withTargets for a path that may be on a share. It omits the target if the share hangs.
+func withTargetOnShare(ctx context.Context, dir string) []string {
+	if dir == "" {
+		return nil
+	}
+	all, err := store.WatchCall(ctx, path.Clean(dir), lookupTimeout, func() ([]string, error) { return withTargets(dir), nil })
+	if err != nil {
+		return []string{path.Clean(dir)}
 	}
 	return all
 }

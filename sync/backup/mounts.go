@@ -2,14 +2,17 @@ package backup
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -17,6 +20,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/backup/store"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -88,6 +92,8 @@ type mountSearch struct {
 	filter *mountFilter
 	// target is Path without any links.
 	target string
+	// onProgress is called for each entry.
+	onProgress func()
 
 	found []archive.File
 	dirs  []string
@@ -98,15 +104,15 @@ type mountSearch struct {
 
 // addMounts adds the files that the Pods mount and that files lacks. The smallest mounts come first, so that one that holds
 // data cannot displace a configuration.
-func (m *Manager) addMounts(files *fileSet, manifests render.Manifests) {
-	filter := m.newMountFilter(manifests)
+func (m *Manager) addMounts(ctx context.Context, files *fileSet, manifests render.Manifests) {
+	filter := m.newMountFilter(ctx, manifests)
 	var searches []*mountSearch
 	for _, mount := range ListMounts(manifests) {
 		if slices.ContainsFunc(searches, func(other *mountSearch) bool { return other.Mount == mount }) {
 			continue
 		}
 		search := &mountSearch{Mount: mount, files: files, filter: filter}
-		if err := search.run(); err != nil {
+		if err := search.runWatched(ctx); err != nil {
 			files.omit(mount.Path, err)
 			continue
 		}
@@ -118,10 +124,29 @@ func (m *Manager) addMounts(files *fileSet, manifests render.Manifests) {
 	}
 }
 
-func (s *mountSearch) run() error {
+// runWatched runs the search, and gives up if the mount hangs, as it does if it is on the same share as a destination that
+// hangs. The search works on a copy, because it may be abandoned.
+func (s *mountSearch) runWatched(ctx context.Context) error {
 	if s.skips(s.filter.judgePlace(s.Path), s.Path) {
 		return nil
 	}
+	search := *s
+	search.files = &fileSet{seen: maps.Clone(s.files.seen), omitted: slices.Clone(s.files.omitted), excluded: slices.Clone(s.files.excluded)}
+	finished, err := store.Watch(ctx, s.Path, store.ResponseTimeout, func(_ context.Context, extend func(time.Duration)) (*mountSearch, error) {
+		search.onProgress = func() { extend(store.ResponseTimeout) }
+		return &search, search.run()
+	})
+	if finished != nil {
+		s.files.omitted = finished.files.omitted
+		s.files.excluded = finished.files.excluded
+		s.found = finished.found
+		s.dirs = finished.dirs
+		s.sizeBytes = finished.sizeBytes
+	}
+	return err
+}
+
+func (s *mountSearch) run() error {
 	// The container runtime follows the links in the path of a volume, and the kubelet keeps a subpath within its volume.
 	volume, err := filepath.EvalSymlinks(s.Volume)
 	if err == nil {
@@ -182,6 +207,7 @@ func (s *mountSearch) visit(dir fs.FS, name string, entry fs.DirEntry, err error
 	hostPath := path.Join(s.Path, name)
 	target := path.Join(s.target, name)
 	s.entries++
+	s.onProgress()
 	switch {
 	case s.entries > maxMountEntries || s.sizeBytes > archive.MaxFilesBytes:
 		return errFull

@@ -55,7 +55,7 @@ func collect(t *testing.T, dir string, host Host, pod string) (files *fileSet, n
 	writeFile(t, m.ManifestDir+"/pod.yaml", pod)
 	scan, err := manifestdir.New(m.ManifestDir).Scan()
 	check(t, err)
-	files = m.collectFiles(scan.Pods())
+	files = m.collectFiles(t.Context(), scan.Pods())
 	for _, file := range files.list[1:] {
 		names = append(names, strings.TrimPrefix(file.Path, dir+"/"))
 	}
@@ -166,7 +166,7 @@ func TestMountFilter_HasNoWarningForKubeadm(t *testing.T) {
 	check(t, err)
 	manifests := append(scan.Pods(), extra)
 	m := &Manager{StateDir: "/var/lib/perch", ManifestDir: "/etc/kubernetes/manifests", Volumes: volumes.New(t.TempDir()), Host: Host{KubeletDir: "/var/lib/kubelet"}}
-	filter := m.newMountFilter(manifests)
+	filter := m.newMountFilter(t.Context(), manifests)
 	for _, mount := range ListMounts(manifests) {
 		e := filter.judgeDirectory(mount.Path, mount.Path, mount.isWritable)
 		if isWanted := IsWithin(mount.Path, "/etc/kubernetes"); (e == nil) != isWanted || (e != nil && *e != exclusion{}) {
@@ -227,10 +227,10 @@ func TestManager_ExcludesNothingThatAFlagNames(t *testing.T) {
 	writeFile(t, m.ManifestDir+"/pod.yaml", formatPod("app", "app, --ca="+dir+"/pki/ca.crt", dir+"/pki", dir+"/conf", "/opt"))
 	scan, err := manifestdir.New(m.ManifestDir).Scan()
 	check(t, err)
-	wantReasons(t, m.collectFiles(scan.Pods()).omitted, dir, "conf/link", "/opt")
+	wantReasons(t, m.collectFiles(t.Context(), scan.Pods()).omitted, dir, "conf/link", "/opt")
 
 	m.Config.Exclude = []string{m.ManifestDir, dir + "/pki/", dir + "/conf/cache", dir + "/conf/link", "/opt"}
-	files := m.collectFiles(scan.Pods())
+	files := m.collectFiles(t.Context(), scan.Pods())
 	var names []string
 	for _, file := range files.list {
 		names = append(names, strings.TrimPrefix(file.Path, dir+"/"))

@@ -27,6 +27,10 @@ const (
 	// pollInterval is how often the lock and the state are checked.
 	pollInterval    = 200 * time.Millisecond
 	maxMessageBytes = 1000
+	// lookupTimeout is how long the holder of the lock waits for the path of a destination, which it can do without.
+	lookupTimeout = time.Second
+
+	interruptionMessage = "perch was killed, or the node lost power"
 )
 
 // operation is the exclusive right to write backups and their record. The kernel releases it when its process ends.
@@ -41,13 +45,13 @@ type operation struct {
 	workDir string
 }
 
-// begin waits for the lock, and records the step so that the next holder notices if this process is killed.
-func (m *Manager) begin(ctx context.Context, step state.BackupStep) (*operation, error) {
+// begin waits for the lock, and records that a backup is being taken, so that the next holder notices if this process is killed.
+func (m *Manager) begin(ctx context.Context) (*operation, error) {
 	o, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	o.record.Running = &step
+	o.record.Running = &state.BackupStep{}
 	o.save()
 	return o, nil
 }
@@ -73,6 +77,7 @@ func (m *Manager) lock(ctx context.Context) (*operation, error) {
 	if step := o.record.Running; step != nil {
 		o.recordInterruption(*step)
 	}
+	o.recordInterruptedCopies(ctx)
 	err = os.RemoveAll(o.workDir)
 	if err == nil {
 		err = os.Mkdir(o.workDir, 0o700)
@@ -123,12 +128,11 @@ func (m *Manager) readRecord() state.Backups {
 }
 
 func (o *operation) recordInterruption(step state.BackupStep) {
-	const message = "perch was killed, or the node lost power"
 	if step.Drill != "" {
-		o.record.Drill = &state.Drill{Backup: step.Drill, Time: state.Now(), Verdict: string(temppod.Inconclusive), Message: message}
+		o.record.Drill = &state.Drill{Backup: step.Drill, Time: state.Now(), Verdict: string(temppod.Inconclusive), Message: interruptionMessage}
 		return
 	}
-	o.setFailure(step.Destination, message)
+	o.setFailure(step.Destination, interruptionMessage)
 }
 
 // recordFailure records and returns the error of the given destination, or of the local backup if that is empty. A step

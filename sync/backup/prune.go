@@ -7,6 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/store"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // minKeep is the number of backups that outlast an age limit, because the clock may be wrong. As many outlast a loss of
@@ -15,20 +16,22 @@ const minKeep = 3
 
 // pruneResult describes the backups that were removed from a place.
 type pruneResult struct {
-	count int
+	removed []string
 	// keepsVersions is true if they still take up space.
 	keepsVersions bool
 }
 
-// prune removes the backups that exceed the retention, once current has been stored. If the credentials may only write,
-// retention is left to the store.
-func (o *operation) prune(ctx context.Context, s store.Store, retention Retention, current archive.Name) (result pruneResult, err error) {
+// removeExpired removes the backups that exceed the retention, once current has been stored. If the credentials may only
+// write, retention is left to the store.
+func (m *Manager) removeExpired(
+	ctx context.Context, s store.Store, retention Retention, current archive.Name, ledger state.BackupLedger, proven []state.Drill,
+) (result pruneResult, err error) {
 	// Only a backup that the ledger has compared with its predecessor may displace others.
 	var entries []Entry
-	if last := o.ledger.Last; last != nil && last.Backup == current.String() {
+	if last := ledger.Last; last != nil && last.Backup == current.String() {
 		entries, err = listStore(ctx, s)
 	}
-	o.manager.annotate(entries, o.ledger, o.record.Proven)
+	m.annotate(entries, ledger, proven)
 	for _, entry := range selectExpired(entries, retention, current) {
 		if err = s.Remove(ctx, entry.Name); errors.Is(err, store.ErrVersionKept) {
 			result.keepsVersions = true
@@ -37,16 +40,23 @@ func (o *operation) prune(ctx context.Context, s store.Store, retention Retentio
 		if err != nil {
 			break
 		}
-		result.count++
-		o.ledger.Place(s.String()).Remove(entry.id.String())
+		result.removed = append(result.removed, entry.id.String())
 	}
 	if errors.Is(err, store.ErrDenied) {
 		err = nil
 	}
-	if err = errors.Join(err, o.saveLedger()); err != nil {
-		return result, fmt.Errorf("the backup was stored, but older ones were not removed: %w", err)
+	return result, err
+}
+
+// recordPruning drops the removed backups of a place from the ledger, and explains the error of removeExpired, which may be nil.
+func (o *operation) recordPruning(place string, pruned pruneResult, err error) error {
+	for _, name := range pruned.removed {
+		o.ledger.Place(place).Remove(name)
 	}
-	return result, nil
+	if err = errors.Join(err, o.saveLedger()); err != nil {
+		return fmt.Errorf("the backup was stored, but older ones were not removed: %w", err)
+	}
+	return nil
 }
 
 // selectExpired returns the entries to remove, given all entries with the newest first. It never selects a backup of another

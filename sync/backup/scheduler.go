@@ -26,6 +26,8 @@ const (
 	// startupTimeout is how long a member may take to start, and startupInterval how often it is queried meanwhile.
 	startupTimeout  = 5 * time.Minute
 	startupInterval = 5 * time.Second
+	// copyHeadStart is how long a drill waits for new copies, whose results cannot be recorded while it runs.
+	copyHeadStart = 10 * time.Second
 	// drillInterval is the time between drills. After one that has not passed, a newer backup gets drillRetryInterval.
 	drillInterval      = 24 * time.Hour
 	drillRetryInterval = time.Hour
@@ -41,6 +43,7 @@ type Scheduler struct {
 	SkipsDrills bool
 
 	drillNotBefore time.Time
+	copies         sync.WaitGroup
 
 	mutex sync.Mutex
 	// activeSince is when this process first found a member among the manifests.
@@ -58,6 +61,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 	if s.Schedule == nil {
 		return
 	}
+	defer s.copies.Wait()
 	for delay := time.Duration(0); wait.Sleep(ctx, delay); {
 		delay = min(max(s.runOnce(ctx), time.Second), checkInterval)
 	}
@@ -79,12 +83,44 @@ func (s *Scheduler) runOnce(ctx context.Context) time.Duration {
 	if !time.Now().Before(s.nextAttempt(m.readRecord().Local, since, offset)) && !m.isChanging() {
 		_, _ = m.Take(ctx)
 	}
-	_, _ = m.Copy(ctx, s.findDueDestinations(m.readRecord()))
+	copies := s.startCopies(ctx)
 	canDrill := !s.SkipsDrills && !m.isChanging() && time.Now().After(s.drillNotBefore)
-	if canDrill && s.isDrillDue(m.readRecord()) && !s.drill(ctx) {
-		s.drillNotBefore = time.Now().Add(retryInterval) // A rollout often has several steps.
+	if canDrill && s.isDrillDue(m.readRecord()) {
+		awaitAll(ctx, copies, copyHeadStart)
+		if !s.drill(ctx) {
+			s.drillNotBefore = time.Now().Add(retryInterval) // A rollout often has several steps.
+		}
 	}
 	return time.Until(s.nextAttempt(m.readRecord().Local, since, offset))
+}
+
+// startCopies starts the copies that are due and not in progress. It returns a channel for each, which is closed at its end.
+func (s *Scheduler) startCopies(ctx context.Context) (ends []<-chan struct{}) {
+	for _, destination := range s.findDueDestinations(s.Manager.readRecord()) {
+		t, err := s.Manager.startTransfer(ctx, destination, false)
+		if err != nil {
+			continue
+		}
+		end := make(chan struct{})
+		ends = append(ends, end)
+		s.copies.Go(func() {
+			defer close(end)
+			_, _ = t.run(ctx)
+		})
+	}
+	return ends
+}
+
+// awaitAll waits until all channels are closed, or the timeout expires.
+func awaitAll(ctx context.Context, channels []<-chan struct{}, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for _, channel := range channels {
+		select {
+		case <-channel:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // setActiveSince sets the time unless it is set already, or clears it. It returns the result.

@@ -132,10 +132,8 @@ func (w *snapshotWriter) Write(p []byte) (int, error) {
 
 // sizeOf returns the size of a regular file, or zero.
 func sizeOf(content io.Reader) int64 {
-	if file, isFile := content.(*os.File); isFile {
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			return info.Size()
-		}
+	if file, isFile := content.(*store.File); isFile {
+		return file.SizeBytes
 	}
 	return 0
 }

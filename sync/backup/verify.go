@@ -16,6 +16,7 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/backup/drill"
+	"github.com/perch-gitops/perch/sync/backup/store"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -146,9 +147,12 @@ func (o *operation) recordDrill(result DrillResult, isNewest bool) {
 // undo. If the newest copy is damaged, the schedule replaces it.
 func (o *operation) recordFileVerdict(ctx context.Context, result DrillResult, isDamaged bool) {
 	name, isBackup := archive.ParseName(filepath.Base(result.Backup))
-	place := o.manager.findPlace(result.Backup)
 	hasFailed := result.Verdict == temppod.Failed
-	if !isBackup || place == "" || (!hasFailed && result.Verdict != temppod.Passed) {
+	if !isBackup || (!hasFailed && result.Verdict != temppod.Passed) {
+		return
+	}
+	place := o.manager.findPlace(ctx, result.Backup)
+	if place == "" {
 		return
 	}
 	o.loadLedger(ctx)
@@ -164,11 +168,20 @@ func (o *operation) recordFileVerdict(ctx context.Context, result DrillResult, i
 }
 
 // findPlace returns the name of the store that holds the file at a path or a URL, or an empty string.
-func (m *Manager) findPlace(location string) string {
-	dir, dirErr := os.Stat(filepath.Dir(location))
-	for _, s := range m.listStores() {
-		info, err := os.Stat(s.String())
-		if location == s.String()+"/"+filepath.Base(location) || (dirErr == nil && err == nil && os.SameFile(dir, info)) {
+func (m *Manager) findPlace(ctx context.Context, location string) string {
+	stores := m.listStores()
+	for _, s := range stores {
+		if location == s.String()+"/"+filepath.Base(location) {
+			return s.String()
+		}
+	}
+	dir, err := store.Stat(ctx, filepath.Dir(location))
+	if err != nil {
+		return ""
+	}
+	for _, s := range stores {
+		info, err := store.WatchCall(ctx, s.String(), lookupTimeout, func() (os.FileInfo, error) { return os.Stat(s.String()) })
+		if err == nil && os.SameFile(dir, info) {
 			return s.String()
 		}
 	}

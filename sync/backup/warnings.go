@@ -93,7 +93,7 @@ func (s *Scheduler) Advise(record *state.Backups) []lifecycle.Advice {
 	if !since.IsZero() && local.Failure == nil && time.Since(s.nextAttempt(local, since, 0)) > state.BackupOverdueDelay {
 		advice = append(advice, lifecycle.Advice{
 			Problem: "a scheduled backup is overdue",
-			Fix:     "check `perch status` for a change that does not end, and the destinations for a share that hangs",
+			Fix:     "check `perch status` for a change that does not end, and the files that the Pods use for a share that hangs",
 		})
 	}
 	return advice

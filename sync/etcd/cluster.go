@@ -67,7 +67,7 @@ func (e *Client) inspectThroughAny(ctx context.Context, sources []localMember) (
 func (e *Client) listCluster(ctx context.Context, a localMember) (cluster, error) {
 	status, members, quorumErr, err := e.queryLocalMember(ctx, a)
 	if err != nil {
-		return cluster{}, fmt.Errorf("query etcd: %w", err)
+		return cluster{}, fmt.Errorf("query etcd: %w", a.dialer.explainDenial(err))
 	}
 	// etcd reports its quota only in version 3.6 and later.
 	if status.DbSizeQuota == 0 {

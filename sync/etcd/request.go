@@ -203,9 +203,10 @@ func (w *errorRecorder) classify(err error) error {
 	case strings.Contains(rpcStatus.Message(), "remote error: tls: "):
 		return fmt.Errorf("%w: %s", errTLS, rpcStatus.Message())
 	}
+	if denial := classifyDenial(rpcStatus); denial != nil {
+		return denial
+	}
 	switch rpcStatus.Code() {
-	case codes.PermissionDenied, codes.Unauthenticated:
-		return fmt.Errorf("%w: %s", errAccessDenied, rpcStatus.Message())
 	case codes.DeadlineExceeded, codes.Canceled:
 		return errNoResponse
 	case codes.Unavailable:

@@ -132,7 +132,7 @@ func (a localMember) saveSnapshot(ctx context.Context, path string, options save
 			return downloadSnapshot(ctx, conn, io.MultiWriter(file, verifier), options.expectedBytes, options.progress)
 		})
 		if err != nil {
-			return err
+			return a.dialer.explainDenial(err)
 		}
 		options.progress("verifying etcd snapshot")
 		saved.SizeBytes = verifier.size

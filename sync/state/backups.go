@@ -89,7 +89,8 @@ type Drill struct {
 
 // BackupStep is a step of a backup. If both fields are empty, the step is taking the backup.
 type BackupStep struct {
-	// Destination is the name of the destination to which a backup is being copied.
+	// Destination is the name of the destination to which a backup was being copied. Only releases up to 0.11.0 set it,
+	// because copies now run beside the other steps.
 	Destination string `json:"destination,omitempty"`
 	// Drill is the name of the backup that is being drilled.
 	Drill string `json:"drill,omitempty"`

@@ -1,9 +1,7 @@
 package store
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -31,10 +29,18 @@ func (d Directory) String() string { return d.Path }
 // Put implements Store. It first removes the partial files whose names have the same text before their last underscore,
 // because other nodes may be writing to the same directory.
 func (d Directory) Put(ctx context.Context, name string, source Source) error {
+	return d.put(ctx, name, source, func() {})
+}
+
+func (d Directory) put(ctx context.Context, name string, source Source, onProgress func()) error {
 	entries, err := os.ReadDir(d.Path)
+	if ctx.Err() != nil { // The share has hung, and a partial file may belong to a later attempt by now.
+		return context.Cause(ctx)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return errors.New("the directory does not exist; create or mount it")
 	}
+	onProgress()
 	series := "." + name[:strings.LastIndex(name, "_")+1]
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.Name(), series) && strings.HasSuffix(entry.Name(), partialExtension) {
@@ -45,7 +51,7 @@ func (d Directory) Put(ctx context.Context, name string, source Source) error {
 		err = d.CheckSpace(d.Path, source.SizeBytes)
 	}
 	if err == nil {
-		err = d.write(ctx, name, source)
+		err = d.write(ctx, name, source, onProgress)
 	}
 	if errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("the directory is read-only; if the service's sandbox is the cause, run `systemctl edit perch`, and add ReadWritePaths=-%s under [Service]", d.Path)
@@ -53,15 +59,9 @@ func (d Directory) Put(ctx context.Context, name string, source Source) error {
 	return err
 }
 
-func (d Directory) write(ctx context.Context, name string, source Source) error {
+func (d Directory) write(ctx context.Context, name string, source Source, onProgress func()) error {
 	partial := filepath.Join(d.Path, "."+name+partialExtension)
-	err := durable.Create(partial, nil, func(file *os.File) error {
-		_, err := io.Copy(file, NewContextReader(ctx, io.NewSectionReader(source.File, 0, source.SizeBytes)))
-		return err
-	})
-	if err == nil {
-		err = verifyFile(ctx, partial, source.SHA256)
-	}
+	err := writeFile(ctx, partial, source, onProgress)
 	if err == nil {
 		err = os.Rename(partial, filepath.Join(d.Path, name))
 	}
@@ -72,27 +72,14 @@ func (d Directory) write(ctx context.Context, name string, source Source) error 
 	return durable.SyncDir(d.Path)
 }
 
-func verifyFile(ctx context.Context, path string, want []byte) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close() //nolint:errcheck // The file is only read.
-	hash := sha256.New()
-	if _, err := io.Copy(hash, NewContextReader(ctx, file)); err != nil {
-		return err
-	}
-	if !bytes.Equal(hash.Sum(nil), want) {
-		return errors.New("the copy differs from the original")
-	}
-	return nil
-}
-
 // List implements Store.
-func (d Directory) List(context.Context) ([]Entry, error) {
+func (d Directory) List(context.Context) ([]Entry, error) { return d.list(func() {}) }
+
+func (d Directory) list(onProgress func()) ([]Entry, error) {
 	files, err := os.ReadDir(d.Path)
 	var entries []Entry
 	for _, file := range files {
+		onProgress()
 		if info, err := file.Info(); err == nil && info.Mode().IsRegular() { // Another node may have pruned the file.
 			entries = append(entries, Entry{Name: file.Name(), SizeBytes: info.Size()})
 		}
@@ -101,8 +88,8 @@ func (d Directory) List(context.Context) ([]Entry, error) {
 }
 
 // Open implements Store.
-func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(filepath.Join(d.Path, name))
+func (d Directory) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	return OpenFile(ctx, filepath.Join(d.Path, name))
 }
 
 // Remove implements Store.

@@ -1,8 +1,10 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -172,7 +174,7 @@ func (s S3) readRoots() (*x509.CertPool, error) {
 // Put implements Store. It needs only the permission to write.
 //
 // The file is sent in one request, so a killed process leaves no parts behind that only the bucket's owner could remove.
-// The store checks it against the header Content-MD5, and confirms that hash in the ETag
+// The store checks it against the header Content-MD5, and usually confirms that hash in the ETag
 // (https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html).
 func (s S3) Put(ctx context.Context, name string, source Source) error {
 	b, err := s.connect()
@@ -188,8 +190,38 @@ func (s S3) Put(ctx context.Context, name string, source Source) error {
 		return simplifyBucketError(err, name)
 	}
 	// The ETag of an object that the store encrypts need not be its MD5.
-	if !strings.EqualFold(info.ETag, hex.EncodeToString(source.MD5)) && !b.transport.isEncryptedAtRest.Load() {
-		return errors.New("the checksum that the store has returned differs from that of the file")
+	if strings.EqualFold(info.ETag, hex.EncodeToString(source.MD5)) || b.transport.isEncryptedAtRest.Load() {
+		return nil
+	}
+	// Some stores and gateways have ETags of their own, which may even look like an MD5 hash, so only the content can tell.
+	switch err := b.compare(ctx, name, source); {
+	case err == nil, errors.Is(err, ErrCorrupt):
+		return err
+	case md5Pattern.MatchString(info.ETag):
+		return fmt.Errorf("the checksum that the store has returned differs from that of the file; "+
+			"if its ETags are not MD5 hashes, let the credentials read the copy (s3:GetObject): %w", err)
+	case errors.Is(err, ErrDenied): // With credentials that may only write, the store's check of Content-MD5 has to do.
+		return nil
+	default:
+		return fmt.Errorf("read the copy back: %w", err)
+	}
+}
+
+var md5Pattern = regexp.MustCompile(`^[0-9a-fA-F]{32}$`)
+
+// compare reads an object, and returns ErrCorrupt if it differs from source.
+func (b *bucket) compare(ctx context.Context, name string, source Source) error {
+	content, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	if err != nil {
+		return simplifyError(err, name)
+	}
+	defer content.Close() //nolint:errcheck // The object is only read.
+	hash := sha256.New()
+	if _, err := io.Copy(hash, io.LimitReader(content, source.SizeBytes+1)); err != nil {
+		return err
+	}
+	if !bytes.Equal(hash.Sum(nil), source.SHA256) {
+		return ErrCorrupt
 	}
 	return nil
 }
@@ -274,6 +306,12 @@ func simplifyError(err error, name string) error {
 	}
 	reason := sanitize.Message(response.Message, maxMessageBytes)
 	switch {
+	case response.Code == minio.EntityTooLarge:
+		return errors.New("the backup exceeds the store's size limit for one upload (EntityTooLarge); " +
+			"raise that limit above the size that `perch etcd backups` shows, or use a directory as the destination")
+	case response.StatusCode == http.StatusRequestEntityTooLarge:
+		return errors.New("the backup exceeds the size limit for one request (status 413), probably that of a proxy or a CDN in front of the store; " +
+			"raise that limit above the size that `perch etcd backups` shows (client_max_body_size in nginx), or set s3.url to an address that bypasses the proxy")
 	case response.Code != minio.AccessDenied || response.StatusCode != http.StatusForbidden:
 		return errors.New(sanitize.Text(response.Code+": "+reason, maxMessageBytes))
 	case strings.HasPrefix("Access Denied.", reason): // Most stores only repeat the code.

@@ -1,6 +1,10 @@
 package store
 
 import (
+	"bytes"
+	"crypto/md5" //nolint:gosec // S3 uses this hash.
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -85,6 +89,82 @@ func TestS3_KeepsTheReasonOfADenial(t *testing.T) {
 				if !errors.Is(err, ErrDenied) || err.Error() != test.want {
 					t.Errorf("got %v, want %s", err, test.want)
 				}
+			}
+		})
+	}
+}
+
+func newSource(t *testing.T, data []byte) Source {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "source")
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = file.Close() })
+	md5Sum := md5.Sum(data) //nolint:gosec // See the import.
+	sha256Sum := sha256.Sum256(data)
+	return Source{File: file, SizeBytes: int64(len(data)), MD5: md5Sum[:], SHA256: sha256Sum[:]}
+}
+
+func TestS3_JudgesACopyByItsContentIfTheETagDiffers(t *testing.T) {
+	const content = "backup"
+	source := newSource(t, []byte(content))
+	const opaque = "0x8D1234"
+	hashLike := strings.Repeat("0", 32)
+	// If stored is empty, the credentials may not read.
+	for title, test := range map[string]struct{ etag, stored, wantErr string }{
+		"the right hash needs no read":           {etag: hex.EncodeToString(source.MD5), stored: "not read"},
+		"an intact copy with an opaque ETag":     {etag: opaque, stored: content},
+		"an intact copy with a hash-like ETag":   {etag: hashLike, stored: content},
+		"a damaged copy with an opaque ETag":     {etag: opaque, stored: "backuq", wantErr: "differs"},
+		"a longer copy with an opaque ETag":      {etag: opaque, stored: content + "s", wantErr: "differs"},
+		"a damaged copy with a wrong hash":       {etag: hashLike, stored: "backuq", wantErr: "differs"},
+		"an unreadable copy with an opaque ETag": {etag: opaque},
+		"an unreadable copy with a wrong hash":   {etag: hashLike, wantErr: "s3:GetObject"},
+	} {
+		t.Run(title, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+				w.Header().Set("ETag", `"`+test.etag+`"`)
+				switch {
+				case request.Method == http.MethodPut:
+				case test.stored == "":
+					w.WriteHeader(http.StatusForbidden)
+				default:
+					http.ServeContent(w, request, "", time.Now(), strings.NewReader(test.stored))
+				}
+			}))
+			defer server.Close()
+			err := newS3(t, server.URL+"/mine").Put(t.Context(), "file", source)
+			if (err == nil) != (test.wantErr == "") || (err != nil && !strings.Contains(err.Error(), test.wantErr)) {
+				t.Errorf("Put() = %v, want %q", err, test.wantErr)
+			}
+		})
+	}
+}
+
+func TestS3_NamesASizeLimit(t *testing.T) {
+	source := newSource(t, bytes.Repeat([]byte("x"), 16<<20))
+	for want, response := range map[string]struct {
+		status int
+		body   string
+	}{
+		"of a proxy":             {http.StatusRequestEntityTooLarge, "<html><body><h1>413 Request Entity Too Large</h1></body></html>"},
+		"the store's size limit": {http.StatusBadRequest, "<Error><Code>EntityTooLarge</Code></Error>"},
+	} {
+		t.Run(want, func(t *testing.T) {
+			// Like nginx, the server responds without reading the body.
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(response.status)
+				_, _ = io.WriteString(w, response.body)
+			}))
+			defer server.Close()
+			err := newS3(t, server.URL+"/mine").Put(t.Context(), "file", source)
+			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "<") {
+				t.Errorf("Put() = %v, want advice with %q", err, want)
 			}
 		})
 	}

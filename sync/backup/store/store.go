@@ -12,6 +12,9 @@ import (
 // ErrDenied means that the credentials do not permit an operation.
 var ErrDenied = errors.New("access denied")
 
+// ErrCorrupt means that a store keeps a file that differs from the one that it was sent.
+var ErrCorrupt = errors.New("the checksum that the store has returned differs from that of the file")
+
 // ErrVersionKept means that a removed file is hidden, but that its bucket keeps it as a version for an unknown time.
 var ErrVersionKept = errors.New("the bucket keeps a version of the file")
 

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -12,11 +13,10 @@ import (
 	"github.com/perch-gitops/perch/gitsrc/access"
 )
 
-const (
-	dialTimeout = 10 * time.Second
-	// stallTimeout is how long a connection may go without transferring data in either direction.
-	stallTimeout = 2 * time.Minute
-)
+const dialTimeout = 10 * time.Second
+
+// errNoResponse means that a store has accepted a connection, and then stopped responding.
+var errNoResponse = errors.New("the store does not respond; check it, and any proxy in front of it")
 
 // transport carries the requests to a bucket. It keeps no connection open between them.
 type transport struct {
@@ -25,6 +25,8 @@ type transport struct {
 	isEncryptedAtRest atomic.Bool
 	// hasKeptVersion is true once a deletion has only hidden an object.
 	hasKeptVersion atomic.Bool
+	// hasHung is true once a request has timed out. minio-go would repeat it, and multiply the wait.
+	hasHung atomic.Bool
 }
 
 func newTransport(tlsConfig *tls.Config) *transport {
@@ -45,7 +47,20 @@ func newTransport(tlsConfig *tls.Config) *transport {
 }
 
 func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := t.base.RoundTrip(request)
+	if t.hasHung.Load() {
+		return nil, errNoResponse
+	}
+	base := t.base
+	if request.Method != http.MethodPut { // A store may take longer to commit an upload.
+		base = base.Clone()
+		base.TLSHandshakeTimeout = ResponseTimeout
+		base.ResponseHeaderTimeout = ResponseTimeout
+	}
+	response, err := base.RoundTrip(request)
+	if isHang(err) && request.Context().Err() == nil {
+		t.hasHung.Store(true)
+		return nil, errNoResponse
+	}
 	if err == nil && response.Header.Get("X-Amz-Server-Side-Encryption") != "" {
 		t.isEncryptedAtRest.Store(true)
 	}
@@ -55,6 +70,16 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		t.hasKeptVersion.Store(true)
 	}
 	return response, err
+}
+
+// isHang reports whether an error is a timeout on an established connection.
+func isHang(err error) bool {
+	opErr, isOpErr := errors.AsType[*net.OpError](err)
+	if isOpErr && (opErr.Op == "dial" || opErr.Op == "proxyconnect") {
+		return false
+	}
+	netErr, isNetErr := errors.AsType[net.Error](err)
+	return isNetErr && netErr.Timeout()
 }
 
 // stallConn extends the deadline of both directions whenever it is used.

@@ -162,8 +162,8 @@ func TestBackup_RefusesAWrongChecksum(t *testing.T) {
 	r.run("etcd backup", 1, "the checksum that the store has returned differs")
 	mutex.Lock()
 	defer mutex.Unlock()
-	if !slices.Equal(methods, []string{http.MethodPut}) {
-		t.Errorf("requests = %q, want only the upload", methods)
+	if !slices.Equal(methods, []string{http.MethodPut, http.MethodGet}) {
+		t.Errorf("requests = %q, want only the upload and the attempt to read it back", methods)
 	}
 }
 
@@ -182,6 +182,9 @@ func TestBackup_ToADirectory(t *testing.T) {
 		if files := r.listFiles("share"); len(files) != 3 || !strings.HasPrefix(files[0], ".cp-2") {
 			t.Errorf("files = %q, want the other node's and two backups", files)
 		}
+	})
+	t.Run("a directory that is read-only gets advice", func(*testing.T) {
+		r.runTool("unshare", "--mount", "sh", "-ec", `mount --bind -o ro share share; "$0" etcd backup --config "$1" 2>&1 | grep ReadWritePaths=`, r.perch, r.path("perch.yaml"))
 	})
 	t.Run("the kubelet's eviction threshold stays free", func(t *testing.T) {
 		before := r.listFiles("state/backups")

@@ -48,6 +48,7 @@ spec:
   - {name: etcd, image: "registry.k8s.io/etcd:3.7.3-0", command: %s}
 `
 
+// newRig starts etcd with additional flags, in which $ENDPOINT stands for its client address.
 func newRig(t testing.TB, etcdFlags ...string) *rig {
 	t.Helper()
 	r := &rig{TB: t, dir: t.TempDir()}
@@ -62,6 +63,9 @@ func newRig(t testing.TB, etcdFlags ...string) *rig {
 	peerURL := fmt.Sprintf("http://127.0.0.1:%d", peer)
 	flags := append([]string{"--name=cp-1", "--data-dir=" + r.path("data"), "--listen-client-urls=http://" + r.endpoint, "--advertise-client-urls=http://" + r.endpoint,
 		"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL, "--initial-cluster=cp-1=" + peerURL}, etcdFlags...)
+	for i := range flags {
+		flags[i] = strings.ReplaceAll(flags[i], "$ENDPOINT", r.endpoint)
+	}
 	etcd := exec.CommandContext(t.Context(), filepath.Join(r.components, "etcd-3.7", "etcd"), flags...)
 	process := agenttest.Start(t, etcd)
 	r.replaceEtcd = func() {

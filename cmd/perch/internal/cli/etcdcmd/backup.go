@@ -13,7 +13,6 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/cmd/perch/internal/explain"
 	"github.com/perch-gitops/perch/sync/backup"
-	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -60,9 +59,7 @@ replaces Pods.`,
 			}
 			copied, copyErr := manager.Copy(cmd.Context(), c.Backup.Destinations)
 			result := backupResult{StoredBackup: stored, Path: filepath.Join(manager.Dir(), stored.Name), Copies: []string{}}
-			for _, destination := range copied {
-				result.Copies = append(result.Copies, destination+"/"+stored.Name+archive.EncryptedExtension)
-			}
+			result.Copies = append(result.Copies, copied...)
 			if record := manager.Record(); record != nil {
 				result.Omitted = record.Omitted
 				result.Excluded = record.Excluded

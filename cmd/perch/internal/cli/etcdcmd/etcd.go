@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
@@ -73,7 +74,7 @@ func newManager(o *cli.Options, cmd *cobra.Command, acceptsNewMachine bool) (con
 	if err != nil {
 		return c, nil, cli.WithExitCode(cli.ExitUsage, err)
 	}
-	manager.OnLockBusy = func() { printProgress(cmd.ErrOrStderr(), "Waiting for another backup or drill to finish.") }
+	manager.OnLockBusy = sync.OnceFunc(func() { printProgress(cmd.ErrOrStderr(), "Waiting for another backup or drill to finish.") })
 	manager.OnDrillWait = func(reason string) { printProgress(cmd.ErrOrStderr(), "Waiting: "+reason+".") }
 	return c, manager, nil
 }

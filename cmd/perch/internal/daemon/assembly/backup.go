@@ -23,8 +23,8 @@ import (
 	"github.com/perch-gitops/perch/sync/volumes"
 )
 
-// backupStopTimeout limits the wait for a canceled backup. A write to a share that hangs cannot be canceled, and must not
-// keep the next agent from starting.
+// backupStopTimeout limits the wait for a canceled backup. A read of a Pod's file on a share that hangs cannot be canceled,
+// and must not keep the next agent from starting.
 const backupStopTimeout = 10 * time.Second
 
 // NewBackupManager returns the manager of this node's backups, for use beside an agent or without one.
@@ -121,6 +121,6 @@ func (n *Node) MaintainEtcd(ctx context.Context, onObservation func(*state.EtcdO
 	select {
 	case <-done:
 	case <-time.After(backupStopTimeout):
-		n.options.Log.Warn("a backup does not stop; check whether a destination hangs")
+		n.options.Log.Warn("a backup does not stop; check whether a file system hangs")
 	}
 }
