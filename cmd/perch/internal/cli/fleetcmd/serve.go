@@ -27,6 +27,7 @@ every user on this machine can read it, but it is not reachable from other machi
 The cluster is polled at most every 2 seconds regardless of the number of browsers,
 less often if it responds slowly, and every 30 seconds if no browser is connected.
 While the API server is down, the page shows the last known state and its age.
+The first five minutes of an outage are polled more often, to measure its length.
 
   GET /api/v1/fleet    The last known output of "perch fleet status -o json",
                        or 503 if the cluster has never responded.

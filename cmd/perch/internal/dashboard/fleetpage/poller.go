@@ -33,6 +33,10 @@ var defaultPollConfig = pollConfig{
 	firstPollTimeout: 10 * time.Second,
 }
 
+// outageResolution divides the length of an ongoing outage to get the longest pause between polls. A pause counts as
+// downtime, so this limits the error of the recorded length, and still backs off from an API server that is overloaded.
+const outageResolution = 10
+
 // poller polls the cluster from a single goroutine on behalf of all browsers.
 type poller struct {
 	readFleet func(context.Context) (any, error)
@@ -61,29 +65,58 @@ func newPoller(readFleet func(context.Context) (any, error), config pollConfig) 
 
 // run polls the cluster until ctx is canceled.
 func (p *poller) run(ctx context.Context) {
+	var schedule pollSchedule
 	for first := true; ; first = false {
 		start := time.Now()
-		p.poll(ctx)
+		succeeded := p.poll(ctx)
 		if first {
 			close(p.firstPollDone)
 		}
-		backoff := time.Duration(p.config.backoffFactor) * time.Since(start)
-		delay := min(max(p.config.activeInterval, backoff), p.config.idleInterval)
-		if !wait.Sleep(ctx, delay) || !wait.SleepOrWake(ctx, p.config.idleInterval-delay, p.pollRequests) {
+		shortest, longest := schedule.planPause(p.config, start, succeeded)
+		if !wait.Sleep(ctx, shortest) || !wait.SleepOrWake(ctx, longest-shortest, p.pollRequests) {
 			return
 		}
 	}
 }
 
+// pollSchedule holds the facts about earlier polls that determine the pause before the next one.
+type pollSchedule struct {
+	// lastDuration is the duration of the last successful poll, or nil if there was none.
+	lastDuration *time.Duration
+	// outageStart is zero unless the last poll has failed.
+	outageStart time.Time
+}
+
+// planPause returns the limits of the pause after a poll that has just ended. A browser's request selects the shortest.
+func (s *pollSchedule) planPause(config pollConfig, start time.Time, succeeded bool) (shortest, longest time.Duration) {
+	clamp := func(d time.Duration) time.Duration { return min(max(config.activeInterval, d), config.idleInterval) }
+	took := time.Since(start)
+	cost := took
+	if !succeeded {
+		if s.outageStart.IsZero() {
+			s.outageStart = start
+		}
+		longest = clamp(time.Since(s.outageStart) / outageResolution)
+		return min(clamp(time.Duration(config.backoffFactor)*cost), longest), longest
+	}
+	// A single slow poll has probably waited for the end of a stall, which says nothing about the size of the fleet.
+	if s.lastDuration != nil {
+		cost = min(cost, *s.lastDuration)
+	}
+	s.lastDuration = &took
+	s.outageStart = time.Time{}
+	return clamp(time.Duration(config.backoffFactor) * cost), config.idleInterval
+}
+
 // poll reads the cluster once. A result that cannot be encoded counts as a failure.
-func (p *poller) poll(ctx context.Context) {
+func (p *poller) poll(ctx context.Context) (succeeded bool) {
 	start := time.Now()
 	pollCtx, cancel := context.WithTimeout(ctx, p.config.pollTimeout)
 	defer cancel()
 	report, err := p.readFleet(pollCtx)
 	if ctx.Err() != nil {
 		// The server is shutting down, which is not an outage of the cluster.
-		return
+		return false
 	}
 	var data []byte
 	if err == nil {
@@ -98,6 +131,7 @@ func (p *poller) poll(ctx context.Context) {
 	if err == nil {
 		p.report = data
 	}
+	return err == nil
 }
 
 // requestPoll makes the next poll start as soon as the minimum delay has passed.

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
 // looked runs a poller in the test's own time, where a poll takes a while, with a func beside it. It returns the number of polls.
@@ -71,6 +74,77 @@ func TestAPollHasATimeout(t *testing.T) {
 			t.Errorf("%s, %+v", report, answers)
 		}
 	})
+}
+
+// pollThroughStall runs a poller against a cluster that stops responding after a minute, and returns the poller's
+// records a few seconds after the stall, and the number of polls that have started during the stall.
+func pollThroughStall(t *testing.T, stall time.Duration, hangs, hasBrowser bool) (records availability, polls int) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now().Add(time.Minute - time.Millisecond)
+		end := start.Add(stall)
+		p := newPoller(func(context.Context) (any, error) {
+			if now := time.Now(); now.Before(start) || !now.Before(end) {
+				return "a report", nil
+			}
+			polls++
+			if hangs {
+				time.Sleep(min(time.Until(end), apiclient.DefaultTimeout))
+			}
+			if time.Now().Before(end) {
+				return nil, errors.New("no response")
+			}
+			return "a report", nil
+		}, defaultPollConfig)
+		ctx, cancel := context.WithCancel(t.Context())
+		var group sync.WaitGroup
+		group.Go(func() { p.run(ctx) })
+		for time.Since(end) < max(5*time.Second, stall/outageResolution) {
+			if hasBrowser {
+				p.requestPoll()
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		_, records = p.snapshot()
+		cancel()
+		group.Wait()
+	})
+	return records, polls
+}
+
+func TestPoller_DoesNotCountItsPauseAsDowntime(t *testing.T) {
+	for _, stall := range []time.Duration{11 * time.Second, 19 * time.Second, 200 * time.Second} {
+		for _, hangs := range []bool{true, false} {
+			for _, hasBrowser := range []bool{true, false} {
+				t.Run(fmt.Sprintf("%s, hangs: %t, browser: %t", stall, hangs, hasBrowser), func(t *testing.T) {
+					records, _ := pollThroughStall(t, stall, hangs, hasBrowser)
+					if len(records.Gaps) != 1 || records.Gaps[0].To == nil {
+						t.Fatalf("the outages are %+v, want one that has ended", records.Gaps)
+					}
+					length := records.Gaps[0].To.Sub(records.Gaps[0].From)
+					if (length - stall).Abs() > max(2*time.Second, stall/10) {
+						t.Errorf("the outage is recorded with %s", length)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestPoller_BacksOffDuringALongOutage(t *testing.T) {
+	const maxPolls = 170 // An idle poller would poll 120 times.
+	for _, hangs := range []bool{true, false} {
+		if _, polls := pollThroughStall(t, time.Hour, hangs, hangs); polls > maxPolls {
+			t.Errorf("hangs: %t: %d polls in an hour, want at most %d", hangs, polls, maxPolls)
+		}
+	}
+}
+
+func TestPoller_KeepsItsPaceAfterOneSlowPoll(t *testing.T) {
+	records, _ := pollThroughStall(t, 8*time.Second, true, true)
+	if age := records.Time.Sub(*records.LastResponseTime); len(records.Gaps) > 0 || age > defaultPollConfig.activeInterval {
+		t.Errorf("the report is %s old, and the outages are %+v", age, records.Gaps)
+	}
 }
 
 func at(minutes int) time.Time {
