@@ -40,9 +40,9 @@ func NewReport(f fleet.Fleet) Report {
 	r.Newest = v.findCommitBehindBarrier()
 	allUpdated := r.Nodes > 0 && r.Running == r.Nodes && r.Newest == ""
 	r.Done = allUpdated && len(v.listHeldSlots()) == 0 && !slices.ContainsFunc(v.Members, isRefusing) && !slices.ContainsFunc(v.Members, v.hasRegression)
-	r.Problems = v.listProblems(r)
-	r.Summary = v.summarize(r)
+	r.Summary, r.Remarks = v.summarize(r)
 	r.Verdict = v.avoidLogin(v.decideVerdict(r))
+	r.Problems = v.listProblems(r)
 	return r
 }
 
@@ -116,6 +116,7 @@ func (v *view) buildNode(m fleet.Member) Node {
 	}
 	n.addOverview(m, v.Time)
 	n.State = v.computeState(n, isRefusing(m))
+	n.Advice = v.listAdvice(n)
 	return n
 }
 

@@ -16,19 +16,19 @@ import (
 // maxListedNodes limits how many nodes a single message names.
 const maxListedNodes = 3
 
-// summarize describes the rollout in one line.
-func (v *view) summarize(r Report) string {
+// summarize describes the rollout in one line. It also returns the clauses of that line that follow the count.
+func (v *view) summarize(r Report) (summary string, remarks []string) {
 	refusals := ""
 	if n := len(v.listRefusingMembers()); n > 0 {
 		refusals = english.Plural(n, "node", "") + " cannot apply the latest commit"
 	}
 	switch {
 	case r.Nodes == 0:
-		return "no agent in this cluster has registered for rollout slots"
+		return "no agent in this cluster has registered for rollout slots", nil
 	case r.Commit == "" && refusals != "":
-		return "no usable commit: " + refusals
+		return "no usable commit: " + refusals, nil
 	case r.Commit == "":
-		return fmt.Sprintf("no commit fetched yet on %s", english.Plural(r.Nodes, "node", ""))
+		return fmt.Sprintf("no commit fetched yet on %s", english.Plural(r.Nodes, "node", "")), nil
 	}
 	parts := []string{fmt.Sprintf("%s: %d of %s updated", r.DescribeCommit(r.Commit), r.Running, english.Plural(r.Nodes, "node", ""))}
 	if r.Newest != "" {
@@ -72,7 +72,7 @@ func (v *view) summarize(r Report) string {
 		parts = append(parts, text)
 		break
 	}
-	return strings.Join(parts, "; ")
+	return strings.Join(parts, "; "), parts[1:]
 }
 
 func (v *view) describeSlotHolders() []string {
@@ -109,7 +109,11 @@ func (v *view) listProblems(r Report) []string {
 		}
 	}
 	j := newJudge(r)
-	for _, finding := range []Verdict{j.findStoppedAgents(), j.findHeldNodes(), j.findDrift()} {
+	held := j.findHeldNodes()
+	if held.Reason != "" && held.Reason != r.Verdict.Reason { // A verdict has its own command.
+		held.Reason += "; " + v.pointToHoldReason(held.Node)
+	}
+	for _, finding := range []Verdict{j.findStoppedAgents(), held, j.findDrift()} {
 		if finding.Reason != "" {
 			problems = append(problems, finding.Reason)
 		}

@@ -22,6 +22,8 @@ type Report struct {
 	Verdict Verdict        `json:"verdict"`
 	// Summary describes the rollout in one line.
 	Summary string `json:"summary"`
+	// Remarks lists the clauses of Summary that follow the commit and its count.
+	Remarks []string `json:"remarks,omitempty"`
 	// Commit is the newest target commit of any node. If two commits cannot be ordered, the one that more nodes target
 	// is used.
 	Commit string `json:"commit,omitempty"`
@@ -135,6 +137,8 @@ type Node struct {
 	// Reason explains why the node is not running Report.Commit.
 	Reason  string      `json:"why,omitempty"`
 	Blocked *rule.Block `json:"condemned,omitempty"`
+	// Advice lists the next steps for a node that is held, or that has blocked its target commit.
+	Advice []string `json:"advice,omitempty"`
 	// Failing lists the Pods that have been unready for minutes, or keep crashing.
 	Failing []fleet.FailingPod `json:"failing,omitempty"`
 	// APIServer is the host and port of the API server that the node's agent uses.

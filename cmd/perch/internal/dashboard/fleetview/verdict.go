@@ -31,6 +31,8 @@ type Verdict struct {
 	Node string `json:"node,omitempty"`
 	// RemoteCommand, if not empty, does the same as Command without a login to Node.
 	RemoteCommand string `json:"remoteCommand,omitempty"`
+	// Remedy says what ends the block of a commit, since Command only shows its cause.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // judge derives the verdict from the rest of a report. Each of its findings is the zero Verdict if it does not apply.
@@ -231,7 +233,7 @@ func (j judge) findBlockedCommit() Verdict {
 		if !newJudge(j.Report).hasNode(c.Node) {
 			return Verdict{State: VerdictNeedsAttention, Reason: reason + ", which has left the fleet", Command: "git revert " + sanitize.ShortHash(failed)}
 		}
-		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: c.Node}
+		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: c.Node, Remedy: c.describeRemedy()}
 	}
 	return Verdict{}
 }
