@@ -37,7 +37,7 @@ func TestVerdict_OnThreeNodes(t *testing.T) {
 	})
 	c.run("a rollout is a change, and its waits are no errors", func(t *testing.T) {
 		c.runInClone(ctx, `sed -i 's/^    - kube-scheduler$/&\n    - --profiling=false/' base/kube-scheduler.yaml; git commit -qam 'Turn profiling off'; git push -q`)
-		look("rollout", "Changing", "(Turn profiling off): 1 of 3 nodes updated; node")
+		look("rollout", "Changing", "Turn profiling off", "1 of 3 nodes up to date; node")
 		c.runInClone(ctx, "perch fleet wait")
 		for _, m := range c.Nodes {
 			if log := c.readAgentLog(m); strings.Contains(log, "error") {
@@ -113,7 +113,7 @@ func TestVerdict_AsksTheCluster(t *testing.T) {
 			}
 			page, _ := chromedp.Run(tab, chromedp.Evaluate[string]("document.body.innerText")) // The next try may succeed.
 			for _, step := range []string{"rehearsing", "restarting", "soaking"} {
-				if !seen[step] && strings.Contains(page, "1 of 3 nodes updated") && strings.Contains(page, " is "+step) {
+				if !seen[step] && strings.Contains(page, "1 of 3 nodes up to date") && strings.Contains(page, " is "+step) {
 					seen[step] = true
 					c.checkLayouts(tab, step)
 				}

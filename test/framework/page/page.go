@@ -4,6 +4,7 @@ package page
 import (
 	"os/exec"
 	"regexp"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -13,6 +14,13 @@ import (
 // Serve runs `perch fleet serve` until the test ends, and returns its URL. The test fails unless the process exits cleanly.
 func Serve(t *testing.T, perch, kubeconfig string) string {
 	t.Helper()
+	url, _ := ServeUntilStopped(t, perch, kubeconfig)
+	return url
+}
+
+// ServeUntilStopped is like Serve, and also returns a function that ends the server early.
+func ServeUntilStopped(t *testing.T, perch, kubeconfig string) (url string, stop func()) {
+	t.Helper()
 	return serve(t, newCommand(perch, "--kubeconfig", kubeconfig))
 }
 
@@ -21,7 +29,8 @@ func ServeFromEnvironment(t *testing.T, perch, kubeconfig string) string {
 	t.Helper()
 	command := newCommand(perch)
 	command.Env = append(command.Environ(), "KUBECONFIG="+kubeconfig)
-	return serve(t, command)
+	url, _ := serve(t, command)
+	return url
 }
 
 func newCommand(perch string, flags ...string) *exec.Cmd {
@@ -29,15 +38,16 @@ func newCommand(perch string, flags ...string) *exec.Cmd {
 	return exec.Command(perch, args...) //nolint:gosec,noctx // The test names the program, and the cleanup stops it.
 }
 
-func serve(t *testing.T, command *exec.Cmd) string {
+func serve(t *testing.T, command *exec.Cmd) (url string, stop func()) {
 	t.Helper()
 	server := agenttest.Start(t, command)
-	t.Cleanup(func() {
+	stop = sync.OnceFunc(func() {
 		if code := server.Stop(syscall.SIGTERM); code != 0 {
 			t.Errorf("perch fleet serve has exited with %d", code)
 		}
 	})
+	t.Cleanup(stop)
 	address := regexp.MustCompile(`^.*?(http://.*)\n`)
 	server.Await("the first line has the address", func() bool { return address.MatchString(server.Output()) })
-	return address.FindStringSubmatch(server.Output())[1]
+	return address.FindStringSubmatch(server.Output())[1], stop
 }

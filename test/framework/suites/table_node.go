@@ -194,7 +194,8 @@ func serverShards() []Shard {
 			quick: &quickSize{nodes: 1, args: "-p=1", tests: []string{
 				"TestAClusterIsToldWhatBecomesOfItsNode", "TestWhoMayDoWhat", "TestEnroll_ManagesGrants", "TestEnroll_GrantsNothingWithoutEnforcement",
 				"TestEnroll_Unattended",
-				"TestAPageOfAFleet", "TestPage_ShowsEveryKindOfWarning", "TestTheAgentsKeepToWhatAnOperatorDoes",
+				"TestAPageOfAFleet", "TestPage_ShowsEveryKindOfWarning", "TestPage_GuidesAnOperator",
+				"TestTheAgentsKeepToWhatAnOperatorDoes",
 			}},
 		},
 		Shard{

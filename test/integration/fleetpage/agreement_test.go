@@ -32,6 +32,12 @@ const readNode = `(() => {
     Facts: Object.fromEntries([...document.querySelectorAll('#node dt')].map((name) => [text(name), text(name.nextElementSibling)])) };
 })()`
 
+// readSummary returns the target commit and the headline without its count, which omits the nodes that have a problem.
+const readSummary = `'commit ' + document.querySelector('#headline .faint code').innerText +
+  document.querySelector('.headline').innerText.replace(/^\d+ of \d+ nodes up to date/, '')`
+
+var updatedCount = regexp.MustCompile(`: \d+ of [\d,]+ nodes updated`)
+
 // agrees waits until the page says the same of these nodes as the command does, column by column, and of the fleet. Both are asked again and again: they
 // look at the cluster one after the other.
 func (b *browser) agrees(t *testing.T, perch, kubeconfig string, names ...string) {
@@ -39,11 +45,14 @@ func (b *browser) agrees(t *testing.T, perch, kubeconfig string, names ...string
 	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		printed := fleetStatus(t, perch, kubeconfig)
 		var differences []string
-		if headline := read[string](t, b, `document.querySelector('#headline').innerText`); ageless(headline) != ageless(printed.summary) {
+		if headline := read[string](t, b, readSummary); ageless(headline) != ageless(updatedCount.ReplaceAllString(printed.summary, "")) {
 			differences = append(differences, fmt.Sprintf("the page's headline is %q, the command's %q", headline, printed.summary))
 		}
 		for _, name := range names {
 			differences = append(differences, printed.differs(name, read[shownNode](t, b, fmt.Sprintf(readNode, cell(name))))...)
+		}
+		if count := fmt.Sprintf("%d of %d nodes up to date", printed.countState("done"), len(printed.states)); !read[bool](t, b, says(".headline", count)) {
+			differences = append(differences, "the page's headline lacks "+count)
 		}
 		if len(differences) == 0 {
 			b.presses(t, kb.Escape)
@@ -104,6 +113,15 @@ func fleetStatus(t *testing.T, perch, kubeconfig string) printedFleet {
 		}
 	}
 	return p
+}
+
+func (p printedFleet) countState(want string) (count int) {
+	for _, state := range p.states {
+		if state == want {
+			count++
+		}
+	}
+	return count
 }
 
 // differs compares each column with the page, which shows a time where the command has an age.

@@ -29,9 +29,6 @@ type browser struct {
 func open(t *testing.T, url string) *browser {
 	t.Helper()
 	b := &browser{shots: os.Getenv("SCREENSHOTS")}
-	if b.shots == "" {
-		b.shots = t.TempDir()
-	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.UserDataDir(t.TempDir()))
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, end := chromedp.NewContext(allocator)
@@ -114,17 +111,27 @@ func (b *browser) sees(t *testing.T, what, expression string) {
 // shoot keeps what a person would see, for one who wants to look: SCREENSHOTS names a folder.
 func (b *browser) shoot(t *testing.T, name string) {
 	t.Helper()
+	if b.shots == "" {
+		return
+	}
 	picture := do(t, b, chromedp.CaptureScreenshot())
 	if err := os.WriteFile(filepath.Join(b.shots, name+".png"), picture, 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
+// narrowWidth is the width of a phone's window.
+const narrowWidth = 380
+
 // looks has the page shown in a width, and in light or dark.
 func (b *browser) looks(t *testing.T, width int64, scheme string) {
 	t.Helper()
 	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
-	b.run(t, chromedp.EmulateViewport(width, 900), chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
+	height := int64(900)
+	if width == narrowWidth {
+		height = 700
+	}
+	b.run(t, chromedp.EmulateViewport(width, height), chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
 		_, err := cdp.Call(ctx, target, emulation.SetEmulatedMedia, media)
 		return err
 	}))

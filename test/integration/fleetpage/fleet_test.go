@@ -72,6 +72,13 @@ func (s *site) create(t *testing.T, path string, object any) {
 	}
 }
 
+func (s *site) deleteNode(t *testing.T, name string) {
+	t.Helper()
+	if code := s.Do(t, http.MethodDelete, "/api/v1/nodes/"+name, nil, nil); code != http.StatusOK {
+		t.Fatalf("delete node %s: %d", name, code)
+	}
+}
+
 // nodeOf is what a kubelet registers.
 func nodeOf(name string) corev1.Node {
 	return corev1.Node{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Node"}, ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{}, Annotations: map[string]string{}},

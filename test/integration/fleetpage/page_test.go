@@ -158,12 +158,12 @@ func TestAPageOfAFleet(t *testing.T) {
 		b.shoot(t, "condemned-light")
 		b.looks(t, 1280, "dark")
 		b.shoot(t, "condemned-dark")
-		b.looks(t, 390, "light")
+		b.looks(t, narrowWidth, "light")
 		b.shoot(t, "node-narrow")
 		b.presses(t, kb.Escape)
 		b.shoot(t, "narrow")
-		if wide := read[int](t, b, `document.documentElement.scrollWidth`); wide > 390 {
-			t.Errorf("a page of 390 pixels is %d wide", wide)
+		if wide := read[int](t, b, `document.documentElement.scrollWidth`); wide > narrowWidth {
+			t.Errorf("a page of %d pixels is %d wide", narrowWidth, wide)
 		}
 		b.looks(t, 1280, "light")
 		if n := read[int](t, b, `document.scripts.length + document.querySelectorAll('main img').length + (window.broken || 0)`); n != 1 {

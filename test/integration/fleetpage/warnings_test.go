@@ -27,7 +27,7 @@ func TestPage_ShowsEveryKindOfWarning(t *testing.T) {
 	}
 	publish(warnings)
 
-	const list = `details[data-list="warning"]`
+	const list = `details[data-key="warning"]`
 	b.sees(t, "the number of warnings", says(list, fmt.Sprintf("%d warnings", len(warnings))))
 	b.clicks(t, list+" summary")
 	for _, warning := range warnings {

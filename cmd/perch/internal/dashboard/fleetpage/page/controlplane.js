@@ -1,6 +1,6 @@
 // This module renders one card for each control-plane node.
 
-import { el, renderIfChanged, renderCommit, formatAge, formatDuration, isTime, now } from './dom.js';
+import { el, update, renderCommit, renderRows, formatAge, formatDuration, getDataTime, isTime } from './dom.js';
 import { classifyNode, describeIdleness, getKind } from './model.js';
 
 // A fleet with more control-plane nodes shows their details only in the node panel.
@@ -13,17 +13,22 @@ const podStates = new Map([['Healthy', ['done', '✓', 'ready']], ['Unhealthy', 
 const renderSwatch = (kind, mark) => el('span', { class: 'swatch', 'data-kind': kind, 'aria-hidden': 'true' }, mark);
 const renderFaint = (text) => el('span', { class: 'faint' }, text);
 
-export function showControlPlane(section, list, report) {
+export function showControlPlane(section, list, report, onSelect) {
   const nodes = report.groups.flatMap((group) => group.nodes).filter((node) => node.controlPlane);
   section.hidden = nodes.length === 0 || nodes.length > maxCards;
-  const cards = section.hidden ? [] : nodes.map(renderCard);
-  renderIfChanged(list, cards.map((card) => card.textContent).join(), () => cards);
+  update(list, !section.hidden && nodes.map((node) => renderCard(node, onSelect)));
 }
 
-function renderCard(node) {
+function renderCard(node, onSelect) {
   const { kind, mark, label } = getKind(classifyNode(node));
-  return el('li', { class: 'card', 'data-card': node.name },
-    el('h3', {}, node.name, el('span', { class: 'card-state' }, renderSwatch(kind, mark), kind === 'idle' ? describeIdleness(node) : node.step || label)),
+  const button = el('button', { type: 'button', class: 'card-name' }, node.name);
+  const onclick = (event) => {
+    // Dragging over text also ends with a click.
+    const hasSelectedText = !getSelection().isCollapsed && event.currentTarget.contains(getSelection().anchorNode);
+    if (event.target === button || !hasSelectedText) onSelect(node.name, button);
+  };
+  return el('li', { class: 'card', 'data-key': node.name, onclick },
+    el('h3', {}, button, el('span', { class: 'card-state' }, renderSwatch(kind, mark), kind === 'idle' ? describeIdleness(node) : node.step || label)),
     el('p', { class: 'faint' }, renderCommit(node.running)),
     renderControlPlane(node));
 }
@@ -41,14 +46,14 @@ export function renderControlPlane(node) {
   if (!pods) rows.unshift(['Pods', undefined]);
   return [
     el('ul', { class: 'pods' }, (pods ?? []).map((pod) => renderPod(pod, node))),
-    el('dl', {}, rows.map(([label, value]) => [el('dt', {}, label), el('dd', {}, value || renderFaint('unknown'))])),
+    renderRows('control plane', rows.map(([label, value]) => [label, value || renderFaint('unknown')])),
   ];
 }
 
 function renderPod(pod, node) {
   const isAwaited = node.step && pod.health === 'Unhealthy';
   const [kind, mark, label] = isAwaited ? ['turn', '▸', 'not ready'] : podStates.get(pod.health) ?? ['behind', '?', 'unknown'];
-  return el('li', {}, renderSwatch(kind, mark), el('span', {}, pod.name), el('code', {}, pod.version), renderFaint(label));
+  return el('li', { 'data-key': pod.name }, renderSwatch(kind, mark), el('span', {}, pod.name), el('code', {}, pod.version), renderFaint(label));
 }
 
 function renderMember({ name, quotaPercent }) {
@@ -59,7 +64,7 @@ function renderMember({ name, quotaPercent }) {
 }
 
 function describeCertificate({ file, notAfter }) {
-  const seconds = (Date.parse(notAfter) - now()) / 1000;
+  const seconds = (Date.parse(notAfter) - getDataTime()) / 1000;
   const name = el('span', { title: file }, file.replace(/^.*\/(pki|kubernetes)\//, ''));
   return [name, seconds > 0 ? ` expires in ${formatDuration(seconds)}` : el('b', {}, ' has expired')];
 }

@@ -1,18 +1,13 @@
 // This module renders the side panel with the state, wait reason and history of one node.
 
-import { el, renderIfChanged, renderCommit, renderMessage, renderTime, formatAgeSuffix, formatDuration, isTime } from './dom.js';
-import { classifyNode, describeIdleness, describeKubernetes, describeWait, getDisplayName, getKind } from './model.js';
+import { el, update, renderCommit, renderMessage, renderRows, renderTime, formatAgeSuffix, formatDuration, isTime } from './dom.js';
+import { classifyNode, describeAction, describeIdleness, describeKubernetes, describeWait, getDisplayName, getKind } from './model.js';
 import { renderControlPlane } from './controlplane.js';
 
 // showNode renders the panel. match is the result of findNode, and is undefined if the node does not exist.
 export function showNode(panel, match, name, onClose) {
-  if (!match) {
-    renderIfChanged(panel, `none ${name}`, () => [renderHeading(name, onClose), el('p', { class: 'faint' }, 'No node with this name has registered for rollout slots.')]);
-    return;
-  }
-  const { group, node } = match;
-  const ages = [node.since, node.runningSince, node.turn?.since, node.backups?.backup, node.backups?.drill].map(formatAgeSuffix);
-  renderIfChanged(panel, JSON.stringify([node, group.name, ages]), () => renderDetails(group, node, onClose));
+  if (match) update(panel, renderDetails(match.group, match.node, onClose));
+  else update(panel, renderHeading(name, onClose), el('p', { class: 'faint' }, 'No node with this name has registered for rollout slots.'));
 }
 
 function renderHeading(name, onClose) {
@@ -24,11 +19,13 @@ function renderDetails(group, node, onClose) {
   const kind = getKind(classifyNode(node));
   const swatch = el('span', { class: 'swatch', 'data-kind': kind.kind, 'aria-hidden': 'true' }, kind.mark);
   const parts = [renderHeading(node.name, onClose), el('p', { class: 'node-state' }, swatch, `${kind.label} `, el('span', { class: 'faint' }, kind.hint))];
-  if (node.why) parts.push(el('p', { class: 'message' }, renderMessage(node.why)));
-  if (node.message && !(node.why || '').includes(node.message)) parts.push(el('p', { class: 'message' }, renderMessage(node.message)));
-  for (const pod of node.failing || []) parts.push(el('p', { class: 'message' }, renderMessage(`Pod ${pod.pod} is failing: ${pod.reason}`)));
+  const addMessage = (key, text) => parts.push(el('p', { class: 'message', 'data-key': key }, renderMessage(text)));
+  if (node.why) addMessage('why', node.why);
+  if (node.message && !(node.why || '').includes(node.message)) addMessage('message', node.message);
+  for (const pod of node.failing || []) addMessage(pod.pod, `Pod ${pod.pod} is failing: ${pod.reason}`);
+  for (const advice of node.advice || []) parts.push(el('p', { class: 'advice' }, renderMessage(advice)));
   parts.push(renderFields(group, node));
-  if (node.controlPlane) parts.push(el('h3', {}, 'Control plane'), ...renderControlPlane(node));
+  if (node.controlPlane) parts.push(el('h3', { 'data-key': 'control plane' }, 'Control plane'), ...renderControlPlane(node));
   parts.push(el('h3', {}, 'History'), renderHistory(node.history));
   return parts;
 }
@@ -43,12 +40,13 @@ function renderFields(group, node) {
     ['Waiting for', describeWait(node)],
     ['Not following', describeIdleness(node)],
     ['Rollout slot', node.turn && renderSlot(node.turn)],
+    ['Maintenance', node.turn?.maintenance && describeAction(node.turn.maintenance)],
     ['Ready', node.ready ? 'yes' : 'no'],
     ['Blocked', node.condemned && renderBlock(node)],
     ['API server', node.apiServer],
     ['Agent', node.agentVersion],
   ];
-  return el('dl', {}, rows.filter(([, value]) => value).map(([label, value]) => [el('dt', {}, label), el('dd', {}, value)]));
+  return renderRows('fields', rows.filter(([, value]) => value));
 }
 
 function renderSlot(slot) {
@@ -72,7 +70,7 @@ function renderHistory(changes) {
     const timings = [];
     if (isTime(change.started) && isTime(change.ended)) timings.push(['took ', formatDuration((Date.parse(change.ended) - Date.parse(change.started)) / 1000)]);
     if (change.away > 0) timings.push(['API server down ', el('b', {}, formatDuration(change.away))]);
-    return el('li', { 'data-outcome': change.outcome },
+    return el('li', { 'data-outcome': change.outcome, 'data-key': `${change.started} ${change.commit}` },
       el('p', {}, el('b', {}, getDisplayName(change.outcome) || 'unknown'), ' ', renderCommit(change.commit)),
       el('p', { class: 'faint' }, renderTime(change.started), ' – ', renderTime(change.ended), timings.map((timing) => [' · ', ...timing])),
       change.reason ? el('p', { class: 'message' }, renderMessage(change.reason)) : '');

@@ -23,18 +23,82 @@ export function svg(tag, attributes = {}, ...children) {
   return element;
 }
 
-const renderedKeys = new WeakMap();
+// update makes the children of an element equal to the given ones. It modifies the existing nodes instead of replacing
+// them, which preserves the focus, scroll positions and selected text, and does not disturb screen readers. Siblings of
+// the same tag and class need a data-key if one can appear before another. A node keeps its first event listeners.
+export const update = (element, ...children) => patchChildren(element, el('div', {}, ...children));
 
-// renderIfChanged replaces the children of an element only if key has changed since the last call. Skipping redundant
-// updates preserves text selections and does not disturb screen readers.
-export function renderIfChanged(element, key, render) {
-  if (renderedKeys.get(element) === key) return;
-  renderedKeys.set(element, key);
-  element.replaceChildren(...[render()].flat());
+const identify = (node) => `${node.nodeName} ${node.getAttribute?.('class')} ${node.dataset?.key}`;
+
+function patchChildren(parent, model) {
+  const unused = Map.groupBy(parent.childNodes, identify);
+  setChildren(parent, [...model.childNodes].map((wanted) => {
+    const existing = unused.get(identify(wanted))?.shift();
+    if (existing) patchNode(existing, wanted);
+    return existing ?? wanted;
+  }));
+}
+
+// setChildren is like replaceChildren, but does not detach a node that keeps its order, because it would lose the focus.
+export function setChildren(parent, nodes) {
+  const kept = new Set(nodes);
+  for (const child of [...parent.childNodes]) {
+    if (!kept.has(child)) child.remove();
+  }
+  let next = parent.firstChild;
+  for (const node of nodes) {
+    if (node === next) next = next.nextSibling;
+    else parent.insertBefore(node, next);
+  }
+}
+
+function patchNode(node, model) {
+  if (node.isEqualNode(model)) return;
+  if (node.nodeType === Node.TEXT_NODE) {
+    patchText(node, model.data);
+    return;
+  }
+  for (const name of node.getAttributeNames()) {
+    // Only the user opens and closes a list.
+    if (name !== 'open' && !model.hasAttribute(name)) node.removeAttribute(name);
+  }
+  for (const { name, value } of model.attributes) {
+    if (node.getAttribute(name) === value) continue;
+    // The content security policy forbids setting the style as an attribute.
+    if (name === 'style') node.style.cssText = value;
+    else node.setAttribute(name, value);
+  }
+  patchChildren(node, model);
+}
+
+// patchText replaces only the words that differ, so that a selection of the other words survives.
+function patchText(node, text) {
+  const before = node.data.split(/(\s+)/);
+  const after = text.split(/(\s+)/);
+  let offset = 0;
+  while (before.length > 0 && after.length > 0 && before.at(-1) === after.at(-1)) {
+    before.pop();
+    after.pop();
+  }
+  // A text can contain several ages, so the words between them are compared too.
+  while (before.length > 1 && after.length > 1) {
+    const old = before.shift();
+    const word = after.shift();
+    if (old !== word) node.replaceData(offset, old.length, word);
+    offset += word.length;
+  }
+  node.replaceData(offset, before.join('').length, after.join(''));
 }
 
 // renderMessage renders a message of perch, in which backticks enclose commands. A backtick without a partner stays text.
 export const renderMessage = (text) => text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 ? el('code', {}, part) : part));
+
+// renderRows renders the pairs of a label and a value as a description list.
+export const renderRows = (key, rows) => el('dl', { 'data-key': key },
+  rows.map(([label, value]) => [el('dt', { 'data-key': label }, label), el('dd', { 'data-key': label }, value)]));
+
+// omitAges returns a message of perch without durations such as "3m5s", for use as a key.
+export const omitAges = (text) => text.replace(/\b(\d+[smhdy])+\b/g, '');
 
 export const abbreviateCommit = (hash) => (hash ? hash.slice(0, 12) : '');
 
@@ -53,6 +117,11 @@ export function renderCommit(hash) {
 let clockOffsetMs = 0;
 export const setServerTime = (time) => { clockOffsetMs = Date.parse(time) - Date.now(); };
 export const now = () => Date.now() + clockOffsetMs;
+
+// dataTime is when the cluster sent the last report. Ages are relative to it, so they stop when no newer report arrives.
+let dataTime;
+export const setDataTime = (time) => { dataTime = Date.parse(time); };
+export const getDataTime = () => dataTime;
 
 // isTime reports whether text is a valid timestamp other than Go's zero time.
 export const isTime = (text) => Boolean(text) && !text.startsWith('0001-') && !Number.isNaN(Date.parse(text));
@@ -85,7 +154,7 @@ export function formatDuration(seconds) {
   return `${Math.floor(hours / 24)} days`;
 }
 
-export const formatAge = (text) => formatDuration((now() - Date.parse(text)) / 1000);
+export const formatAge = (text) => formatDuration((dataTime - Date.parse(text)) / 1000);
 
 // formatAgeSuffix returns a suffix such as " for 5 min", or an empty string if text is not a valid time.
 export const formatAgeSuffix = (text) => (isTime(text) ? ` for ${formatAge(text)}` : '');

@@ -1,33 +1,20 @@
 // This module renders each rollout group as a lane with one cell per node. Cells are reused across updates and modified
 // only when their node changes, so an idle fleet of a thousand nodes is cheap to display.
 
-import { el, renderIfChanged, renderMessage, formatAge, formatAgeSuffix, formatDuration, parseDuration, now } from './dom.js';
-import { classifyNode, countNodesByKind, describeKubernetes, describeNode, describePause, getKind, getStage, kinds } from './model.js';
+import { el, setChildren, update, renderCommit, renderMessage, formatAgeSuffix, formatDuration, getDataTime, parseDuration } from './dom.js';
+import { classifyNode, countNodesByKind, countUpToDate, describeKubernetes, describeNode, describePause, getKind, getStage, kinds } from './model.js';
 
 // Groups with more than maxNamedNodes nodes show marks without names.
 const maxNamedNodes = 24;
 const maxListedSlotHolders = 3;
 const flashDurationMs = 1600;
 
-const lanes = new Map();
+let lanes = new Map();
 
 export function showLanes(list, report, selectedName, onSelect) {
-  const groupNames = new Set();
-  report.groups.forEach((group, index) => {
-    groupNames.add(group.name);
-    let lane = lanes.get(group.name);
-    if (!lane) {
-      lane = createLane(group.name, onSelect);
-      lanes.set(group.name, lane);
-    }
-    if (list.children[index] !== lane.item) list.insertBefore(lane.item, list.children[index] || null);
-    updateLane(lane, group, report, index, selectedName);
-  });
-  for (const [name, lane] of lanes) {
-    if (groupNames.has(name)) continue;
-    lane.item.remove();
-    lanes.delete(name);
-  }
+  lanes = new Map(report.groups.map(({ name }) => [name, lanes.get(name) ?? createLane(name, onSelect)]));
+  report.groups.forEach((group, index) => updateLane(lanes.get(group.name), group, report, index, selectedName));
+  setChildren(list, [...lanes.values()].map((lane) => lane.item));
 }
 
 function createLane(name, onSelect) {
@@ -46,24 +33,16 @@ function createLane(name, onSelect) {
 function updateLane(lane, group, report, index, selectedName) {
   const stage = getStage(group, report);
   lane.item.dataset.stage = stage;
-  lane.badge.textContent = { done: '✓', paused: '‖', impaired: '!' }[stage] ?? String(index + 1);
-  const soakRemaining = group.soakedAt ? formatDuration((Date.parse(group.soakedAt) - now()) / 1000) : '';
-  const slotHolders = group.nodes.filter((n) => n.turn);
-  const key = JSON.stringify([countUpToDate(group), group.nodes.length, group.maxUnavailable, group.most, group.soak, group.paused, group.pause, stage, soakRemaining,
-    slotHolders.map((n) => [n.name, n.turn.since, formatAge(n.turn.since)])]);
-  renderIfChanged(lane.about, key, () => renderGroupSummary(group, stage, soakRemaining, slotHolders));
+  update(lane.badge, { done: '✓', paused: '‖', impaired: '!' }[stage] ?? String(index + 1));
+  update(lane.about, renderGroupSummary(group, stage));
   lane.cells.classList.toggle('named', group.nodes.length <= maxNamedNodes);
-  const nodeNames = new Set();
-  group.nodes.forEach((node, i) => {
-    nodeNames.add(node.name);
+  setChildren(lane.cells, group.nodes.map((node) => {
     const cell = updateCell(lane, node);
-    if (lane.cells.children[i] !== cell) lane.cells.insertBefore(cell, lane.cells.children[i] || null);
     cell.classList.toggle('selected', node.name === selectedName);
-  });
+    return cell;
+  }));
   for (const [name, entry] of lane.entriesByName) {
-    if (nodeNames.has(name)) continue;
-    entry.cell.remove();
-    lane.entriesByName.delete(name);
+    if (!entry.cell.parentNode) lane.entriesByName.delete(name);
   }
   if (!lane.cells.querySelector('[tabindex="0"]') && lane.cells.firstChild) lane.cells.firstChild.tabIndex = 0;
 }
@@ -98,15 +77,15 @@ function flashCell(cell) {
   setTimeout(() => cell.classList.remove('flash'), flashDurationMs);
 }
 
-const countUpToDate = (group) => countNodesByKind([group]).get('done');
-
-function renderGroupSummary(group, stage, soakRemaining, slotHolders) {
+function renderGroupSummary(group, stage) {
+  const soakRemaining = group.soakedAt ? formatDuration((Date.parse(group.soakedAt) - getDataTime()) / 1000) : '';
+  const slotHolders = group.nodes.filter((n) => n.turn);
   const settings = [`max unavailable ${group.maxUnavailable}`];
   if (String(group.most) !== group.maxUnavailable) settings[0] += ` (${group.most})`;
   if (group.soak) settings.push(`soak ${formatDuration(parseDuration(group.soak))}`);
   const lines = [
     el('h3', {}, group.name, el('span', { class: 'stage' }, stage === 'soaking' ? `soaking, ${soakRemaining} left` : stage)),
-    el('p', { class: 'count' }, el('b', {}, String(countUpToDate(group))), ` of ${group.nodes.length} up to date`),
+    el('p', { class: 'count' }, el('b', {}, String(countUpToDate([group]))), ` of ${group.nodes.length} up to date`),
     el('p', { class: 'faint' }, settings.join(' · ')),
   ];
   if (group.paused) lines.push(el('p', { class: 'why' }, describePause(group.paused)));
@@ -163,21 +142,30 @@ function findVerticalNeighbor(cells, index, step) {
 }
 
 // progressOrder lists the segments of the progress bar, from completed to most urgent.
-const progressOrder = ['done', 'turn', 'waits', 'behind', 'idle', 'gone', 'refused', 'condemned', 'degraded'];
+const progressOrder = ['done', 'turn', 'maintenance', 'waits', 'behind', 'idle', 'gone', 'refused', 'condemned', 'degraded'];
+
+// renderHeadline does not show the report's summary, whose count of updated nodes can contradict the other counts.
+function renderHeadline(report) {
+  const count = `${countUpToDate(report.groups)} of ${report.nodes} ${report.nodes === 1 ? 'node' : 'nodes'} up to date`;
+  const headline = report.commit ? [count, ...report.remarks ?? []].join('; ') : report.summary;
+  const kubernetes = describeKubernetes(report.kubernetes);
+  const facts = [report.commit && ['Target commit ', renderCommit(report.commit)], kubernetes && `Kubernetes ${kubernetes}`].filter(Boolean);
+  return [
+    el('p', { class: 'headline' }, renderMessage(headline)),
+    el('p', { class: 'faint' }, facts.map((fact, i) => [i > 0 && ' · ', fact])),
+  ];
+}
 
 // showSummary renders the headline, the progress bar and the legend.
 export function showSummary(elements, report) {
   const counts = countNodesByKind(report.groups);
-  const kubernetes = describeKubernetes(report.kubernetes);
-  renderIfChanged(elements.headline, `${report.summary} ${kubernetes}`, () => [el('p', { class: 'headline' }, renderMessage(report.summary)),
-    ...(kubernetes ? [el('p', { class: 'faint' }, `Kubernetes ${kubernetes}`)] : [])]);
-  const key = JSON.stringify([...counts]);
-  renderIfChanged(elements.progress, key, () => progressOrder.filter((name) => counts.get(name) > 0).map((name) => {
+  update(elements.headline, renderHeadline(report));
+  update(elements.progress, progressOrder.filter((name) => counts.get(name) > 0).map((name) => {
     const segment = el('span', { 'data-kind': name });
     segment.style.flexGrow = counts.get(name);
     return segment;
   }));
   const isInLegend = (k) => counts.get(k.kind) > 0 || ['turn', 'waits', 'done'].includes(k.kind);
-  renderIfChanged(elements.legend, key, () => kinds.filter(isInLegend).map((k) => el('li', { title: k.hint },
+  update(elements.legend, kinds.filter(isInLegend).map((k) => el('li', { title: k.hint, 'data-key': k.kind },
     el('span', { class: 'swatch', 'data-kind': k.kind, 'aria-hidden': 'true' }, k.mark), el('b', {}, String(counts.get(k.kind))), ` ${k.label}`)));
 }

@@ -9,6 +9,7 @@ export const kinds = [
   { kind: 'refused', mark: '=', label: 'refused', hint: 'cannot apply the latest commit, and keeps running its previous revision' },
   { kind: 'gone', mark: '⊘', label: 'not ready', hint: 'the Node is not Ready and counts as unavailable' },
   { kind: 'idle', mark: '‖', label: 'not following Git', hint: 'is held, cannot fetch, or has a stopped agent' },
+  { kind: 'maintenance', mark: '⚙\uFE0E', label: 'in maintenance', hint: 'an operator has taken the node out, and it holds a rollout slot' },
   { kind: 'turn', mark: '▸', label: 'changing', hint: 'holds a rollout slot' },
   { kind: 'waits', mark: '‥', label: 'waiting', hint: 'has fetched the commit and is waiting to apply it' },
   { kind: 'behind', mark: '', label: 'not fetched', hint: 'has not fetched the commit yet' },
@@ -25,6 +26,7 @@ export const getDisplayName = (identifier) => displayNames.get(identifier) ?? id
 export function classifyNode(node) {
   const outranksReadiness = node.state === 'degraded' || node.state === 'turn';
   if (!node.ready && !outranksReadiness) return 'gone';
+  if (node.state === 'turn' && node.turn.maintenance) return 'maintenance';
   // A refused commit leaves a node as it was, so that kind must not hide a failing Pod.
   if (node.state === 'refused' && node.failing?.length > 0) return 'degraded';
   if (['done', 'waits', 'behind'].includes(node.state) && describeIdleness(node)) return 'idle';
@@ -56,11 +58,17 @@ export function describeKubernetes(kubernetes) {
   return emulatedVersion ? `${version} emulating ${emulatedVersion} (${upgrade})` : version;
 }
 
-// describePause returns who paused a rollout, when and why.
-export function describePause(mark) {
+// describeAction returns which operator has acted, when and why.
+export function describeAction(mark) {
   const time = isTime(mark.time) ? ` at ${formatTime(mark.time)}` : '';
-  return `paused by ${mark.by || 'an unknown user'}${time}${mark.reason ? `: ${mark.reason}` : ''}`;
+  return `by ${mark.by || 'an unknown user'}${time}${mark.reason ? `: ${mark.reason}` : ''}`;
 }
+
+export const describePause = (mark) => `paused ${describeAction(mark)}`;
+
+// countUpToDate returns the only count of progress on the page. It is lower than the report's count of nodes that run the
+// target commit if some of them refuse a newer commit, or have another problem.
+export const countUpToDate = (groups) => countNodesByKind(groups).get('done');
 
 export function countNodesByKind(groups) {
   const counts = new Map(kinds.map((k) => [k.kind, 0]));
@@ -85,6 +93,8 @@ export function getStage(group, report) {
   if (group.soakedAt) return 'soaking';
   if (group.done) return group.nodes.every((n) => classifyNode(n) === 'done') ? 'done' : 'impaired';
   if (group.nodes.some((n) => ['degraded', 'condemned', 'refused'].includes(n.state))) return 'stopped';
-  if (group.running > 0 || group.nodes.some((n) => n.turn)) return 'progressing';
+  const slots = group.nodes.filter((n) => n.turn);
+  if (slots.length > 0 && slots.every((n) => n.turn.maintenance)) return 'maintenance';
+  if (group.running > 0 || slots.length > 0) return 'progressing';
   return 'pending';
 }

@@ -1,6 +1,6 @@
 // This module charts API server outages, both as observed by the page's server and as reported by agents during changes.
 
-import { el, svg, renderIfChanged, renderMessage, abbreviateCommit, formatTime, formatDuration, now } from './dom.js';
+import { el, svg, update, renderMessage, abbreviateCommit, formatTime, formatDuration } from './dom.js';
 import { getDisplayName } from './model.js';
 
 const hourMs = 3600 * 1000;
@@ -9,15 +9,13 @@ const binCount = 240;
 const maxListedOutages = 5;
 
 export function showOutages(element, availability, report) {
-  const end = now();
+  // The charts end at the server's last response, because nothing is known about the time since.
+  const end = Date.parse(availability.time);
   const changes = listChangesWithDowntime(report, end - dayMs);
-  const key = JSON.stringify([availability.gaps, availability.watching, changes.length, changes.at(-1)?.ended, Math.floor(end / 30000)]);
-  renderIfChanged(element, key, () => {
-    // Use the shortest axis that covers all records, up to one day.
-    const oldest = Math.min(Date.parse(availability.watching), ...changes.slice(0, 1).map((c) => Date.parse(c.ended)));
-    const length = [hourMs / 6, hourMs, 3 * hourMs, 12 * hourMs, dayMs].find((ms) => oldest >= end - ms) || dayMs;
-    return [renderObservedOutages(availability, { end, length }), renderReportedDowntime(changes, { end, length })];
-  });
+  // Use the shortest axis that covers all records, up to one day.
+  const oldest = Math.min(Date.parse(availability.watching), ...changes.slice(0, 1).map((c) => Date.parse(c.ended)));
+  const length = [hourMs / 6, hourMs, 3 * hourMs, 12 * hourMs, dayMs].find((ms) => oldest >= end - ms) || dayMs;
+  update(element, renderObservedOutages(availability, { end, length }), renderReportedDowntime(changes, { end, length }));
 }
 
 // toPercent returns the position of a time on an axis, clamped to the range from 0 to 100.
@@ -30,7 +28,7 @@ function renderBand(from, to, axis, className, title) {
 }
 
 function renderChart(label, shapes, { end, length }) {
-  const ticks = [1, 0.75, 0.5, 0.25, 0].map((fraction) => el('span', {}, fraction ? formatTime(end - fraction * length).slice(-8, -3) : 'now'));
+  const ticks = [1, 0.75, 0.5, 0.25, 0].map((fraction) => el('span', {}, formatTime(end - fraction * length).slice(-8, -3)));
   return [svg('svg', { class: 'strip', role: 'img', 'aria-label': label, preserveAspectRatio: 'none' }, ...shapes), el('div', { class: 'axis', 'aria-hidden': 'true' }, ticks)];
 }
 
@@ -47,10 +45,10 @@ function renderObservedOutages(availability, axis) {
   const shapes = [
     renderBand(end - dayMs, end, axis, 'unobserved', 'not monitored'),
     renderBand(recordsStart, end, axis, 'reachable', 'reachable'),
-    ...gaps.map((g) => renderBand(g.start, g.stop, axis, g.unseen ? 'unobserved' : 'outage', `${formatTime(g.start)} – ${g.to ? formatTime(g.stop) : 'now'} (${formatLength(g)}): ${g.reason}`)),
+    ...gaps.map((g) => renderBand(g.start, g.stop, axis, g.unseen ? 'unobserved' : 'outage', `${formatTime(g.start)} – ${formatTime(g.stop)} (${formatLength(g)}): ${g.reason}`)),
   ];
-  const items = outages.slice(-maxListedOutages).toReversed().map((g) => el('li', {},
-    el('b', {}, formatLength(g)), ` from ${formatTime(g.start)} ${g.to ? `to ${formatTime(g.stop)}` : 'until now'}`, el('span', { class: 'faint' }, renderMessage(` ${g.reason}`))));
+  const items = outages.slice(-maxListedOutages).toReversed().map((g) => el('li', { 'data-key': g.from },
+    el('b', {}, formatLength(g)), ` from ${formatTime(g.start)} ${g.to ? 'to' : 'until at least'} ${formatTime(g.stop)}`, el('span', { class: 'faint' }, renderMessage(` ${g.reason}`))));
   return el('figure', {},
     el('figcaption', {}, el('b', {}, 'Observed from this machine. '), text + coverage),
     gaps.length > 0 && renderChart(`Observed from this machine: ${text}`, shapes, axis),
@@ -88,7 +86,7 @@ function renderReportedDowntime(changes, axis) {
   });
   const shapes = [svg('rect', { x: 0, y: 0, width: '100%', height: '100%', class: 'background' }), ...bars];
   const text = changes.length === 0 ? 'No change caused downtime.' : `${changes.length} ${changes.length === 1 ? 'change' : 'changes'}, longest downtime ${formatDuration(longestSeconds)}.`;
-  const items = changes.toSorted((a, b) => b.away - a.away).slice(0, maxListedOutages).map((c) => el('li', {},
+  const items = changes.toSorted((a, b) => b.away - a.away).slice(0, maxListedOutages).map((c) => el('li', { 'data-key': `${c.node} ${c.ended}` },
     el('b', {}, formatDuration(c.away)), ` on ${c.node}, ${formatTime(c.ended)} `, el('code', {}, abbreviateCommit(c.commit)), ` ${getDisplayName(c.outcome)}`));
   return el('figure', {},
     el('figcaption', {}, el('b', {}, 'Reported by agents during changes. '), text),

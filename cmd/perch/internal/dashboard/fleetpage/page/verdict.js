@@ -1,23 +1,23 @@
 // This module renders the verdict with which the page starts, and the name of the cluster.
 
-import { el, renderIfChanged, renderMessage } from './dom.js';
+import { el, update, renderMessage } from './dom.js';
 
 const titles = new Map([['Well', 'Well'], ['Changing', 'Changing'], ['NeedsAttention', 'Needs attention']]);
 const marks = new Map([['Well', '✓'], ['Changing', '▸'], ['NeedsAttention', '!']]);
 
 export const getVerdictTitle = (verdict) => titles.get(verdict.state) ?? 'Unknown';
 
-// staleVerdict replaces the last known one while the cluster cannot be read, because that one may be wrong by now.
-export const staleVerdict = { state: 'Unknown', reason: 'the cluster cannot be read, so everything below may be outdated' };
+// staleVerdict replaces the last known one while the data is stale, because that one may be wrong by now.
+export const staleVerdict = { state: 'Unknown', reason: 'the page has no current data, so everything below may be outdated' };
 
 export function showVerdict(section, verdict) {
   const place = verdict.node && !verdict.remoteCommand ? ` on ${verdict.node}` : '';
   section.dataset.state = verdict.state;
-  renderIfChanged(section, JSON.stringify(verdict), () => [
+  update(section,
     el('span', { class: 'verdict-mark', 'aria-hidden': 'true' }, marks.get(verdict.state) ?? '?'),
     el('div', {}, el('h2', {}, getVerdictTitle(verdict)), el('p', { class: 'reason' }, renderMessage(verdict.reason)),
-      verdict.command && el('p', { class: 'next' }, 'Next, run ', el('code', {}, verdict.remoteCommand ?? verdict.command), place)),
-  ]);
+      verdict.command && el('p', { class: 'next' }, 'Next, run ', el('code', {}, verdict.remoteCommand ?? verdict.command), place),
+      verdict.remedy && el('p', { class: 'advice' }, renderMessage(verdict.remedy))));
 }
 
 // nameCluster returns a short name for the title of the tab, or '' if none is known.
@@ -29,5 +29,5 @@ export function nameCluster(cluster = {}) {
 export function showCluster(element, cluster = {}) {
   const path = cluster.paths?.map((dir) => (dir === '.' ? 'repository root' : dir)).join(' and ') || 'unknown path';
   const text = [cluster.context || cluster.server, path].filter(Boolean).join(' · ');
-  renderIfChanged(element, text, () => text);
+  update(element, text);
 }
