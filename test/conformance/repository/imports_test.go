@@ -34,6 +34,7 @@ var floor = map[string]int{
 	"cmd/perch/internal/config":              10,
 	"cmd/perch/internal/pitfalls":            3,
 	"cmd/perch/internal/explain":             3,
+	"cmd/perch/internal/credentials":         0,
 	"cmd/perch/internal/cli/terminal":        0,
 	"sync/agent":                             9,
 	"sync/rollout":                           8,

@@ -98,7 +98,7 @@ func compareFlags(before, after map[string][]string) (details []Detail) {
 		if values == nil {
 			return nil
 		}
-		return new(strings.Join(values, " "))
+		return new(redactValue(strings.Join(values, " ")))
 	}
 	all := maps.Clone(before)
 	maps.Copy(all, after)

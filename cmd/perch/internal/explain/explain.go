@@ -36,12 +36,8 @@ func DescribeChange(change manifestdir.Change) Change {
 		Restart: isRestart(change),
 		standby: isStandby(change),
 	}
-	var before, after string
-	if change.Old != nil {
-		before = string(change.Old.Content())
-	}
+	before, after := redactManifests(change.Old, change.New)
 	if change.New != nil {
-		after = string(change.New.Content())
 		c.Wave = change.New.Wave()
 	}
 	changedFiles, filesDiff := diffMountedFiles(change.Old, change.New)

@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,10 +16,10 @@ import (
 	"github.com/perch-gitops/perch/render/configmap"
 )
 
-// listMountedFiles returns the printable content of the ConfigMap and Secret files that a Pod mounts, keyed by volume
-// name and path. A nil manifest has no files.
-func listMountedFiles(m *render.Manifest) map[string]string {
-	files := map[string]string{}
+// listMountedFiles returns the ConfigMap and Secret files that a Pod mounts, keyed by volume name and path. A nil manifest
+// has no files.
+func listMountedFiles(m *render.Manifest) map[string]*configmap.File {
+	files := map[string]*configmap.File{}
 	if m == nil {
 		return files
 	}
@@ -31,7 +32,7 @@ func listMountedFiles(m *render.Manifest) map[string]string {
 			continue
 		}
 		for _, file := range dirsByPath[volume.HostPath.Path].Files {
-			files[volume.Name+"/"+file.Path] = redactFile(file)
+			files[volume.Name+"/"+file.Path] = &file
 		}
 	}
 	return files
@@ -69,9 +70,11 @@ func diffMountedFiles(current, desired *render.Manifest) (names []string, diff s
 	union := maps.Clone(before)
 	maps.Copy(union, after)
 	for _, name := range slices.Sorted(maps.Keys(union)) {
-		oldContent, existsBefore := before[name]
-		newContent, existsAfter := after[name]
-		if oldContent == newContent && existsBefore == existsAfter {
+		if reflect.DeepEqual(before[name], after[name]) {
+			continue
+		}
+		oldContent, newContent := redactFiles(before[name], after[name])
+		if oldContent == newContent && before[name] != nil && after[name] != nil {
 			continue
 		}
 		names = append(names, name)

@@ -63,7 +63,8 @@ func TestFind_MountedFiles(t *testing.T) {
 			spec := strings.NewReplacer(
 				"PROGRAM", cmp.Or(c.program, "kube-apiserver"), "FLAGS", c.flags,
 				"MOUNTS", cmp.Or(c.mounts, whole), "VOLUME", cmp.Or(c.volume, configMap),
-			).Replace("  containers: [{name: c, image: i, command: [PROGRAM, FLAGS], volumeMounts: [MOUNTS]}]\n" +
+			).Replace("  containers: [{name: c, image: i, command: [PROGRAM, FLAGS], volumeMounts: [MOUNTS],\n" +
+				"    env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]}]\n" +
 				"  volumes: [{name: v, VOLUME}, {name: host, hostPath: {path: /host}}]\n")
 			expectNodeWarning(t, renderPod(t, spec), c.want)
 		})

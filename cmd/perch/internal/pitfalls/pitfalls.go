@@ -8,7 +8,7 @@ import (
 )
 
 // Warning describes a pitfall, and what to do about it. Its message quotes neither a file nor a value other than a mounted
-// path, because either may be secret.
+// path or the name of a variable, because either may be secret.
 type Warning struct {
 	// Pod is the namespace/name of the Pod.
 	Pod     string
@@ -27,6 +27,7 @@ var rules = []func(subject) []string{
 	checkDiscovery,
 	checkMountedFiles,
 	checkPriority,
+	checkVariables,
 }
 
 // Find returns the warnings about the manifests of one node. Files that cannot be read are not checked.

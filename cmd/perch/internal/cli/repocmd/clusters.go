@@ -64,6 +64,26 @@ func findClusters(ctx context.Context, before *review.Revision, after review.Rev
 	if len(clusters) > 1 && inventory.path != "" {
 		return nil, nil, errInventoryOfSeveralClusters
 	}
+	return clusters, describeRemovedClusters(removed, clusters), err
+}
+
+// findNestedClusters is like review.FindNestedClusters, but describes the removed fleet files. An inventory file selects the
+// cluster at the root, so the others are then only named.
+func findNestedClusters(ctx context.Context, before *review.Revision, after review.Revision, inventory inventoryFlags) ([]review.Cluster, []review.Finding, error) {
+	clusters, removed, err := review.FindNestedClusters(ctx, before, after)
+	warnings := describeRemovedClusters(removed, clusters)
+	if inventory.path == "" {
+		return clusters, warnings, err
+	}
+	for _, cluster := range clusters {
+		dir := cluster.After.Dir()
+		message := "is not checked, because --nodes lists the nodes of the cluster at the root; pass " + dir + " as DIR"
+		warnings = append(warnings, review.Finding{File: clusterdir.FleetFile(dir), Nodes: []string{}, Message: message})
+	}
+	return nil, warnings, err
+}
+
+func describeRemovedClusters(removed []string, clusters []review.Cluster) []review.Finding {
 	warnings := []review.Finding{}
 	for _, dir := range removed {
 		message := "is removed, so the nodes that follow it keep their Pods, and apply no commit until their source.path changes"
@@ -74,5 +94,5 @@ func findClusters(ctx context.Context, before *review.Revision, after review.Rev
 		}
 		warnings = append(warnings, review.Finding{File: clusterdir.FleetFile(dir), Nodes: []string{}, Message: message})
 	}
-	return clusters, warnings, err
+	return warnings
 }

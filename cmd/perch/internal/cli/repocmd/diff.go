@@ -34,7 +34,7 @@ for the working tree. REV1..REV2 and REV1...REV2 have the same meaning as in git
 shows the uncommitted changes. DIR defaults to the cluster or repository that contains the current directory. If it has
 no fleet file, the command compares all clusters below it. The inventory defaults to the nodes in the fleet file of REV2;
 see perch validate for --nodes and --var. An overlay that no node of the inventory uses, such as that of autoscaled
-workers, is compared on its own. Its changes are shown, but do not affect the exit code.
+workers, is compared on its own. Of a Secret, and of a ConfigMap's file with a key or a credential, the output shows only a digest.
 
 The output also lists the changes that nodes would refuse, such as an etcd downgrade, with the overrides that force
 them. It points out the changes that cannot be undone, the refusals that an override suppresses, the changed fields of the fleet
@@ -43,8 +43,9 @@ file, and the expected downtime of API servers and etcd. If barriers divide the 
 If a new override lets a commit through that the nodes have refused, they are compared with the commit that they still run. The
 command searches the last 20 changes for it. If only the nodes know the refusal, as after a rehearsal, it names the last change to Pods.
 
-The command exits with code 0 if no Pod changes, and with code 6 if a Pod changes, if a new override may let one change, or if a
-node cannot be compared because REV1 is invalid for it. If REV2 is invalid, it reports the errors as perch validate does and exits with code 1.
+The command exits with code 0 if no Pod changes, and with code 6 if a Pod or an overlay of unlisted nodes changes, if a new override
+may let a Pod change, or if a node or an overlay cannot be compared because REV1 is invalid for it. If REV2 is invalid, it reports
+the errors as perch validate does and exits with code 1.
 
 --not-above checks a promotion. The command then exits with code 4 if the change, or one of its steps, raises a binary, emulated
 or etcd version above the lowest one on another cluster's nodes at REV2. It also does so if nodes would refuse the change, or if
@@ -148,7 +149,7 @@ func (c Comparison) exitError() error {
 	switch {
 	case len(c.Errors) > 0:
 		return &cli.ExitError{Code: cli.ExitFailed}
-	case len(c.Pods)+len(c.NotCompared)+len(c.Unblocked) > 0:
+	case len(c.Pods)+len(c.NotCompared)+len(c.Unblocked) > 0, !c.Unlisted.IsEmpty():
 		return &cli.ExitError{Code: cli.ExitChanges}
 	}
 	return nil

@@ -27,6 +27,8 @@ type Validation struct {
 	// downtimes that a setting could reduce.
 	Downtimes []review.Downtime `json:"downtimes,omitempty"`
 	Caveats
+	// Clusters has the results of the clusters below one at the root of the repository. Valid covers them too.
+	Clusters []clusterValidation `json:"clusters,omitempty"`
 
 	// since is the value of --since.
 	since string
@@ -53,8 +55,12 @@ func NewValidate(o *cli.Options) *cobra.Command {
 		Short: "Validate the overlays of a fleet repository",
 		Long: `Render and validate every overlay listed in the fleet file (perch.yaml) in DIR, regardless of the nodes that it
 selects. The command needs no agent configuration or node, so it can run before a merge. It exits with code 1 if it finds
-errors. DIR defaults to the cluster or repository that contains the current directory. If DIR has no fleet file, the
-command checks all fleet files below it, and groups the results by cluster.
+errors. DIR defaults to the cluster or repository that contains the current directory. If DIR has no fleet file, or is
+the root of the repository, the command checks all fleet files below it, and groups the results by cluster.
+
+The command also fails if a new or changed file of a ConfigMap has an encryption key, a private key or the credential of a
+kubeconfig, unless the fleet file sets allowPlainSecrets. Without --since, it compares such a file with the upstream branch,
+or with HEAD if there is none.
 
 Whether overlays conflict depends on which of them a node combines. If there is an inventory, the complete set of
 manifests is rendered and validated for each of its nodes, and an error that affects many nodes is reported once. The
@@ -157,6 +163,11 @@ func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validatio
 	if err != nil {
 		return nil, err
 	}
+	nested, nestedWarnings, err := findNestedClusters(cmd.Context(), before, after, flags.inventory)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, nestedWarnings...)
 	warnings = append(warnings, review.CheckTrackedFiles(after)...)
 	if before != nil {
 		idle, err := review.CheckCancellations(cmd.Context(), *before, after)
@@ -168,14 +179,20 @@ func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validatio
 	if len(clusters) > 0 {
 		return validateClusters(cmd, clusters, flags, warnings)
 	}
-	return validateCluster(cmd, review.Cluster{Before: before, After: after}, flags, warnings)
+	result, err := validateCluster(cmd, review.Cluster{Before: before, After: after}, flags, warnings)
+	if err != nil || len(nested) == 0 {
+		return result, err
+	}
+	below, err := validateClusters(cmd, nested, flags, nil)
+	return rootValidation{root: result, below: below}, err
 }
 
 // validateCluster checks one cluster, and adds the given warnings to the result.
-func validateCluster(cmd *cobra.Command, cluster review.Cluster, flags validateFlags, warnings []review.Finding) (validationResult, error) {
+func validateCluster(cmd *cobra.Command, cluster review.Cluster, flags validateFlags, warnings []review.Finding) (clusterResult, error) {
 	options := flags.inventory.toOptions()
 	options.KubeletVersion = string(flags.kubelet)
 	options.MarkKnownAdvice = true
+	options.RejectNewCredentials = true
 	options.Containers = flags.checkFlags.engine
 	// The form of the output depends on the inventory, so it must not change with the nodes of the earlier revision.
 	usesListedNodes := !cmd.Flags().Changed("node") && len(review.ReadFleetFile(cluster.After.Files).Nodes) > 0

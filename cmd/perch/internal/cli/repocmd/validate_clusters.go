@@ -1,6 +1,7 @@
 package repocmd
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 
@@ -35,12 +36,49 @@ func (v Validation) isValid() bool           { return v.Valid }
 func (v FleetValidation) isValid() bool      { return v.Valid }
 func (v RepositoryValidation) isValid() bool { return v.Valid }
 
-func validateClusters(cmd *cobra.Command, clusters []review.Cluster, flags validateFlags, warnings []review.Finding) (validationResult, error) {
+// clusterResult is the result for one cluster.
+type clusterResult interface {
+	validationResult
+	// withClusters returns a copy that includes the results of other clusters.
+	withClusters(RepositoryValidation) clusterResult
+}
+
+func (v Validation) withClusters(others RepositoryValidation) clusterResult {
+	v.Valid = v.Valid && others.Valid
+	v.Clusters = others.Clusters
+	return v
+}
+
+func (v FleetValidation) withClusters(others RepositoryValidation) clusterResult {
+	v.Valid = v.Valid && others.Valid
+	v.Clusters = others.Clusters
+	return v
+}
+
+// rootValidation is the result for a cluster at the root of the repository that has further clusters below it.
+type rootValidation struct {
+	root  clusterResult
+	below RepositoryValidation
+}
+
+func (v rootValidation) isValid() bool { return v.root.isValid() && v.below.Valid }
+
+// MarshalJSON keeps the fields of the root's cluster at the top, so that a further cluster does not break a script.
+func (v rootValidation) MarshalJSON() ([]byte, error) {
+	return json.Marshal(v.root.withClusters(v.below))
+}
+
+func (v rootValidation) printText(out io.Writer) error {
+	clusters := append([]clusterValidation{{Path: ".", Result: v.root}}, v.below.Clusters...)
+	return RepositoryValidation{Valid: v.isValid(), Clusters: clusters}.printText(out)
+}
+
+func validateClusters(cmd *cobra.Command, clusters []review.Cluster, flags validateFlags, warnings []review.Finding) (RepositoryValidation, error) {
 	v := RepositoryValidation{Valid: true, Warnings: warnings}
 	for _, cluster := range clusters {
 		result, err := validateCluster(cmd, cluster, flags, nil)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", cluster.After.Dir(), err)
+			return v, fmt.Errorf("%s: %w", cluster.After.Dir(), err)
 		}
 		v.Valid = v.Valid && result.isValid()
 		v.Clusters = append(v.Clusters, clusterValidation{Path: cluster.After.Dir(), Result: result})

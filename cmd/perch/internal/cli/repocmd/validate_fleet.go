@@ -29,6 +29,8 @@ type FleetValidation struct {
 	// Downtimes has the same meaning as in Validation.
 	Downtimes []review.Downtime `json:"downtimes,omitempty"`
 	Caveats
+	// Clusters has the same meaning as in Validation.
+	Clusters []clusterValidation `json:"clusters,omitempty"`
 
 	// since is the value of --since.
 	since string

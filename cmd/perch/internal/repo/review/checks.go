@@ -47,6 +47,7 @@ var checks = []check{
 	{run: warnAboutRepeatedFlags},
 	{run: warnAboutStaleDigests},
 	{run: warnAboutPitfalls, isAdvice: true},
+	{run: warnAboutLostRecipients},
 	{run: warnAboutRemovedNodes},
 	{run: warnAboutLargeFiles},
 }

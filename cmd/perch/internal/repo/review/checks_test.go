@@ -133,6 +133,8 @@ func TestEngine_WarnsAboutSharedEtcdIdentities(t *testing.T) {
 				fleet += fmt.Sprintf("- {name: cp-%d, vars: {member: %q, ip: %q, cluster: %q}}\n", i, words[0], words[1], words[2])
 			}
 			pod := newPod("etcd", "3.7.0", "--name=${node.member}", "--initial-advertise-peer-urls=https://${node.ip}:2380", "--initial-cluster=${node.cluster}")
+			pod = strings.Replace(pod, "command:", "env: [{name: NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}, "+
+				"{name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}], command:", 1)
 			expectFinding(t, reviewFiles(t, Options{Samples: c.samples}, nil, newTree(fleet, pod)).Warnings, c.want)
 		})
 	}

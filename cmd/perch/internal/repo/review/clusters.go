@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 )
@@ -29,6 +30,37 @@ func FindClusters(ctx context.Context, before *Revision, after Revision) (cluste
 	if err != nil {
 		return nil, nil, err
 	}
+	return pairClusters(ctx, before, after, dirs)
+}
+
+// FindNestedClusters is like FindClusters for the root of a working tree that has a fleet file itself, and returns the
+// other clusters. It returns nothing for any other directory. Copies that Git ignores are not clusters.
+func FindNestedClusters(ctx context.Context, before *Revision, workTree Revision) (clusters []Cluster, removed []string, err error) {
+	if workTree.dir != clusterdir.Root || !workTree.HasFleetFile() {
+		return nil, nil, nil
+	}
+	names, err := gitsrc.FindWorkTreeFiles(ctx, workTree.root, nodeselect.File)
+	if err != nil {
+		return nil, nil, fmt.Errorf("search for fleet files: %w", err)
+	}
+	var dirs []string
+	for _, name := range names {
+		data, readErr := fs.ReadFile(workTree.repository, name)
+		dir, cleanErr := clusterdir.Clean(path.Dir(name))
+		isFleetFile := readErr != nil || clusterdir.IsFleetFile(data) // Validation reports an unreadable file.
+		if name != nodeselect.File && cleanErr == nil && isFleetFile {
+			dirs = append(dirs, dir)
+		}
+	}
+	if len(dirs) == 0 {
+		return nil, nil, nil // Most repositories end here, which saves the search in the earlier revision.
+	}
+	clusters, removed, err = pairClusters(ctx, before, workTree, dirs)
+	return slices.DeleteFunc(clusters, func(c Cluster) bool { return c.After.dir == clusterdir.Root }), removed, err
+}
+
+// pairClusters returns the clusters in dirs with their earlier revisions, and the directories of the removed ones.
+func pairClusters(ctx context.Context, before *Revision, after Revision, dirs []string) (clusters []Cluster, removed []string, err error) {
 	var earlier []string
 	if before != nil {
 		if earlier, err = before.listClusters(); err != nil {

@@ -67,14 +67,12 @@ func Compare(before, after *Fleet) (Report, error) {
 		if check.isAdvice && before != nil && (after.options.OnlyNewAdvice || after.options.MarkKnownAdvice) {
 			earlier := newComparison(nil, before.withOwnNodes())
 			check.run(earlier)
-			if after.options.OnlyNewAdvice {
-				c.warnings.ignore(earlier.warnings.list())
-			}
 			knownAdvice = append(knownAdvice, earlier.warnings.list()...)
 		}
 		check.run(c)
 	}
 	c.warnings.markKnown(knownAdvice)
+	c.warnings.omitsKnown = after.options.OnlyNewAdvice
 	return c.toReport()
 }
 

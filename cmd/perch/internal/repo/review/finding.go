@@ -3,9 +3,11 @@ package review
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/credentials"
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/strictyaml"
@@ -43,6 +45,8 @@ type findingSet struct {
 	items      []Finding
 	indexByKey map[string]int
 	ignored    map[string]bool
+	// omitsKnown leaves the findings with IsKnown out of the list.
+	omitsKnown bool
 }
 
 // add records a finding that concerns no particular target.
@@ -61,6 +65,9 @@ func (s *findingSet) addFor(target Target, f Finding) {
 // addProblem records an error for a node and an overlay, either of which may be empty. Errors whose messages differ only
 // in the node name are merged.
 func (s *findingSet) addProblem(node, overlay string, f Finding) {
+	if kind := credentials.Find([]byte(f.Message)); kind != credentials.None { // kustomize quotes an invalid patch.
+		f.Message = fmt.Sprintf("the error is hidden because it quotes %s; run perch render to see it", kind)
+	}
 	anonymous := f
 	if node != "" {
 		anonymous.Message = strings.ReplaceAll(f.Message, node, "\x00")
@@ -120,20 +127,29 @@ func (s *findingSet) ignore(findings []Finding) {
 	}
 }
 
-// markKnown sets IsKnown in the findings that another revision has too, with the same scope.
+// markKnown sets IsKnown in the findings that another revision has too, with the same scope. Each of those accounts for only
+// one finding, preferably one that has kept its place, so that a second mistake of the same kind is new.
 func (s *findingSet) markKnown(findings []Finding) {
-	isKnown := map[string]bool{}
+	unclaimed, inPlace := map[string]int{}, map[string]bool{}
 	for _, f := range findings {
-		isKnown[f.lastingKey()] = true
+		unclaimed[f.movableKey()]++
+		inPlace[f.lastingKey()] = true
 	}
-	for i, f := range s.items {
-		s.items[i].IsKnown = isKnown[f.lastingKey()]
+	for _, mayHaveMoved := range []bool{false, true} {
+		for i, f := range s.items {
+			if key := f.movableKey(); !f.IsKnown && unclaimed[key] > 0 && (mayHaveMoved || inPlace[f.lastingKey()]) {
+				s.items[i].IsKnown = true
+				unclaimed[key]--
+			}
+		}
 	}
 }
 
 // list returns a copy of the findings. The result is never nil, so that an empty list is encoded as [] in JSON.
 func (s *findingSet) list() []Finding {
-	return slices.DeleteFunc(append([]Finding{}, s.items...), func(f Finding) bool { return s.ignored[f.lastingKey()] })
+	return slices.DeleteFunc(append([]Finding{}, s.items...), func(f Finding) bool {
+		return s.ignored[f.lastingKey()] || (s.omitsKnown && f.IsKnown)
+	})
 }
 
 func (f Finding) key() string {
@@ -144,6 +160,16 @@ func (f Finding) key() string {
 func (f Finding) lastingKey() string {
 	f.Line = 0
 	return fmt.Sprintf("%s %q %q", f.key(), f.Nodes, f.Overlays)
+}
+
+// positionPattern matches the index in a field, and the line or the list item that a message names.
+var positionPattern = regexp.MustCompile(`\[\d+\]|\b(?:line|item) \d+`)
+
+// movableKey is like lastingKey, but also survives the insertion of a line or a list item above any place that the finding names.
+func (f Finding) movableKey() string {
+	f.Field = positionPattern.ReplaceAllString(f.Field, "")
+	f.Message = positionPattern.ReplaceAllString(f.Message, "")
+	return f.lastingKey()
 }
 
 // extendScope adds a node and an overlay, either of which may be empty. Each check visits the nodes in order.

@@ -39,6 +39,8 @@ type Options struct {
 	OnlyNewAdvice bool
 	// MarkKnownAdvice keeps that advice, and sets its IsKnown field.
 	MarkKnownAdvice bool
+	// RejectNewCredentials makes a credential in a new or changed file of a ConfigMap an error instead of a warning.
+	RejectNewCredentials bool
 	// OnProgress is called after each target has been rendered. It may be nil.
 	OnProgress func(done, total int)
 }
@@ -79,6 +81,9 @@ func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (
 	if err == nil && old != nil {
 		report.reportUnblocked(unblocked)
 		err = e.excuseUnpromotedChanges(ctx, old, next, &report)
+	}
+	if err == nil {
+		err = e.reviewCredentials(ctx, old, next, &report)
 	}
 	if err == nil && e.options.Containers != nil {
 		err = e.reviewArguments(ctx, old, next, &report)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,8 +20,20 @@ import (
 // unmatchedChecker finds the images and patches in kustomizations that match nothing. kustomize silently ignores them, so
 // a mistyped name would go unnoticed.
 type unmatchedChecker struct {
-	tree    fs.FS
-	entries []*kustomizationEntry
+	tree fs.FS
+	// kustomizations, objectsByFile and scopeByBase are caches, because many overlays include the same directories.
+	kustomizations map[string]*kustomization
+	objectsByFile  map[string][]objectDocument
+	scopeByBase    map[string]patchScope
+
+	entries   []*kustomizationEntry
+	entryByID map[[2]string]*kustomizationEntry
+}
+
+type kustomization struct {
+	types.Kustomization
+	file string
+	doc  strictyaml.Document
 }
 
 type kustomizationEntry struct {
@@ -38,10 +49,17 @@ func warnAboutIneffectiveEntries(c *comparison) {
 			sets[m.Overlay] = append(sets[m.Overlay], m)
 		}
 	}
-	u := &unmatchedChecker{tree: c.after.revision.Files}
+	u := &unmatchedChecker{
+		tree:           c.after.revision.Files,
+		kustomizations: map[string]*kustomization{},
+		objectsByFile:  map[string][]objectDocument{},
+		scopeByBase:    map[string]patchScope{},
+		entryByID:      map[[2]string]*kustomizationEntry{},
+	}
 	for _, overlay := range c.after.File.Overlays {
 		if set, isRendered := sets[overlay.Path]; isRendered {
-			u.checkKustomization(overlay.Path, set, nil, false)
+			u.checkImages(overlay.Path, set, nil)
+			u.checkPatches(overlay.Path, &patchScope{}, set)
 			for _, warning := range set.Warnings() {
 				c.warnings.add(Finding{File: warning.File, Line: warning.Line, Field: warning.Field, Message: warning.Message})
 			}
@@ -54,60 +72,63 @@ func warnAboutIneffectiveEntries(c *comparison) {
 	}
 }
 
-// checkKustomization checks the kustomization in dir and those that it includes. parentImages holds the image overrides
-// of the including kustomizations, and isRenamed is true if any of them adds a name prefix or suffix.
-func (u *unmatchedChecker) checkKustomization(dir string, set render.Manifests, parentImages []types.Image, isRenamed bool) {
-	file, doc, k := u.readKustomization(dir)
-	if file == "" {
+// checkImages checks the images of the kustomization in dir and of those that it includes. parentImages holds the image
+// overrides of the including kustomizations.
+func (u *unmatchedChecker) checkImages(dir string, set render.Manifests, parentImages []types.Image) {
+	k := u.readKustomization(dir)
+	if k == nil {
 		return
 	}
-	isRenamed = isRenamed || k.NamePrefix != "" || k.NameSuffix != ""
 	for i, image := range k.Images {
 		newName := cmp.Or(image.NewName, image.Name)
 		isOverridden := slices.ContainsFunc(parentImages, func(parent types.Image) bool { return parent.Name == newName })
 		hasVariable := strings.Contains(newName, "${") // The rendered name differs between nodes.
-		u.recordEntry(file, doc, fmt.Sprintf("images[%d]", i), isOverridden || hasVariable || hasImage(set, newName),
-			"no container uses image %q, so this entry has no effect; the name must include the registry, but no tag or digest", image.Name)
-	}
-	for i, patch := range k.Patches {
-		target := patch.Target
-		if target == nil || target.Name == "" {
-			continue
+		problem := ""
+		if !isOverridden && !hasVariable && !hasImage(set, newName) {
+			problem = fmt.Sprintf("no container uses image %q, so this entry has no effect; the name must include the registry, but no tag or digest", image.Name)
 		}
-		if target.LabelSelector != "" || target.AnnotationSelector != "" {
-			continue
-		}
-		matched := isRenamed || hasPod(set, target) || u.isDeleteOrRename(dir, patch)
-		u.recordEntry(file, doc, fmt.Sprintf("patches[%d]", i), matched, "no Pod is named %q, so this patch has no effect", target.Name)
+		u.recordEntry(k, fmt.Sprintf("images[%d]", i), problem)
 	}
-	parentImages = slices.Concat(parentImages, k.Images)
-	for _, child := range slices.Concat(k.Resources, k.Components) {
-		u.checkKustomization(path.Join(dir, child), set, parentImages, isRenamed)
+	parentImages = slices.Concat(parentImages, k.Images, k.ImageTags) //nolint:staticcheck // Repositories may use the deprecated field.
+	for _, child := range slices.Concat(k.listResources(), k.Components) {
+		u.checkImages(path.Join(dir, child), set, parentImages)
 	}
 }
 
-func (u *unmatchedChecker) recordEntry(file string, doc strictyaml.Document, field string, matched bool, format string, args ...any) {
-	i := slices.IndexFunc(u.entries, func(e *kustomizationEntry) bool { return e.File == file && e.Field == field })
-	if i < 0 {
-		i = len(u.entries)
-		u.entries = append(u.entries, &kustomizationEntry{Finding: Finding{File: file, Line: doc.NearestLine(field), Field: field, Message: fmt.Sprintf(format, args...)}})
+// recordEntry records the result of an entry in one overlay. The problem is empty if the entry has an effect there.
+func (u *unmatchedChecker) recordEntry(k *kustomization, field, problem string) {
+	id := [2]string{k.file, field}
+	entry := u.entryByID[id]
+	if entry == nil {
+		entry = &kustomizationEntry{Finding: Finding{File: k.file, Line: k.doc.NearestLine(field), Field: field, Message: problem}}
+		u.entryByID[id] = entry
+		u.entries = append(u.entries, entry)
 	}
-	u.entries[i].matched = u.entries[i].matched || matched
+	entry.matched = entry.matched || problem == ""
 }
 
-// readKustomization reads the kustomization in dir. The file name is empty if there is no readable kustomization, which
-// rendering has already reported.
-func (u *unmatchedChecker) readKustomization(dir string) (file string, doc strictyaml.Document, k types.Kustomization) {
+// readKustomization returns the kustomization in dir, or nil if dir is a file. Rendering has already read it.
+func (u *unmatchedChecker) readKustomization(dir string) *kustomization {
+	if k, isCached := u.kustomizations[dir]; isCached {
+		return k
+	}
+	u.kustomizations[dir] = nil
 	for _, name := range konfig.RecognizedKustomizationFileNames() {
-		content, err := fs.ReadFile(u.tree, path.Join(dir, name))
+		k := &kustomization{file: path.Join(dir, name)}
+		content, err := fs.ReadFile(u.tree, k.file)
 		if err != nil {
 			continue
 		}
-		if doc, err = strictyaml.ParseSingle(content); err == nil && strictyaml.Decode(content, &k) == nil {
-			file = path.Join(dir, name)
+		if k.doc, err = strictyaml.DecodeAnyCase(content, &k.Kustomization); err == nil {
+			u.kustomizations[dir] = k
 		}
+		break
 	}
-	return file, doc, k
+	return u.kustomizations[dir]
+}
+
+func (k *kustomization) listResources() []string {
+	return slices.Concat(k.Resources, k.Bases) //nolint:staticcheck // Repositories may use the deprecated field.
 }
 
 func hasImage(set render.Manifests, name string) bool {
@@ -115,39 +136,4 @@ func hasImage(set render.Manifests, name string) bool {
 	return slices.ContainsFunc(set, func(m render.Manifest) bool {
 		return slices.ContainsFunc(slices.Concat(m.Pod.Spec.InitContainers, m.Pod.Spec.Containers), runsImage)
 	})
-}
-
-// isDeleteOrRename reports whether a patch deletes or renames its target. perch init generates a delete patch for a node
-// that does not run a Pod of the base.
-func (u *unmatchedChecker) isDeleteOrRename(dir string, patch types.Patch) bool {
-	text := []byte(patch.Patch)
-	if patch.Path != "" {
-		text, _ = fs.ReadFile(u.tree, path.Join(dir, patch.Path)) //nolint:errcheck // Rendering has already read the file.
-	}
-	if patch.Options != nil && patch.Options.AllowNameChange {
-		return true
-	}
-	docs, _ := strictyaml.ParseDocuments(text)
-	return slices.ContainsFunc(docs, func(d strictyaml.Document) bool {
-		if directive, _ := d.Scalar("$patch"); directive == "delete" {
-			return true
-		}
-		for i := range d.Len("") {
-			if pointer, _ := d.Scalar(fmt.Sprintf("[%d].path", i)); pointer == "/metadata/name" {
-				return true
-			}
-		}
-		return false
-	})
-}
-
-// hasPod reports whether target selects a Pod in set. As in kustomize, the pattern must match the whole name
-// (api/types/selector.go).
-func hasPod(set render.Manifests, target *types.Selector) bool {
-	name, err := regexp.Compile("^(?:" + target.Name + ")$")
-	isOtherKind := target.Kind != "" && target.Kind != "Pod"
-	if err != nil || isOtherKind {
-		return true // Such targets are outside the scope of this check.
-	}
-	return slices.ContainsFunc(set, func(m render.Manifest) bool { return name.MatchString(m.Name) })
 }
