@@ -75,6 +75,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 
 		UsedOverrides:  p.listUsedOverrides(),
 		Untested:       r.rehearsals.listUntested(p),
+		Earlier:        p.next.Earlier.Since(stored.Confirmed),
 		WaitingDigest:  r.findWaitingDigest(p),
 		KubeletView:    view,
 		LeaderFiles:    p.leaderFiles,

@@ -138,7 +138,7 @@ func (r *Rollout) markDegraded(t *ledger.Change, healthErr error) (lifecycle.Out
 	}
 	saveErr := r.store.Save(stored)
 	degradedErr := fmt.Errorf("degraded: the confirmed revision %s was restored, but the node is still unhealthy; inspect the node or push a fix; "+
-		"the rolled-back revision %s is not blocked and will be retried later. Cause: %w\nReason for the rollback: %s",
+		"the node will retry the rolled-back revision %s later. Cause: %w\nReason for the rollback: %s",
 		t.From.Short(), t.To.Short(), healthErr, t.Rollback.Describe())
 	if t.Rollback.Obstacle != "" {
 		degradedErr = newIncompleteRollbackError(t.Transaction)
@@ -216,6 +216,7 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 	}
 	record.Overrides = t.UsedOverrides
 	record.Untested = t.Untested
+	record.Earlier = t.Earlier
 	record.Restarts = t.Starts
 	if t.Rollback != nil {
 		record.Reason = t.Rollback.Describe()

@@ -31,6 +31,8 @@ type Record struct {
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	// Untested lists the Pods that were changed although their rehearsal had no verdict.
 	Untested []UntestedPod `json:"untested,omitempty"`
+	// Earlier lists the commits that arrived together with Commit.
+	Earlier EarlierCommits `json:"earlier,omitzero"`
 	Trigger
 }
 

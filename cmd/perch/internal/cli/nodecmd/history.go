@@ -34,6 +34,7 @@ func NewHistoryCommand(o *cli.Options) *cobra.Command {
 		Short: "Show the revision history of a node",
 		Long: `List the changes on this node, newest first, with their commit, author, subject,
 kind, outcome, duration and API server downtime, and the overrides that they used.
+If a change applied several commits at once, the earlier ones are listed below it.
 An asterisk marks the confirmed revision. "perch rollback" can restore any
 revision that is still retained.
 
@@ -97,7 +98,7 @@ func printHistory(history state.History, width int, out io.Writer) error {
 			continue
 		}
 		e := entries[i-1]
-		for _, detail := range []string{sanitize.OneLine(e.Trigger.Describe()), e.formatReason()} {
+		for _, detail := range append([]string{sanitize.OneLine(e.Trigger.Describe()), e.formatReason()}, e.formatEarlierCommits()...) {
 			if detail != "" {
 				w.Printf("%s\n", truncateMiddle("     "+detail, width))
 			}
@@ -149,6 +150,17 @@ func (e historyEntry) formatReason() string {
 		return "blocked: " + sanitize.OneLine(e.Reason)
 	}
 	return sanitize.OneLine(e.Reason)
+}
+
+// formatEarlierCommits returns a line for each commit that arrived together with that of the change.
+func (e historyEntry) formatEarlierCommits() (lines []string) {
+	for _, c := range e.Earlier.Commits {
+		lines = append(lines, sanitize.OneLine("includes "+sanitize.ShortHash(c.Commit)+": "+c.Subject))
+	}
+	if e.Earlier.IsTruncated {
+		lines = append(lines, sanitize.OneLine("includes more commits: git log "+sanitize.ShortHash(e.Earlier.Base)+".."+e.ShortCommit()))
+	}
+	return lines
 }
 
 // formatAuthor returns the author's name without the email address.

@@ -32,3 +32,13 @@ func TestPrintHistory_NamesUntestedPods(t *testing.T) {
 		t.Errorf("got %v, want %q in:\n%s", err, want, &text)
 	}
 }
+
+func TestPrintHistory_ListsEarlierCommits(t *testing.T) {
+	earlier := state.EarlierCommits{Base: "aaa", Commits: []state.CommitSummary{{Commit: "bbb", Subject: "Keep\nEvents"}}, IsTruncated: true}
+	record := state.Record{Origin: state.Origin{Commit: "ccc"}, Earlier: earlier}
+	var text strings.Builder
+	err := printHistory(state.History{Revisions: []state.HistoryEntry{{Record: record}}}, 0, &text)
+	if want := "includes bbb: Keep Events\n     includes more commits: git log aaa..ccc\n"; err != nil || !strings.Contains(text.String(), want) {
+		t.Errorf("got %v, want %q in:\n%s", err, want, &text)
+	}
+}
