@@ -54,7 +54,7 @@ func (k *kubeadmWatch) check(ctx context.Context) {
 	k.checkedAt = time.Now()
 	var advice []lifecycle.Advice
 	if server := findVersionedAPIServer(scan.Pods()); server != nil {
-		lag := k.updateLag(ctx, scan.Pods(), server.EffectiveVersion())
+		lag := k.updateLag(ctx, scan.Pods(), *server)
 		if lag.Recorded != "" && time.Since(lag.Since) >= kubeadmLagTimeout {
 			advice = append(advice, adviseOnKubeadmLag(lag.Recorded, *server))
 		}
@@ -72,7 +72,7 @@ func findVersionedAPIServer(installed render.Manifests) *controlplane.Component 
 }
 
 // updateLag returns the current lag, or the zero value. If kubeadm's version cannot be read, the stored one applies.
-func (k *kubeadmWatch) updateLag(ctx context.Context, installed render.Manifests, effective *version.Version) state.KubeadmLag {
+func (k *kubeadmWatch) updateLag(ctx context.Context, installed render.Manifests, server controlplane.Component) state.KubeadmLag {
 	stored := state.ReadKubeadmLag(k.store.Dir())
 	recorded, err := k.node.ReadKubeadmVersion(ctx, installed)
 	if err != nil {
@@ -80,7 +80,7 @@ func (k *kubeadmWatch) updateLag(ctx context.Context, installed render.Manifests
 		recorded = stored.Recorded
 	}
 	var lag state.KubeadmLag
-	if parsed, err := version.ParseSemantic(recorded); err == nil && parsed.Major() == effective.Major() && parsed.Minor() < effective.Minor() {
+	if parsed, err := version.ParseSemantic(recorded); err == nil && (lagsByMinor(parsed, server) || lagsByPatch(parsed, server)) {
 		lag = state.KubeadmLag{Recorded: "v" + parsed.String(), Since: state.Now()}
 	}
 	if lag.Recorded == stored.Recorded && !stored.Since.After(time.Now()) { // The clock may have been set back.
@@ -92,9 +92,33 @@ func (k *kubeadmWatch) updateLag(ctx context.Context, installed render.Manifests
 	return lag
 }
 
-// adviseOnKubeadmLag returns the command for the minor version after the recorded one, since kubeadm cannot skip any.
+func lagsByMinor(recorded *version.Version, server controlplane.Component) bool {
+	effective := server.EffectiveVersion()
+	return recorded.Major() == effective.Major() && recorded.Minor() < effective.Minor()
+}
+
+// lagsByPatch reports whether kubeadm would give a new node an older patch release. A kubeadm that cannot skip the control
+// plane offers no remedy.
+func lagsByPatch(recorded *version.Version, server controlplane.Component) bool {
+	running := server.Version()
+	isSameMinor := recorded.Major() == running.Major() && recorded.Minor() == running.Minor()
+	isEmulating := server.EffectiveVersion().Minor() != running.Minor()
+	hasRemedy := running.Minor() >= controlplane.MinKubeadmSkipPhasesMinor
+	return isSameMinor && !isEmulating && hasRemedy && recorded.Patch() < running.Patch()
+}
+
+// adviseOnKubeadmLag returns the command for the running version, or for the minor version after the recorded one, since
+// kubeadm cannot skip any.
 func adviseOnKubeadmLag(recorded string, server controlplane.Component) lifecycle.Advice {
-	next := version.MustParseSemantic(recorded).Minor() + 1
+	parsed := version.MustParseSemantic(recorded)
+	next := parsed.Minor() + 1
+	problem := fmt.Sprintf("the upgrade to %s is final, but kubeadm-config still has kubernetesVersion %s, so CoreDNS, kube-proxy and the RBAC rules are behind",
+		server.EffectiveVersion(), recorded)
+	if lagsByPatch(parsed, server) {
+		next = parsed.Minor()
+		problem = fmt.Sprintf("the API server runs v%s, but kubeadm-config still has kubernetesVersion %s, so kube-proxy is behind, and `kubeadm join` installs that version",
+			server.Release(), recorded)
+	}
 	target := "$(kubeadm version -o short)"
 	if server.Version().Minor() == next {
 		target = controlplane.KubeadmVersion("v" + server.Release())
@@ -106,8 +130,7 @@ func adviseOnKubeadmLag(recorded string, server controlplane.Component) lifecycl
 		flags = " --skip-phases=control-plane" + flags
 	}
 	return lifecycle.Advice{
-		Problem: fmt.Sprintf("the upgrade to %s is final, but kubeadm-config still has kubernetesVersion %s, so CoreDNS, kube-proxy and the RBAC rules are behind",
-			server.EffectiveVersion(), recorded),
-		Fix: fmt.Sprintf("run `kubeadm upgrade apply %s%s` with kubeadm 1.%d on one control-plane node%s", target, flags, next, caution),
+		Problem: problem,
+		Fix:     fmt.Sprintf("run `kubeadm upgrade apply %s%s` with kubeadm 1.%d on one control-plane node%s", target, flags, next, caution),
 	}
 }

@@ -84,7 +84,10 @@ func TestAgent_WarnsIfKubeadmLags(t *testing.T) {
 	for name, c := range map[string]struct{ container, recorded, want string }{
 		"one minor version":            {server, "v1.36.3", "`kubeadm upgrade apply v1.37.2 --skip-phases=control-plane` with kubeadm 1.37"},
 		"two minor versions":           {server, "v1.35.1", "`kubeadm upgrade apply $(kubeadm version -o short) --skip-phases=control-plane` with kubeadm 1.36"},
-		"a patch release":              {server, "v1.37.0", ""},
+		"a patch release":              {server, "v1.37.0", "`kubeadm upgrade apply v1.37.2 --skip-phases=control-plane` with kubeadm 1.37"},
+		"the same release":             {server, "v1.37.2", ""},
+		"a reverted patch release":     {server, "v1.37.3", ""},
+		"a patch release of 1.31":      {"image: kube-apiserver:v1.31.9, command: [kube-apiserver]", "v1.31.2", ""},
 		"no kubeadm":                   {server, "", ""},
 		"a malformed record":           {server, "stable", ""},
 		"an upgrade that is not final": {"image: kube-apiserver:v1.37.2, command: [kube-apiserver, --emulated-version=1.36]", "v1.36.3", ""},
