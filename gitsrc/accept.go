@@ -26,7 +26,9 @@ func (s *Source) accept(ctx context.Context, from *endpoint, ref remote.Ref, las
 		}
 	}
 	signer, err := s.verifySignature(peeled, ref)
-	if err != nil {
+	if err != nil && !s.target.isTagBased() {
+		return nil, adviseOnUnsignedHead(err)
+	} else if err != nil {
 		return nil, err
 	}
 	warning, err := s.checkHistory(ctx, peeled.commit, ref.Name, last)
@@ -46,6 +48,15 @@ func (s *Source) accept(ctx context.Context, from *endpoint, ref remote.Ref, las
 		c.Accepted.Tag, c.Accepted.Versions = ref.Name, last.withVersion(ref.Name, c.Hash)
 	}
 	return c, nil
+}
+
+// adviseOnUnsignedHead adds the remedy to the refusal of a branch whose newest commit is unsigned. Amending that commit is no
+// remedy, because nodes that have accepted it would refuse the new history.
+func adviseOnUnsignedHead(err error) error {
+	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Reason == signature.ReasonUnsigned {
+		refusal.Text += `; if you trust it, push a signed commit on top of it: git commit -S --allow-empty -m "Sign the history" && git push`
+	}
+	return err
 }
 
 // verifySignature verifies the signature of the commit or, if the ref is an annotated tag, of the tag, and returns the

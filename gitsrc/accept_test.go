@@ -57,7 +57,7 @@ func TestOnlyWhatIsSignedIsFetched(t *testing.T) {
 	wantRefusal(t, refusedAfter(t, s, c.Accepted, "commit signature verification failed", "nothing was changed"), "unknown-key")
 	r.Git("config", "commit.gpgsign", "false")
 	r.Commit("a.yaml", "nobody's\n")
-	wantRefusal(t, refusedAfter(t, s, c.Accepted), "unsigned")
+	wantRefusal(t, refusedAfter(t, s, c.Accepted, "git commit -S --allow-empty"), "unsigned")
 	forged := strings.Replace(r.Git("cat-file", "commit", good), "Write a.yaml", "Wrote a.yaml", 1)
 	r.Git("update-ref", "refs/heads/main", r.StoreObject("commit", forged+"\n"))
 	wantRefusal(t, fetchError(t, s), "broken")

@@ -125,10 +125,10 @@ source:
 #   listen: 127.0.0.1:9435                 # Serves /metrics, /healthz and /readyz. Must be a loopback address.
 #   textfile: /var/lib/node_exporter/textfile_collector/perch.prom   # A file in node_exporter's --collector.textfile.directory (/var/lib/prometheus/node-exporter on Debian).
 # notifications:                           # Up to 16 targets, each retried independently for up to a day. Empty by default.
-# - url: https://hooks.example.com/perch   # Must use https, or http with a loopback address.
+# - url: https://hooks.example.com/perch   # Must use https, or http with a loopback address. For commit statuses, the URL of the repository.
 #   urlFile: ""                            # A file with mode 0600 that contains the URL. Use it instead of url if the URL is a secret, as with Slack.
 #   format: json                           # Set to "slack" for Slack, Mattermost and compatible services. For commit statuses: github, gitlab, gitea or forgejo.
-#   cluster: ""                            # For commit statuses only: the name of this cluster. The url is then that of the repository.
+#   cluster: ""                            # The name of this cluster in each event (default: source.path), or in a commit status.
 #   events: [RolledBack, Degraded, Recovered, Refused, Stale, Warning]   # Confirmed is also available.
 #   secretFile: /etc/perch/hook-secret     # Signs the body in the X-Hub-Signature-256 header, as GitHub does.
 #   bearerTokenFile: /etc/perch/hook-token

@@ -58,8 +58,7 @@ func splitCommit(raw []byte) (signedObject, error) {
 		isForbidden[h.name] = isSignature || h.name == "encoding"
 	}
 	if s.signature == nil {
-		return signedObject{}, newVerificationError(ReasonUnsigned, "commit is not signed; sign it (git commit --amend -S, "+
-			"or git rebase --exec for several commits) and push again")
+		return signedObject{}, newVerificationError(ReasonUnsigned, "commit is not signed")
 	}
 	s.payload = append(s.payload, body...)
 	return s, nil

@@ -73,7 +73,8 @@ func describeDelay(node *Node, commit string) string {
 	case node.DesiredCommit != commit && node.WaitingFor == lifecycle.WaitingForFix:
 		return ", and failed to apply the newest commit that it fetched; run `perch status " + node.Name + "` for details"
 	case node.DesiredCommit != commit:
-		return " and has not evaluated it; if perch no longer runs on that node, run `kubectl label node " + node.Name + " perch/group-` to remove it from the group"
+		return " and has not evaluated it; if that lasts, check its agent with `systemctl status perch` there; " +
+			"if perch was removed from that node, run `kubectl label node " + node.Name + " perch/group-` to remove it from the group"
 	// A node reports this reason until its change has finished.
 	case node.WaitingFor == lifecycle.CheckSlot:
 		return " (it is changing or waiting for a rollout slot)"

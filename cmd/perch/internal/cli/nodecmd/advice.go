@@ -190,7 +190,7 @@ func (v statusView) suggestNextStep() string {
 		return "etcd has " + strings.Join(v.InProgress.NeededKeys, " and ") + ", so a revert is refused: " +
 			"push a fix that keeps that key and repairs or removes what fails, such as a KMS provider, and run `perch sync`"
 	case isDegraded:
-		return "push a fix and run `perch sync`; or run `perch hold`, repair the node manually, and run `perch release`"
+		return v.suggestRepair()
 	}
 	for _, pod := range v.FailingPods {
 		if pod.Fix != "" {
@@ -246,6 +246,17 @@ func (v statusView) isRollbackAwaitingRuntime() bool {
 		return false
 	}
 	return v.Held == nil || (v.Held.File == "" && v.Held.Revision == v.InProgress.From.Digest)
+}
+
+// suggestRepair returns the advice for a degraded node. Nothing records a repair, so it must also be true after one. The kubelet
+// delays the restart of a crashing container by up to five minutes (MaxCrashLoopBackOff in pkg/kubelet/kubelet.go).
+func (v statusView) suggestRepair() string {
+	afterRepair := "wait up to five minutes for the kubelet to restart its Pods"
+	if r := v.ActiveBackoff(v.now); r != nil {
+		afterRepair += ", or run `perch retry " + sanitize.ShortHash(r.Digest) + "` to try the commit again now"
+	}
+	return "if you have already repaired the node, " + afterRepair + "; otherwise push a fix and run `perch sync`, " +
+		"or run `perch hold`, repair the node manually, and run `perch release`"
 }
 
 // suggestOverride returns a clause about the override of a rejection, or an empty string if it has none. The last error lacks the

@@ -3,6 +3,7 @@ package nodecmd
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
@@ -78,5 +79,18 @@ func TestStatusView_NamesTheKeyThatAFixMustKeep(t *testing.T) {
 	got := statusView{Node: status.Node{State: lifecycle.PhaseDegraded, InProgress: change}}.suggestNextStep()
 	if !strings.Contains(got, "the aescbc key first") || !strings.Contains(got, "push a fix that keeps that key") {
 		t.Errorf("next step = %q", got)
+	}
+}
+
+func TestStatusView_LeadsOnAfterARepair(t *testing.T) {
+	now := time.Now()
+	view := statusView{now: now, Node: statuses["degraded"]}
+	if got := view.suggestNextStep(); !strings.HasPrefix(got, "if you have already repaired the node, wait") {
+		t.Errorf("next step = %q", got)
+	}
+	view.Desired = &state.Origin{Digest: "c0ffee"}
+	view.Deferred = []status.Rejection{{Digest: "c0ffee", Time: now.Add(-time.Minute), Until: now.Add(time.Minute)}}
+	if got := view.suggestNextStep(); !strings.Contains(got, "`perch retry c0ffee`") {
+		t.Errorf("during a backoff, next step = %q", got)
 	}
 }

@@ -54,6 +54,9 @@ With --wait, the exit codes of "perch sync --wait" also apply.`,
 			if fleetOptions.Fleet {
 				return fleetOptions.Run(cmd, o)
 			}
+			if err := checkHashArgument(cmd, args, "to retry a commit on all nodes, run `perch retry --fleet`"); err != nil {
+				return err
+			}
 			request := api.Request{}
 			if len(args) > 0 {
 				request.Digest = args[0]

@@ -75,6 +75,9 @@ Exit codes:
   perch rollback --override "EtcdVersion: kube-system/etcd 3.7.3 -> 3.6.16"`,
 		Args: rejectEmptyArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkHashArgument(cmd, args, "`perch history` lists the commits to return to"); err != nil {
+				return err
+			}
 			c, err := o.LoadPartialConfig(cmd)
 			if err != nil {
 				return err

@@ -76,7 +76,8 @@ func (v *view) findSilentNodes(j judge) Verdict {
 			isLate[m.Name] = isOverdue && !hasFetched
 		}
 	}
-	return j.findNodes("has not fetched the latest commit long after the others", "have not fetched the latest commit long after the others", func(n Node) bool {
+	const finding = " not fetched the latest commit long after the others"
+	return j.findNodes("has"+finding+"; check that its agent is running", "have"+finding+"; check that their agents are running", func(n Node) bool {
 		return isLate[n.Name] && (n.State == StateBehind || n.State == StateDone)
 	})
 }
