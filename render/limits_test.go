@@ -41,7 +41,7 @@ func TestLimits(t *testing.T) {
 		"bytes":    {func(l *limits) { l.maxReadBytes = 1000 }, "total file size exceeds 1000 bytes"},
 		"depth":    {func(l *limits) { l.maxDepth = 2 }, "exceed the limit of 2 nesting levels"},
 		"visits":   {func(l *limits) { l.maxKustomizations = 3 }, "or 3 in total"},
-		"pods":     {func(l *limits) { l.maxObjects = 2 }, "renders 3 objects, exceeding the limit of 2"},
+		"pods":     {func(l *limits) { l.maxObjects = 2 }, "3 objects, exceeding the limit of 2"},
 		"included": {func(l *limits) { l.maxIncludedBytes = 500 }, `exceeds the limit of 500 bytes of resources`},
 		"rendered": {func(l *limits) { l.maxRenderedBytes = 500 }, "rendered output exceeds 500 bytes"},
 	} {
@@ -51,5 +51,12 @@ func TestLimits(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), tt.want) || !errors.As(err, new(Problems)) {
 			t.Errorf("%s: got %v", name, err)
 		}
+	}
+}
+
+func TestOverlays_RefusesAKustomizationWithCostlyAliases(t *testing.T) {
+	images := "images: [{name: &a " + strings.Repeat("x", 100_000) + "}" + strings.Repeat(", {name: *a}", 200) + "]"
+	if _, err := overlays(t, treeOf(one(images)), "o"); err == nil || !strings.Contains(err.Error(), "aliases expand to more than 16 MiB") {
+		t.Errorf("got %.200v", err)
 	}
 }

@@ -104,11 +104,19 @@ func (r renderer) build(ctx context.Context, src *treeReader, overlay string) (b
 	if err := w.walkDirectory(overlay, location{}, nil, types.KustomizationKind); err != nil || len(w.problems) > 0 {
 		return builtOverlay{walker: w}, err
 	}
+	count := w.countObjects()
+	if atLeast := count.included - count.droppable; atLeast > r.limits.maxObjects {
+		w.addProblem("", 0, "", "renders at least %d objects, exceeding the limit of %d", atLeast, r.limits.maxObjects)
+		return builtOverlay{walker: w}, nil
+	}
 	memory, err := newMemoryTree(w.memory)
 	if err != nil {
 		return builtOverlay{walker: w}, err
 	}
 	objects, err := runBuild(ctx, memory, overlay, r.run)
+	if errors.Is(err, errRenderTimeout) && count.included > r.limits.maxObjects {
+		err = fmt.Errorf("%w; the overlay includes %d objects, and may render at most %d", err, count.included, r.limits.maxObjects)
+	}
 	if errors.As(err, new(transientError)) {
 		return builtOverlay{walker: w}, err
 	} else if err != nil {

@@ -178,6 +178,11 @@ func (w *walker) findKustomization(dir string, at location) (string, error) {
 // decodeKustomization decodes a kustomization strictly and rejects unsupported fields.
 func (w *walker) decodeKustomization(file string, content []byte, k *types.Kustomization, wantKind string) (strictyaml.Document, bool) {
 	before := len(w.problems)
+	// A kustomization is expanded again for kustomize, so it gets the lower limit, which is twice that of the output.
+	if err := strictyaml.CheckAliases(content); err != nil {
+		w.addProblem(file, 0, "", "%v; shorten the values that they repeat", err)
+		return strictyaml.Document{}, false
+	}
 	// kustomize matches field names case-insensitively (api/types/kustomization.go, Unmarshal).
 	doc, err := strictyaml.DecodeAnyCase(content, k)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // Election describes the Lease with which the instances of a controller manager or scheduler elect their leader.
@@ -93,7 +94,7 @@ func readClientConfig(client Component, readFile func(file string) ([]byte, erro
 	if err != nil {
 		return config, err
 	}
-	if yaml.Unmarshal(data, &config) != nil {
+	if strictyaml.UnmarshalLenient(data, &config) != nil {
 		return config, fmt.Errorf("%s is not a scheduler configuration", file) // The parser's error may quote the file.
 	}
 	return config, nil

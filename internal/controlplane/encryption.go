@@ -2,10 +2,12 @@ package controlplane
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // EncryptionConfigFlag names the API server's EncryptionConfiguration. It is also the prefix of the flags that refine it.
@@ -72,7 +74,9 @@ func (k EncryptionKey) Socket() string {
 // ParseEncryptionConfig parses an EncryptionConfiguration. Its error never quotes the text, which holds keys.
 func ParseEncryptionConfig(data []byte) (EncryptionConfig, error) {
 	var config EncryptionConfig
-	if err := yaml.Unmarshal(data, &config); err != nil {
+	if err := strictyaml.UnmarshalLenient(data, &config); errors.As(err, new(*strictyaml.TooLargeError)) {
+		return EncryptionConfig{}, fmt.Errorf("the encryption configuration is too costly to decode: %w", err)
+	} else if err != nil {
 		return EncryptionConfig{}, errors.New("the encryption configuration is malformed")
 	}
 	return config, nil

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // EtcdStorage describes where an etcd member keeps its data, and how it treats that data when it starts.
@@ -114,7 +115,7 @@ func readEtcdSettings(pod *corev1.Pod, member Component, file string, readFile f
 	if err != nil {
 		return settings, err
 	}
-	err = yaml.Unmarshal(data, &settings)
+	err = strictyaml.UnmarshalLenient(data, &settings)
 	return settings, err
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // Config is a kubeconfig.
@@ -73,7 +75,10 @@ type User struct {
 // quotes the text, which may hold a key.
 func Parse(data []byte) (Config, error) {
 	var config Config
-	text, err := yaml.YAMLToJSON(data)
+	text, err := strictyaml.ConvertToJSON(data)
+	if errors.As(err, new(*strictyaml.TooLargeError)) {
+		return Config{}, fmt.Errorf("the kubeconfig is too costly to decode: %w", err)
+	}
 	if err != nil || json.UnmarshalCaseSensitivePreserveInts(text, &config) != nil {
 		return Config{}, errors.New("not a valid kubeconfig")
 	}

@@ -13,7 +13,7 @@ import (
 // DecodeAnyCase is like Decode, but matches field names case-insensitively, as encoding/json does. It is meant for
 // files that belong to programs with that behavior. The returned document uses the canonical field names.
 func DecodeAnyCase(data []byte, into any) (Document, error) {
-	doc, err := ParseSingle(data)
+	doc, err := parseForDecoding(data)
 	if err != nil {
 		return doc, err
 	}

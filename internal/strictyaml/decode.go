@@ -3,6 +3,8 @@
 // Strict decoding requires exactly one document, matches keys case-sensitively, and rejects unknown fields, duplicate
 // keys and wrong types. UnmarshalStrict from sigs.k8s.io/yaml is not used because it matches keys case-insensitively
 // and stops at the first error.
+//
+// The files of other programs are read with UnmarshalLenient and ConvertToJSON, which only limit the cost.
 package strictyaml
 
 import (
@@ -26,7 +28,7 @@ const maxTypeErrors = 50
 //
 // The error is of type Problems and lists every problem. On error, into is not modified.
 func Decode(data []byte, into any) error {
-	doc, err := ParseSingle(data)
+	doc, err := parseForDecoding(data)
 	if err != nil {
 		return err
 	}
@@ -44,7 +46,7 @@ func (d Document) decode(data []byte, into any) error {
 // DecodePartial is like Decode, but decodes the valid fields even if there are problems, so that the caller can
 // validate them further.
 func DecodePartial(data []byte, into any) (problems Problems) {
-	doc, err := ParseSingle(data)
+	doc, err := parseForDecoding(data)
 	if err != nil {
 		errors.As(err, &problems)
 		return problems
@@ -85,7 +87,15 @@ func (d Document) validate(data []byte, into any) (problems Problems, text []byt
 	return problems, rest
 }
 
-// ParseSingle returns the only document in data. It accepts the same streams as Decode.
+// parseForDecoding is like ParseSingle, with the lower limit of a document that is parsed repeatedly.
+func parseForDecoding(data []byte) (Document, error) {
+	if err := checkNodeCount(data, maxDecodedNodes); err != nil {
+		return Document{}, Problems{{Message: err.Error() + "; shorten the file"}}
+	}
+	return ParseSingle(data)
+}
+
+// ParseSingle returns the only document in data. It accepts every stream that Decode accepts.
 func ParseSingle(data []byte) (Document, error) {
 	all, err := parse(data)
 	if err != nil {
@@ -160,7 +170,7 @@ func removeFirstInvalid(text []byte, into reflect.Type, err error) (Problem, []b
 		_, prefixErr := kjson.UnmarshalStrict(truncateBefore(text, values, i+1), reflect.New(into).Interface(), kjson.DisallowUnknownFields)
 		return prefixErr != nil && prefixErr.Error() == err.Error()
 	})
-	p := Problem{Field: values[i].path, Message: err.Error()}
+	p := Problem{Field: values[i].path.String(), Message: err.Error()}
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		p.Message = describeTypeError(typeErr) + durationHint(into, p.Field)
 	}

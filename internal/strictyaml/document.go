@@ -19,6 +19,12 @@ const (
 	// maxAliasedNodes limits the number of nodes that alias expansion may add to a document. It prevents a few lines
 	// from expanding to gigabytes.
 	maxAliasedNodes = 50_000
+	// maxStreamAliasedNodes limits that number for all documents together. It allows maxAliasedNodes for each of the 500
+	// objects that an overlay may render.
+	maxStreamAliasedNodes = 500 * maxAliasedNodes
+	// maxAliasedBytes limits the text that alias expansion may add to a stream. It allows 4,000 nodes of a fleet file to share
+	// a variable of the maximum size. Decoding takes several times as much memory.
+	maxAliasedBytes = 64 << 20
 )
 
 // Document is a non-empty document of a YAML stream. Line numbers are relative to the whole stream.
@@ -27,8 +33,8 @@ type Document struct {
 }
 
 // ParseDocuments parses a YAML or JSON stream and returns its non-empty documents. The error is of type Problems and
-// reports a syntax error, input of MaxBytes or more, excessive nesting, or aliases that are recursive or expand too
-// far. The documents that precede a syntax error are returned with it.
+// reports a syntax error, input of MaxBytes or more, too many nodes, excessive nesting, or aliases that are recursive or
+// expand too far. The documents that precede a syntax error are returned with it.
 func ParseDocuments(data []byte) ([]Document, error) {
 	all, err := parse(data)
 	return slices.DeleteFunc(all, Document.isEmpty), err
@@ -42,6 +48,9 @@ func parse(data []byte) (docs []Document, err error) {
 	if reason := DescribeLFSPointer(data); reason != "" {
 		return nil, Problems{{Message: reason}}
 	}
+	if err := checkNodeCount(data, maxNodes); err != nil {
+		return nil, Problems{{Message: err.Error() + "; split or shorten the file"}}
+	}
 	// The parser signals errors by panicking and recovers from those, but malicious input can cause other panics.
 	defer func() {
 		if r := recover(); r != nil {
@@ -49,6 +58,7 @@ func parse(data []byte) (docs []Document, err error) {
 		}
 	}()
 	dec := yaml.NewDecoder(bytes.NewReader(data))
+	limits := newLimitChecker()
 	for {
 		var n yaml.Node
 		if err := dec.Decode(&n); errors.Is(err, io.EOF) {
@@ -59,7 +69,7 @@ func parse(data []byte) (docs []Document, err error) {
 		if n.Kind != yaml.DocumentNode || len(n.Content) != 1 {
 			continue
 		}
-		if p, ok := checkLimits(n.Content[0]); !ok {
+		if p, ok := limits.check(n.Content[0]); !ok {
 			return docs, Problems{p}
 		}
 		docs = append(docs, Document{root: n.Content[0]})
@@ -122,22 +132,24 @@ func (d Document) Keys(field string) (keys []string) {
 // Find returns the field and line of the first scalar that satisfies match. A matching key is reported as the field
 // that it names.
 func (d Document) Find(match func(text string) bool) (field string, line int, found bool) {
-	return findText(d.node(), "", match)
+	return findText(d.node(), nil, match)
 }
 
-func findText(n *yaml.Node, path string, match func(string) bool) (field string, line int, found bool) {
+func findText(n *yaml.Node, path *fieldPath, match func(string) bool) (field string, line int, found bool) {
 	switch n.Kind {
 	case yaml.ScalarNode:
-		return path, n.Line, match(n.Value)
+		if match(n.Value) {
+			return path.String(), n.Line, true
+		}
 	case yaml.SequenceNode:
 		for i, c := range n.Content {
-			if field, line, found := findText(c, fmt.Sprintf("%s[%d]", path, i), match); found {
+			if field, line, found := findText(c, path.withIndex(i), match); found {
 				return field, line, true
 			}
 		}
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(n.Content); i += 2 {
-			childPath := joinPath(path, n.Content[i].Value)
+			childPath := path.withKey(n.Content[i].Value)
 			for _, c := range n.Content[i : i+2] {
 				if field, line, found := findText(c, childPath, match); found {
 					return field, line, true

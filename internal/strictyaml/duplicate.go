@@ -8,39 +8,56 @@ import (
 	yaml "sigs.k8s.io/yaml/goyaml.v3"
 )
 
-// DuplicateKeys returns a problem for each key that is repeated within a mapping or is not a scalar. The kubelet and
-// kustomize would silently use one of the duplicates.
+// maxDuplicateFieldBytes ends the search for duplicates, because each problem repeats the path of its mapping.
+const maxDuplicateFieldBytes = 16 << 10
+
+// DuplicateKeys returns a problem for each key that is repeated within a mapping or is not a scalar, up to a limit. The
+// kubelet and kustomize would silently use one of the duplicates.
 func (d Document) DuplicateKeys() Problems {
-	var ps Problems
-	collectDuplicateKeys(d.node(), "", &ps)
-	return ps
+	var finder duplicateFinder
+	finder.walk(d.node(), nil)
+	return finder.problems
 }
 
-func collectDuplicateKeys(n *yaml.Node, path string, problems *Problems) {
+type duplicateFinder struct {
+	problems Problems
+	// fieldBytes is the total length of the fields of the problems.
+	fieldBytes int
+}
+
+func (f *duplicateFinder) report(key *yaml.Node, path *fieldPath, message string) {
+	if f.fieldBytes < maxDuplicateFieldBytes {
+		field := path.String()
+		f.fieldBytes += len(field)
+		f.problems = append(f.problems, Problem{Line: key.Line, Field: field, Message: message})
+	}
+}
+
+func (f *duplicateFinder) walk(n *yaml.Node, path *fieldPath) {
 	switch n.Kind {
 	case yaml.SequenceNode:
 		for i, c := range n.Content {
-			collectDuplicateKeys(c, fmt.Sprintf("%s[%d]", path, i), problems)
+			f.walk(c, path.withIndex(i))
 		}
 	case yaml.MappingNode:
 		firstLines := map[string]int{}
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			k := resolveAlias(n.Content[i])
 			if k.Kind != yaml.ScalarNode {
-				*problems = append(*problems, Problem{Line: k.Line, Field: path, Message: "keys must be strings"})
+				f.report(k, path, "keys must be strings")
 				continue
 			}
-			field := joinPath(path, k.Value)
+			field := path.withKey(k.Value)
 			name := canonicalKey(k)
 			if firstLine, isDuplicate := firstLines[name]; isDuplicate && name != k.Value {
-				*problems = append(*problems, Problem{Line: k.Line, Field: field, Message: fmt.Sprintf("duplicate key: YAML reads it as %q, first defined on line %d; quote the key to make it a string", name, firstLine)})
+				f.report(k, field, fmt.Sprintf("duplicate key: YAML reads it as %q, first defined on line %d; quote the key to make it a string", name, firstLine))
 			} else if isDuplicate {
-				*problems = append(*problems, Problem{Line: k.Line, Field: field, Message: fmt.Sprintf("duplicate key, first defined on line %d", firstLine)})
+				f.report(k, field, fmt.Sprintf("duplicate key, first defined on line %d", firstLine))
 			} else {
 				firstLines[name] = k.Line
 			}
 			// The content of an alias is checked at its anchor.
-			collectDuplicateKeys(n.Content[i+1], field, problems)
+			f.walk(n.Content[i+1], field)
 		}
 	}
 }
@@ -73,11 +90,4 @@ func canonicalKey(key *yaml.Node) string {
 		return name
 	}
 	return key.Value
-}
-
-func joinPath(path, key string) string {
-	if path == "" {
-		return key
-	}
-	return path + "." + key
 }

@@ -9,7 +9,7 @@ import (
 
 // valueSpan is the position of one value in a JSON text.
 type valueSpan struct {
-	path string
+	path *fieldPath
 	// keyStart is the offset of the value's key. It is -1 for list elements and for the root.
 	keyStart   int
 	start, end int
@@ -19,7 +19,7 @@ type valueSpan struct {
 // because some types reject null. A list element is replaced with null to preserve the indices.
 func (v valueSpan) removeFrom(text []byte) []byte {
 	switch {
-	case v.path == "":
+	case v.path == nil:
 		return nil
 	case v.keyStart >= 0:
 		from, to := v.keyStart, v.end
@@ -55,7 +55,7 @@ func truncateBefore(text []byte, values []valueSpan, end int) []byte {
 func scanValues(text []byte) []valueSpan {
 	s := scanner{dec: json.NewDecoder(bytes.NewReader(text)), text: text}
 	s.dec.UseNumber()
-	_ = s.scanValue("", -1) // Only invalid JSON causes an error.
+	_ = s.scanValue(nil, -1) // Only invalid JSON causes an error.
 	return s.values
 }
 
@@ -65,7 +65,7 @@ type scanner struct {
 	values []valueSpan
 }
 
-func (s *scanner) scanValue(path string, key int) error {
+func (s *scanner) scanValue(path *fieldPath, key int) error {
 	i := len(s.values)
 	s.values = append(s.values, valueSpan{path: path, keyStart: key, start: s.nextTokenOffset()})
 	tok, err := s.dec.Token()
@@ -88,9 +88,9 @@ func (s *scanner) nextTokenOffset() int {
 }
 
 // scanChildren reads the elements of an object or list, and its closing delimiter.
-func (s *scanner) scanChildren(path string, delim json.Delim) error {
+func (s *scanner) scanChildren(path *fieldPath, delim json.Delim) error {
 	for n := 0; s.dec.More(); n++ {
-		child := fmt.Sprintf("%s[%d]", path, n)
+		child := path.withIndex(n)
 		start := -1
 		if delim == '{' {
 			start = s.nextTokenOffset()
@@ -98,7 +98,7 @@ func (s *scanner) scanChildren(path string, delim json.Delim) error {
 			if err != nil {
 				return err
 			}
-			child = joinPath(path, fmt.Sprint(key))
+			child = path.withKey(fmt.Sprint(key))
 		}
 		if err := s.scanValue(child, start); err != nil {
 			return err

@@ -14,7 +14,7 @@ import (
 //
 // textField is a path without list indices: "nodes.vars" selects the field vars of every item in the list nodes.
 func DecodePartialWithText(data []byte, into any, textField string) (problems Problems) {
-	doc, err := ParseSingle(data)
+	doc, err := parseForDecoding(data)
 	if err != nil {
 		errors.As(err, &problems)
 		return problems

@@ -115,6 +115,9 @@ func ToJSON(data []byte) (text []byte, err error) {
 			err = fmt.Errorf("invalid YAML: the parser failed: %v", r)
 		}
 	}()
+	if err := strictyaml.CheckCost(data); err != nil {
+		return nil, err
+	}
 	return utilyaml.ToJSON(data)
 }
 

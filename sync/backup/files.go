@@ -17,13 +17,13 @@ import (
 	"unicode/utf8"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/kubeconfig"
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/selinux"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup/archive"
@@ -176,7 +176,7 @@ func (s *fileSet) addMounted(pod *corev1.Pod, container corev1.Container, name s
 		s.add(strings.TrimSuffix(hostPath, extension) + keySuffixes[extension])
 	}
 	var document any
-	if depth == 0 || len(data) > maxParsedBytes || yaml.Unmarshal(data, &document) != nil {
+	if depth == 0 || len(data) > maxParsedBytes || strictyaml.UnmarshalLenient(data, &document) != nil {
 		return
 	}
 	visitStrings(document, func(text string) {

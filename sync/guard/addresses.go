@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -163,7 +163,7 @@ func (c Change) connectsLikeAgent(m render.Manifest, server controlplane.Compone
 		EgressSelections []selection `json:"egressSelections"`
 	}
 	data, err := c.ReadFile(m, server.Container, file)
-	if err != nil || yaml.Unmarshal(data, &config) != nil {
+	if err != nil || strictyaml.UnmarshalLenient(data, &config) != nil {
 		return false
 	}
 	return !slices.ContainsFunc(config.EgressSelections, func(s selection) bool { return strings.EqualFold(s.Name, etcd) })

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 )
@@ -32,5 +32,5 @@ func (read FileReader) Decode(m render.Manifest, container corev1.Container, fil
 	if err != nil {
 		return err
 	}
-	return yaml.Unmarshal(data, into)
+	return strictyaml.UnmarshalLenient(data, into)
 }

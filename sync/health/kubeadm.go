@@ -4,9 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -31,7 +30,7 @@ func (n *Node) ReadKubeadmVersion(ctx context.Context, installed render.Manifest
 		KubernetesVersion string `json:"kubernetesVersion"`
 	}
 	if err == nil {
-		err = yaml.Unmarshal([]byte(configMap.Data["ClusterConfiguration"]), &configuration)
+		err = strictyaml.UnmarshalLenient([]byte(configMap.Data["ClusterConfiguration"]), &configuration)
 	}
 	if err != nil {
 		return "", fmt.Errorf("read ConfigMap kube-system/kubeadm-config: %w", err)

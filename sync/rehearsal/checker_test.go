@@ -371,6 +371,17 @@ func TestRehearser_RefusesAnUnusableSchedulerConfiguration(t *testing.T) {
 	}
 }
 
+func TestRehearser_DoesNotRefuseACostlySchedulerConfiguration(t *testing.T) {
+	r, c := newScriptedCluster(t)
+	c.writeFile("scheduler.yaml", "a: &a "+strings.Repeat("x", 100_000)+"\nb: ["+strings.Repeat("*a, ", 10_000)+"]")
+	change := c.newChange(c.parseClient("--v=1", "--config=/files/scheduler.yaml"))
+	change.Resulting = change.Resulting[:len(change.Resulting)-1] // The new scheduler replaces the installed one.
+	result := runChecks(t, r, change)
+	if text := fmt.Sprint(result); result.Verdict == temppod.Failed || !strings.Contains(text, "too costly to decode") {
+		t.Errorf("got %s, want no failure, and the reason why the scheduler was not started", text)
+	}
+}
+
 func TestRehearser_KeepsTheAdministratorsTokenOutOfTheManifest(t *testing.T) {
 	r, c := newScriptedCluster(t)
 	c.writeFile("tokens.csv", "real,ada,1")

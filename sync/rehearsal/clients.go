@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
@@ -40,7 +40,7 @@ func (r *Rehearser) isDefaultClient(client temppod.Component) bool {
 	type profile struct{ SchedulerName string }
 	var config struct{ Profiles []profile }
 	data, err := r.RealVolumes.ReadMountedFile(client.Manifest, client.Container, client.Get("config"))
-	if err != nil || yaml.Unmarshal(data, &config) != nil {
+	if err != nil || strictyaml.UnmarshalLenient(data, &config) != nil {
 		return false
 	}
 	return len(config.Profiles) == 0 || slices.ContainsFunc(config.Profiles, func(p profile) bool {

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -73,7 +73,7 @@ func (r *Rehearser) listRequiredExtenders(scheduler temppod.Component) (prefixes
 		Extenders []extender `json:"extenders"`
 	}
 	data, err := r.RealVolumes.ReadMountedFile(scheduler.Manifest, scheduler.Container, scheduler.Get("config"))
-	if err != nil || yaml.Unmarshal(data, &config) != nil {
+	if err != nil || strictyaml.UnmarshalLenient(data, &config) != nil {
 		return nil
 	}
 	for _, e := range config.Extenders {

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // This file adapts the configuration files that would lead a temporary API server away from its own etcd, or to a webhook.
@@ -28,7 +29,7 @@ func (r *Runner) bypassEtcdEgress(pod *Pod, server controlplane.Component, argum
 	}
 	var config map[string]any
 	data, err := r.readFile(pod, server, "--"+egressFlag, server.Get(egressFlag))
-	if err != nil || yaml.UnmarshalStrict(data, &config) != nil {
+	if err != nil || strictyaml.CheckCost(data) != nil || yaml.UnmarshalStrict(data, &config) != nil {
 		return arguments
 	}
 	selections, _ := config["egressSelections"].([]any)
@@ -65,7 +66,7 @@ func (r *Runner) mayHaveStaticWebhooks(pod *Pod, server controlplane.Component) 
 		}
 	}
 	data, err := r.readFile(pod, server, "--"+flag, file)
-	if err != nil || yaml.Unmarshal(data, &config) != nil {
+	if err != nil || strictyaml.UnmarshalLenient(data, &config) != nil {
 		return true
 	}
 	for _, plugin := range config.Plugins {

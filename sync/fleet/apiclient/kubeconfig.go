@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/perch-gitops/perch/internal/secretfile"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // loadRESTConfig reads the kubeconfig according to the rules for its owner.
@@ -61,6 +62,9 @@ func readKubeconfig(c Access) (*rest.Config, error) {
 
 // decodeKubeconfig decodes the kubeconfig with the given file name, and makes the paths in it absolute.
 func decodeKubeconfig(data []byte, name string) (*api.Config, error) {
+	if err := strictyaml.CheckCost(data); err != nil {
+		return nil, err
+	}
 	file, err := clientcmd.Load(data)
 	if err != nil {
 		// The parser's error is dropped because it may quote the file's contents.

@@ -11,6 +11,8 @@ import (
 	kubeletv1beta1 "k8s.io/kubelet/config/v1beta1"
 	kjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // kubeletConfiguration is the kubelet configuration file merged with its drop-ins. Defaults are not applied.
@@ -25,7 +27,7 @@ func readKubeletFile(path string) (kubeletConfiguration, error) {
 		return file, fmt.Errorf("read kubelet configuration: %w; "+
 			"set kubelet.config to the correct path, or set kubelet.staticPodPath and kubelet.healthz", err)
 	}
-	if data, err = yaml.YAMLToJSON(data); err == nil {
+	if data, err = strictyaml.ConvertToJSON(data); err == nil {
 		err = kjson.UnmarshalCaseSensitivePreserveInts(data, &file)
 	}
 	if err != nil {
@@ -71,6 +73,9 @@ func mergeDropIns(config kubeletConfiguration, dir string) (result kubeletConfig
 func readDropIn(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
+		return nil, err
+	}
+	if err := strictyaml.CheckCost(data); err != nil {
 		return nil, err
 	}
 	var patch map[string]any

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // maxDifferences limits how many fields or files a reason lists. The diff shows all of them.
@@ -22,7 +21,7 @@ func findChangedFields(a, b []byte) []string {
 
 func compareDocuments(a, b []byte) []string {
 	var before, after any
-	if yaml.Unmarshal(a, &before) != nil || yaml.Unmarshal(b, &after) != nil {
+	if strictyaml.UnmarshalLenient(a, &before) != nil || strictyaml.UnmarshalLenient(b, &after) != nil {
 		return []string{"file content"}
 	}
 	return compareValues("", before, after)

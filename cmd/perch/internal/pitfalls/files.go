@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/paths"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/guard"
 )
@@ -67,13 +67,13 @@ func (s subject) describeFileProblem(component controlplane.Component, file stri
 	if isBelowRoot && !volume.Paths()[name] {
 		return "which the ConfigMap or Secret that is mounted there does not have; add the key, or correct the path"
 	}
+	data, err := s.read(s.Manifest, component.Container, file) // This reports a costly file of any name.
+	if err != nil {
+		return ""
+	}
 	extensions := []string{path.Ext(file), path.Ext(name)} // They may differ with a subPath.
 	isJSON := slices.Contains(extensions, ".json")
 	if !isJSON && !slices.Contains(extensions, ".yaml") && !slices.Contains(extensions, ".yml") {
-		return ""
-	}
-	data, err := s.read(s.Manifest, component.Container, file)
-	if err != nil {
 		return ""
 	}
 	if problem := describeSyntaxError(data, isJSON); problem != "" {
@@ -113,7 +113,7 @@ func describeSyntaxError(data []byte, isNamedJSON bool) string {
 			return fmt.Sprintf("not valid JSON near line %d", lineBreaks+1)
 		}
 	}
-	_, err := yaml.YAMLToJSON(data)
+	_, err := strictyaml.ConvertToJSON(data)
 	if err == nil {
 		return ""
 	}

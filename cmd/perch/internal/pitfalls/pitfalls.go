@@ -32,15 +32,16 @@ var rules = []func(subject) []string{
 
 // Find returns the warnings about the manifests of one node. Files that cannot be read are not checked.
 func Find(set render.Manifests, read guard.FileReader) (warnings []Warning) {
-	for _, objection := range guard.ListHarmfulSettings(set, read) {
+	costly := &costlyFiles{read: read}
+	for _, objection := range guard.ListHarmfulSettings(set, costly.readFile) {
 		warnings = append(warnings, Warning{Pod: objection.Pod, Message: objection.Reason})
 	}
 	for _, m := range set {
 		for _, rule := range rules {
-			for _, message := range rule(subject{Manifest: m, read: read}) {
+			for _, message := range rule(subject{Manifest: m, read: costly.readFile}) {
 				warnings = append(warnings, Warning{Pod: m.String(), Message: message})
 			}
 		}
 	}
-	return warnings
+	return append(warnings, costly.warnings...)
 }

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 )
 
@@ -51,6 +50,6 @@ func ReadControlPlaneEndpoint(ctx context.Context, o *cli.Options, addresses []s
 		Kind                 string `json:"kind"`
 		ControlPlaneEndpoint string `json:"controlPlaneEndpoint"`
 	}
-	err = yaml.Unmarshal([]byte(configMap.Data["ClusterConfiguration"]), &configuration)
+	err = strictyaml.UnmarshalLenient([]byte(configMap.Data["ClusterConfiguration"]), &configuration)
 	return configuration.ControlPlaneEndpoint, err == nil && configuration.Kind == "ClusterConfiguration"
 }

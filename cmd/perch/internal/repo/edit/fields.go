@@ -4,12 +4,13 @@ import (
 	"reflect"
 
 	kjson "sigs.k8s.io/json"
-	"sigs.k8s.io/yaml"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // DecodeFields decodes a document as the kubelet does: keys are case-sensitive and integers are preserved.
 func DecodeFields(data []byte) (fields map[string]any, err error) {
-	if data, err = yaml.YAMLToJSON(data); err == nil {
+	if data, err = strictyaml.ConvertToJSON(data); err == nil {
 		err = kjson.UnmarshalCaseSensitivePreserveInts(data, &fields)
 	}
 	return fields, err

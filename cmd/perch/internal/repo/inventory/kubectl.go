@@ -14,7 +14,7 @@ import (
 // isKubectlOutput reports whether data is a Node or a list from kubectl. A file that is too large for strict parsing is
 // assumed to be kubectl output.
 func isKubectlOutput(data []byte) bool {
-	if len(data) < strictyaml.MaxBytes {
+	if !strictyaml.IsTooLarge(data) {
 		docs, _ := strictyaml.ParseDocuments(data)
 		if len(docs) == 0 {
 			return false
@@ -40,10 +40,12 @@ type nodeList struct {
 
 // parseNodeList parses the output of "kubectl get nodes", which is a List or a NodeList.
 func parseNodeList(data []byte) (Inventory, error) {
-	if len(data) < strictyaml.MaxBytes {
+	if !strictyaml.IsTooLarge(data) {
 		if _, err := strictyaml.ParseSingle(data); err != nil {
 			return Inventory{}, err
 		}
+	} else if err := strictyaml.CheckAliases(data); err != nil {
+		return Inventory{}, strictyaml.Problems{{Message: "invalid node list: " + err.Error()}}
 	}
 	var list nodeList
 	if err := yaml.Unmarshal(data, &list); err != nil {

@@ -11,10 +11,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -131,7 +130,7 @@ func findSecret(name string, data []byte) string {
 	}
 	// In YAML, a value may be on a different line from its key.
 	var document map[string]any
-	if yaml.Unmarshal([]byte(text), &document) == nil {
+	if strictyaml.UnmarshalLenient([]byte(text), &document) == nil {
 		s.scanValue("", "", document)
 		if len(s.problems) > 0 {
 			return name + ": " + s.problems[0].Message

@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/kustomize/api/types"
 	"sigs.k8s.io/kustomize/kyaml/utils"
 	kyaml "sigs.k8s.io/kustomize/kyaml/yaml"
-	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/render"
@@ -87,7 +86,7 @@ func CheckBase(tree fs.FS) error {
 		return err
 	}
 	var component types.Kustomization
-	if err := yaml.Unmarshal(data, &component); err != nil {
+	if err := strictyaml.UnmarshalLenient(data, &component); err != nil {
 		return fmt.Errorf("%s: %w", LegacyComponentFile, err)
 	}
 	var problems []error

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/edit"
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // These are the headers of generated patch files. Each is followed by checksumPrefix and the checksum of the file's changes.
@@ -101,6 +102,9 @@ func (p patchFile) checksum() string {
 func parseGeneratedPatch(data []byte) (patchFile, bool) {
 	text := upgradeHeader(edit.NormalizeText(data))
 	var p patchFile
+	if strictyaml.CheckCost([]byte(text)) != nil {
+		return p, false
+	}
 	if err := yaml.UnmarshalStrict([]byte(text), &p.operations); err != nil {
 		if p.merge, err = edit.DecodeFields([]byte(text)); err != nil {
 			return p, false
