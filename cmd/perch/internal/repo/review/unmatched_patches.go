@@ -13,8 +13,8 @@ import (
 
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/kustomize/api/types"
-	"sigs.k8s.io/yaml"
 
+	"github.com/perch-gitops/perch/internal/strictyaml"
 	"github.com/perch-gitops/perch/internal/textfile"
 	"github.com/perch-gitops/perch/render"
 )
@@ -140,9 +140,9 @@ func parseObjects(content []byte) (documents []objectDocument) {
 			return append(documents, objectDocument{isUnreadable: true})
 		}
 		var document objectDocument
-		if yaml.Unmarshal(text, &document) != nil {
+		if strictyaml.UnmarshalLenient(text, &document) != nil {
 			document = objectDocument{}
-			document.isUnreadable = yaml.Unmarshal(text, &document.operations) != nil
+			document.isUnreadable = strictyaml.UnmarshalLenient(text, &document.operations) != nil
 		}
 		if strings.HasSuffix(document.Kind, "List") {
 			documents = append(documents, document.Items...)
