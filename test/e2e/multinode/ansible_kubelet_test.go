@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	uncheckedWarning = "were not checked"
+	uncheckedMessage = "were not checked"
 	// kubeadmConfigFlag has a test node's kubelet read the file that kubeadm writes, as a real node's does.
 	kubeadmConfigFlag = "--config=/var/lib/kubelet/config.yaml"
 
@@ -115,6 +115,8 @@ func TestPlaybook_ChecksTheNewKubelet(t *testing.T) {
 			c.wantRejected(c.check(ctx, versions.kubelet), "unrecognized feature gate: NoSuchGate")
 			c.setKubeletConfig(ctx, "imageGCHighThresholdPercent: 300\n")
 			c.wantRejected(c.check(ctx, versions.kubelet), "must be between 0 and 100")
+			c.setKubeletConfig(ctx, "evictionHard: {memory.available: 500MB}\n")
+			c.wantRejected(c.check(ctx, versions.kubelet), "evictionHard memory.available is '500MB'")
 		})
 	}
 }
@@ -157,23 +159,24 @@ func (c *kubeletCheck) testPreparation(ctx context.Context, t *testing.T) {
 	files := c.runOnNode(ctx, c.Nodes[0], listFiles)
 	containers := c.describeContainers(ctx)
 
-	rejectThenAccept := func() {
+	rejectThenFailToDownload := func() {
 		c.moreArgs = useApt
 		c.setKubeletConfig(ctx, removedGate)
 		output, err := c.playUpgrade(ctx, "prepare")
-		c.wantFailure(output, err, "would not start on cp-1", "would not start on cp-2", removedGateRejection, "cp-3 "+uncheckedWarning)
+		c.wantFailure(output, err, "would not start on cp-1", "would not start on cp-2", removedGateRejection, "cp-3 "+uncheckedMessage)
 		if strings.Contains(output, "Try the drain") {
 			t.Errorf("the playbook has continued after the rejection:\n%s", output)
 		}
 		c.setKubeletConfig(ctx, "")
 		output, err = c.playUpgrade(ctx, "prepare")
-		if err != nil || strings.Count(output, uncheckedWarning) != 1 || !strings.Contains(output, "Unable to locate package") {
-			t.Errorf("got %v, want only the warning about the download:\n%s", err, output)
+		c.wantFailure(output, err, "cp-3 "+uncheckedMessage, "Unable to locate package")
+		if strings.Contains(output, "would not start") || strings.Contains(output, "Try the drain") {
+			t.Errorf("want only the failure of the download:\n%s", output)
 		}
 	}
-	rejectThenAccept()
+	rejectThenFailToDownload()
 	useCurrentAnsible(t)
-	rejectThenAccept()
+	rejectThenFailToDownload()
 
 	c.setKubeletConfig(ctx, removedGate)
 	c.moreArgs = []string{"-e", "maintenance_check_kubelet=false"}
@@ -202,9 +205,7 @@ func (c *kubeletCheck) testSandbox(ctx context.Context) {
 		"v1.0.1": "does not report v1.0.1",
 	} {
 		result := c.checkProgram(ctx, filepath.Join(c.dir, "kubelet"), version)
-		if result.err != nil || !strings.Contains(result.output, uncheckedWarning) || !strings.Contains(result.output, want) {
-			c.t.Errorf("got %v, want a warning with %q:\n%s", result.err, want, result.output)
-		}
+		c.wantFailure(result.output, result.err, uncheckedMessage, want)
 	}
 }
 
@@ -281,8 +282,8 @@ func (c *kubeletCheck) checkProgram(ctx context.Context, kubelet, version string
 
 func (c *kubeletCheck) wantAccepted(result checkResult) {
 	c.t.Helper()
-	if result.err != nil || strings.Contains(result.output, uncheckedWarning) {
-		c.t.Errorf("got %v, want neither a failure nor a warning:\n%s", result.err, result.output)
+	if result.err != nil {
+		c.t.Errorf("got %v, want no failure:\n%s", result.err, result.output)
 	}
 }
 

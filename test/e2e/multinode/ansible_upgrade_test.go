@@ -194,9 +194,6 @@ func (a *ansible) prepareUpgrade(ctx context.Context) []string {
 	if err != nil {
 		a.t.Fatalf("prepare: %v\n%s", err, output)
 	}
-	if strings.Contains(output, uncheckedWarning) {
-		a.t.Errorf("the new kubelet has not checked its settings:\n%s", output)
-	}
 	return strings.Fields(regexp.MustCompile(`upgrade --to \S+ --etcd [\w.-]+`).FindString(output))
 }
 

@@ -1,6 +1,6 @@
 """Has a new kubelet validate the settings with which it would start after `kubeadm upgrade node`.
 
-The module returns the kubelet's message in `rejection`, which is empty if the kubelet accepts the settings. It fails
+The module returns the reason in `rejection`, which is empty if the kubelet accepts the settings. It fails
 if it gets no clear verdict. `directory` must contain the new kubelet, and also takes the module's temporary files.
 """
 
@@ -10,7 +10,7 @@ import os
 import re
 import shutil
 import subprocess
-from typing import Dict, List, Tuple
+from typing import Callable, Dict, List, Tuple
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -51,6 +51,25 @@ mount -n -o remount,bind,ro,exec,nosuid,nodev "$root"
 chroot --userspec=65534:65534 --groups=65534 "$root" /kubelet "$@" || exit
 """
 
+# The kubelet parses quantities only after it has reached its runtime, so this module reads them from the kubelet's log,
+# which has the result of the configuration, the drop-ins and the flags. That is JSON up to 1.36, and then YAML.
+LOG_FLAGS = ["--logging-format=text", "--v=5"]
+LOGGED_SETTINGS = re.compile(r'"(?:Effective )?KubeletConfiguration" config(?:uration)?=<\n(.*?)\n >', re.DOTALL)
+
+# These follow ParseQuantity in k8s.io/apimachinery, ParseDuration and ParseFloat in Go, and pkg/kubelet/eviction/api.
+QUANTITY = re.compile(r"(?P<number>[+-]?[0-9]*(?:\.(?P<fraction>[0-9]*))?)(?P<suffix>[KMGTPE]i|[eE][+-]?[0-9]+|[numkMGTPE]?)")
+DECIMAL_EXPONENTS = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}
+DURATION = re.compile(r"\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h))+)")
+PERCENTAGE = re.compile(r"([+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?)%+")
+SIGNALS = [
+    "memory.available", "allocatableMemory.available", "pid.available", "nodefs.available", "nodefs.inodesFree",
+    "imagefs.available", "imagefs.inodesFree", "containerfs.available", "containerfs.inodesFree",
+]
+RESOURCES = ["cpu", "memory", "ephemeral-storage", "pid"]
+
+# Settings holds the maps of a kubelet's configuration by their names in lowercase. A single value has the key "".
+Settings = Dict[str, Dict[str, str]]
+
 
 class InconclusiveError(Exception):
     """The check has shown neither that the settings are valid nor that they are invalid."""
@@ -84,7 +103,9 @@ def check_kubelet(directory: str, version: str, patches: str) -> str:
         copy_drop_ins(os.path.join(working_dir, drop_ins), os.path.join(root, "config-dir"))
         flags.append("--config-dir=/config-dir")
 
-    return judge(find_error(run_kubelet(root, flags + CHECK_FLAGS)))
+    rejection = judge(find_error(run_kubelet(root, flags + CHECK_FLAGS)))
+    # This is a second run, because its flags would hide a mistake in the settings of the log.
+    return rejection or check_quantities(parse_logged_settings(run_kubelet(root, flags + CHECK_FLAGS + LOG_FLAGS)))
 
 
 def judge(error: str) -> str:
@@ -94,6 +115,102 @@ def judge(error: str) -> str:
     if REJECTION.match(error) and not SANDBOX_ERROR.search(error) and not is_about_check_flag:
         return error
     raise InconclusiveError("the kubelet has ended for another reason: " + error)
+
+
+def parse_logged_settings(log: str) -> Settings:
+    match = LOGGED_SETTINGS.search(log)
+    text = re.sub(r"(?m)^\t", "", match.group(1)) if match else ""
+    settings: Settings = {}
+    if text.startswith("{"):
+        for name, value in json.loads(text).items():
+            settings[name.lower()] = value if isinstance(value, dict) else {} if value is None else {"": str(value)}
+    else:
+        # A node may lack a YAML library. The settings of interest are strings, or maps of strings with one on each line.
+        entries: Dict[str, str] = {}
+        for indent, key, scalar in re.findall(r"(?m)^(  )?(\S.*?):(?: (.*))?$", text):
+            if indent:
+                entries[key] = unquote(scalar)
+            else:
+                entries = settings[key.lower()] = {"": unquote(scalar)} if scalar not in ("", "{}") else {}
+    if "containerlogmaxsize" not in settings:  # It has a default.
+        raise InconclusiveError("the kubelet has not logged its settings in a known form")
+    return settings
+
+
+def unquote(scalar: str) -> str:
+    return scalar[1:-1] if scalar.startswith(('"', "'")) else scalar
+
+
+def check_quantities(settings: Settings) -> str:
+    """Returns the first setting on which the kubelet would exit after its validation, or an empty string.
+
+    The rules are those of ParseThresholdConfig, parseResourceList, ParseQOSReserved and parseMaxSize in the kubelet.
+    """
+    rules: List[Tuple[str, List[str], Callable[[str], bool], str]] = [
+        ("evictionHard", SIGNALS, is_threshold, "a positive quantity such as 500Mi, or a percentage"),
+        ("evictionSoft", SIGNALS, is_threshold, "a positive quantity such as 500Mi, or a percentage"),
+        ("evictionSoftGracePeriod", SIGNALS, is_duration, "a duration such as 1m30s"),
+        ("evictionMinimumReclaim", SIGNALS, is_reclaim, "a quantity such as 500Mi, or a positive percentage"),
+        ("kubeReserved", RESOURCES, is_amount, "a quantity such as 500Mi or 100m"),
+        ("systemReserved", RESOURCES, is_amount, "a quantity such as 500Mi or 100m"),
+        ("qosReserved", ["memory"], is_whole_percentage, "a whole percentage up to 100%"),
+        ("containerLogMaxSize", [""], is_whole_quantity, "a whole quantity such as 10Mi"),
+    ]
+    for name, keys, is_valid, expected in rules:
+        for key, value in sorted(settings.get(name.lower(), {}).items()):
+            if key not in keys:
+                return "%s has the key '%s', which is not one of %s" % (name, key, ", ".join(keys))
+            is_replaced = name.endswith("Reserved") and key == "cpu" and settings.get("reservedsystemcpus", {}).get("")
+            if not is_replaced and not is_valid(value):
+                return "%s is '%s', but must be %s" % ((name + " " + key).strip(), value, expected)
+    for signal, value in sorted(settings.get("evictionsoft", {}).items()):
+        if value not in ("0%", "100%") and signal not in settings.get("evictionsoftgraceperiod", {}):
+            return "evictionSoft has %s, but evictionSoftGracePeriod does not" % signal
+    return ""
+
+
+def parse_number(quantity: str) -> float:
+    """Returns the number of a quantity without its suffix, or NaN, which fails every comparison."""
+    match = QUANTITY.fullmatch(quantity)
+    if not quantity or not match:
+        return float("nan")
+    return float(match.group("number")) if re.search("[0-9]", match.group("number")) else 0
+
+
+def parse_percentage(value: str) -> float:
+    match = PERCENTAGE.fullmatch(value)
+    return float(match.group(1) if match else "nan")
+
+
+def is_threshold(value: str) -> bool:
+    return 0 <= parse_percentage(value) <= 100 or parse_number(value) > 0
+
+
+def is_reclaim(value: str) -> bool:
+    return parse_percentage(value) > 0 or is_amount(value)
+
+
+def is_amount(value: str) -> bool:
+    return parse_number(value) >= 0
+
+
+def is_duration(value: str) -> bool:
+    return DURATION.fullmatch(value) is not None
+
+
+def is_whole_percentage(value: str) -> bool:
+    return re.fullmatch(r"\+?[0-9]+%+", value) is not None and parse_percentage(value) <= 100
+
+
+def is_whole_quantity(value: str) -> bool:
+    """Reports whether Quantity.AsInt64 succeeds, which it does not even for 1.5Gi."""
+    match = QUANTITY.fullmatch(value)
+    if not value or not match:
+        return False
+    digits, suffix = len(match.group("fraction") or ""), match.group("suffix")
+    if suffix.endswith("i"):
+        return digits == 0
+    return digits <= (DECIMAL_EXPONENTS[suffix] if suffix in DECIMAL_EXPONENTS else int(suffix[1:]))
 
 
 def read_running_kubelet() -> Tuple[List[str], str]:
@@ -217,7 +334,7 @@ def main() -> None:
         module.exit_json(changed=False, rejection=check_kubelet(**module.params))
     except subprocess.TimeoutExpired:
         module.fail_json(msg="kubeadm or the kubelet has not ended within %d seconds" % TIMEOUT_SECONDS)
-    except (InconclusiveError, OSError, subprocess.CalledProcessError) as error:
+    except (InconclusiveError, OSError, ValueError, subprocess.CalledProcessError) as error:
         module.fail_json(msg=str(error))
 
 
