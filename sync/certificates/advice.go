@@ -1,11 +1,24 @@
 package certificates
 
-import "time"
+import (
+	"path/filepath"
+	"time"
+)
 
 // ExpiredKubeletAdvice is for a kubelet whose certificate has expired. The kubelet requests its next certificate with the present
 // one (k8s.io/kubernetes/pkg/kubelet/certificate/bootstrap, LoadClientConfig), so it cannot recover by itself.
 const ExpiredKubeletAdvice = "give the kubelet a new kubeconfig, because it cannot rotate an expired certificate, and no renewal covers it; see " +
-	"https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/troubleshooting-kubeadm/#kubelet-client-cert"
+	kubeletCertificateURL
+
+const kubeletCertificateURL = "https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/troubleshooting-kubeadm/#kubelet-client-cert"
+
+// rotatedKubeletFile is the only file that the kubelet rotates (CurrentPath in k8s.io/client-go/util/certificate).
+const rotatedKubeletFile = "kubelet-client-current.pem"
+
+// unrotatedKubeletAdvice is for a certificate that the kubelet's kubeconfig embeds, or names instead of the rotated one.
+const unrotatedKubeletAdvice = "the kubelet needs this certificate to start, but rotates only " + rotatedKubeletFile + "; " +
+	"if that file is valid, replace the user's certificate and key in the kubelet's kubeconfig with client-certificate and " +
+	"client-key, both set to its full path; otherwise, give the kubelet a new kubeconfig: " + kubeletCertificateURL
 
 // RotationAdvice is for a CA that expires.
 const RotationAdvice = "rotate the CA as \"Rotate a CA\" in docs/operations.md describes, because kubeadm does not renew it"
@@ -27,6 +40,8 @@ func (c Certificate) adviseOnRenewal(now time.Time) string {
 		return RotationAdvice
 	case c.NeedsRestart && !c.IsPremature(now):
 		return "the file has been replaced since the Pod started; run `perch restart --pod " + c.UsedBy + "`"
+	case c.UsedBy == "kubelet" && filepath.Base(c.File) != rotatedKubeletFile:
+		return unrotatedKubeletAdvice
 	case c.UsedBy == "kubelet" && now.After(c.NotAfter):
 		return ExpiredKubeletAdvice
 	case c.UsedBy == "kubelet":

@@ -34,9 +34,11 @@ func listOtherCertificates(c config.AgentConfiguration) []certificates.ExtraFile
 	if secretfile.IsKnownName(c.Kubernetes.Kubeconfig) { // The path of an unreadable file is published.
 		kubeconfig, _ = secretfile.ResolvePath(c.Kubernetes.Kubeconfig) // A known name has a path.
 	}
-	// Without rotation, the agent depends on the certificate in the kubelet's kubeconfig.
+	// A kubelet that rotates its certificate still exits at its next start if the one in its kubeconfig has expired
+	// (LoadClientConfig in k8s.io/kubernetes/pkg/kubelet/certificate/bootstrap).
 	var kubeletKubeconfig string
-	if c.Kubernetes.Identity == config.IdentityKubelet && !c.Kubelet.RotatesCertificates {
+	isStandalone := c.Kubelet.Kubeconfig != nil && *c.Kubelet.Kubeconfig == ""
+	if !isStandalone || c.Kubernetes.Identity == config.IdentityKubelet {
 		kubeletKubeconfig = c.Kubelet.KubeconfigPath
 	}
 	return []certificates.ExtraFile{

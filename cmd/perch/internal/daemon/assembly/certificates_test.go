@@ -63,24 +63,37 @@ func TestTheCertificateOfTheAgentItselfIsWatched(t *testing.T) {
 	}
 }
 
-func TestListCertificates_IncludesAKubeletKubeconfigThatIsNotRotated(t *testing.T) {
+func TestListCertificates_IncludesTheOneInTheKubeletsKubeconfig(t *testing.T) {
 	server := httptest.NewTLSServer(nil)
 	defer server.Close()
 	dir := t.TempDir()
 	c := config.AgentConfiguration{
-		Kubernetes: config.Kubernetes{Identity: config.IdentityKubelet},
-		Kubelet:    config.Kubelet{CertDir: dir, KubeconfigPath: filepath.Join(dir, "kubelet.conf")},
+		Kubelet: config.Kubelet{CertDir: dir, KubeconfigPath: filepath.Join(dir, "kubelet.conf")},
 	}
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	kubeconfig := "clusters: []\ncurrent-context: c\ncontexts: [{name: c, context: {user: u}}]\nusers: [{name: u, user: {client-certificate-data: " + base64.StdEncoding.EncodeToString(certificate) + "}}]\n"
 	if err := os.WriteFile(c.Kubelet.KubeconfigPath, []byte(kubeconfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if found := listCertificates(t.Context(), c, nil); len(found) != 1 || found[0].File != c.Kubelet.KubeconfigPath {
-		t.Errorf("certificates without rotation = %+v, want the one in kubelet.conf", found)
+	for _, c.Kubelet.RotatesCertificates = range []bool{false, true} {
+		found := listCertificates(t.Context(), c, nil)
+		if len(found) != 1 || found[0].File != c.Kubelet.KubeconfigPath {
+			t.Fatalf("certificates with rotation %t = %+v, want the one in kubelet.conf", c.Kubelet.RotatesCertificates, found)
+		}
+		if advice := found[0].Advise(found[0].NotAfter); !strings.Contains(advice, "rotates only kubelet-client-current.pem") {
+			t.Errorf("advice = %q, want the way to the rotated file", advice)
+		}
 	}
-	c.Kubelet.RotatesCertificates = true
-	if found := listCertificates(t.Context(), c, nil); len(found) != 0 {
-		t.Errorf("certificates with rotation = %+v, want none because the one in kubelet.conf is superseded", found)
+
+	// Following the advice leaves only the rotated file.
+	rotated := c.Kubelet.ClientCertificatePath()
+	kubeconfig = "clusters: []\ncurrent-context: c\ncontexts: [{name: c, context: {user: u}}]\nusers: [{name: u, user: {client-certificate: " + rotated + "}}]\n"
+	for file, content := range map[string][]byte{rotated: certificate, c.Kubelet.KubeconfigPath: []byte(kubeconfig)} {
+		if err := os.WriteFile(file, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if found := listCertificates(t.Context(), c, nil); len(found) != 1 || found[0].File != rotated {
+		t.Errorf("certificates = %+v, want only %s", found, rotated)
 	}
 }
