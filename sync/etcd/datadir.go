@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -52,7 +53,7 @@ func locateDatabase(pod *corev1.Pod) (string, error) {
 	return path.Join(dataDir, "member", "snap", "db"), nil
 }
 
-// AdviseOnAccess returns advice if this process is denied the database of a Pod's member, and otherwise nil.
+// AdviseOnAccess returns advice if this process cannot see or is denied the database of a Pod's member, and otherwise nil.
 func AdviseOnAccess(pod *corev1.Pod) *lifecycle.Advice {
 	name, err := locateDatabase(pod)
 	if err != nil {
@@ -62,14 +63,34 @@ func AdviseOnAccess(pod *corev1.Pod) *lifecycle.Advice {
 	if err == nil {
 		_ = file.Close() // Nothing was read.
 	}
-	if !errors.Is(err, os.ErrPermission) {
+	advice := &lifecycle.Advice{Problem: "the agent cannot read etcd's data, so it could not roll back a failed minor upgrade"}
+	switch dir := findMaskedDir(name); {
+	case dir != "":
+		advice.Detail = "the service's sandbox hides " + dir + ", which contains " + name
+		advice.Fix = "add ProtectHome=read-only with `systemctl edit perch`, and restart perch"
+	case errors.Is(err, os.ErrPermission):
+		advice.Detail = err.Error()
+		advice.Fix = "add CapabilityBoundingSet=CAP_DAC_READ_SEARCH with `systemctl edit perch`, and restart perch"
+	default:
 		return nil
 	}
-	return &lifecycle.Advice{
-		Problem: "the agent cannot read etcd's data, so it could not roll back a failed minor upgrade",
-		Detail:  err.Error(),
-		Fix:     "add CapabilityBoundingSet=CAP_DAC_READ_SEARCH with `systemctl edit perch`, and restart perch",
+	return advice
+}
+
+// findMaskedDir returns the directory that hides a file from the service, or an empty string. ProtectHome=yes mounts an empty
+// directory of mode 0 over /home and /root (systemd.exec(5)). With a capability that ignores the mode, the file merely seems
+// to be missing. The way to the file may lead through a symbolic link.
+func findMaskedDir(file string) string {
+	_, err := filepath.EvalSymlinks(file)
+	failure, hasPath := errors.AsType[*os.PathError](err)
+	if !hasPath {
+		return ""
 	}
+	dir := filepath.Dir(failure.Path)
+	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0 {
+		return ""
+	}
+	return dir
 }
 
 // readKey returns a value from a bbolt database, or "" if the key does not exist.
