@@ -23,8 +23,10 @@ type cluster struct {
 }
 
 type member struct {
-	id         uint64
+	id uint64
+	// name describes the member by its ID and its peer URLs if isUnnamed is true.
 	name       string
+	isUnnamed  bool
 	hasStarted bool
 	isLearner  bool
 	peerURLs   []string
@@ -131,6 +133,7 @@ func newMember(m *etcdserverpb.Member, localStatus *etcdserverpb.StatusResponse)
 	result.peerURLs = m.PeerURLs
 	result.clientURLs = m.ClientURLs
 	if result.name == "" {
+		result.isUnnamed = true
 		result.name = fmt.Sprintf("%x (%s)", m.ID, strings.Join(m.PeerURLs, ", "))
 	}
 	if m.ID == localStatus.Header.GetMemberId() {

@@ -63,13 +63,17 @@ func (c cluster) checkHealth() (objections []guard.Objection) {
 	for _, m := range c.members {
 		var reason, fix string
 		switch {
+		case !m.hasStarted && m.id != c.localID: // Such a learner cannot be promoted.
+			reason = fmt.Sprintf("member %s was added but has not started", m)
+			fix = fmt.Sprintf("unless its node is joining right now, start it, or remove it (perch etcd remove-member %x)", m.id)
 		case m.isLearner || m.status.GetIsLearner():
 			reason = fmt.Sprintf("member %s is still a learner", m)
 			fix = fmt.Sprintf("wait until it is promoted (etcdctl member promote %x)", m.id)
+			if m.err != nil {
+				fix = fmt.Sprintf("it does not respond, so repair it and promote it (etcdctl member promote %[1]x), "+
+					"or remove it (perch etcd remove-member %[1]x)", m.id)
+			}
 		case m.id == c.localID:
-		case !m.hasStarted:
-			reason = fmt.Sprintf("member %s was added but has not started", m)
-			fix = fmt.Sprintf("start it, or remove it (perch etcd remove-member %x)", m.id)
 		case m.err != nil:
 			reason = fmt.Sprintf("member %s is not healthy (%v)", m, m.err)
 			fix = fmt.Sprintf("wait if it is being updated or restarted, otherwise repair it; if its node "+

@@ -55,9 +55,18 @@ type MemberStatus struct {
 	state.EtcdUsage
 	Error string `json:"error,omitempty"`
 
-	id uint64
+	id        uint64
+	isUnnamed bool
 	// endpoint is the client URL at which a remote member has responded.
 	endpoint string
+}
+
+// OwnName returns the member's --name, which is empty if it has never started. Name is then a description for people.
+func (m MemberStatus) OwnName() string {
+	if m.isUnnamed {
+		return ""
+	}
+	return m.Name
 }
 
 // Status queries every member of a Pod's cluster once. It needs no quorum, but fails if the local member is down.
@@ -88,6 +97,7 @@ func (c cluster) describeStatus() ClusterStatus {
 			IsLeader:   m.id == c.leaderID(),
 			IsLearner:  m.isLearner,
 			id:         m.id,
+			isUnnamed:  m.isUnnamed,
 			endpoint:   m.endpoint,
 		}
 		switch {

@@ -47,14 +47,14 @@ func (c Cluster) RemoveMember(ctx context.Context, name string) error {
 	if err := c.removeMember(ctx, target, status.Hashes); err != nil {
 		return err
 	}
-	name = cmp.Or(target.Name, "NODE") // A member that has never started has no name.
+	name = cmp.Or(target.OwnName(), nodePlaceholder)
 	deletion := fmt.Sprintf(`Run "perch etcd remove-member %s --delete-node"`, name)
 	if c.IsEtcdHost {
 		deletion = fmt.Sprintf(`If it has a Node, run "kubectl delete node %s"`, name)
 	}
 	c.Operator.Reportf(`Removed %s. What is left to do:
   1. If its machine still runs, run "systemctl disable --now perch" and "kubeadm reset" there.
-  2. %s. Until then, its Node stops rollouts.`, cmp.Or(target.Name, target.ID), deletion)
+  2. %s. Until then, its Node stops rollouts.`, target.Name, deletion)
 	if err := c.printJoinSteps(ctx, name, target.PeerURLs); err != nil { // The removal has succeeded, and the second step prints them too.
 		c.Operator.PrintField("Warning", err.Error())
 	}
@@ -66,7 +66,11 @@ func (c Cluster) printRemoval(target etcd.MemberStatus, remaining []string) {
 	if target.Error != "" {
 		condition = "does not respond"
 	}
-	c.Operator.PrintField("Removes", fmt.Sprintf("%s (%s), which %s", target.Name, target.ID, condition))
+	description := target.Name
+	if target.OwnName() != "" {
+		description += " (" + target.ID + ")"
+	}
+	c.Operator.PrintField("Removes", description+", which "+condition)
 	c.Operator.PrintField("Remaining", strings.Join(remaining, ", "))
 	if c.IsEtcdHost {
 		c.Operator.PrintField("Warning", join.EtcdCAKeyCaution)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +42,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 	}
 	if plan.member.ID == "" && !plan.hasNode {
 		c.Operator.Reportf("The cluster has neither an etcd member nor a Node named %s.", plan.name)
-		return c.printJoinSteps(ctx, plan.name, plan.member.PeerURLs)
+		return c.printJoinSteps(ctx, plan.nodeName(), plan.member.PeerURLs)
 	}
 	if isConfirmed, err := c.Operator.Approve("Remove the node? It can return only with empty data."); !isConfirmed {
 		return err
@@ -61,7 +62,7 @@ func (c Cluster) RemoveDeadNode(ctx context.Context, name string, admin fleet.Co
 	if !plan.hasNode {
 		c.Operator.Reportf("No Node has that name. If its Node has another one, run this command for that name too.")
 	}
-	return c.printJoinSteps(ctx, plan.name, plan.member.PeerURLs)
+	return c.printJoinSteps(ctx, plan.nodeName(), plan.member.PeerURLs)
 }
 
 // deletion is what is left to remove of a node.
@@ -72,6 +73,18 @@ type deletion struct {
 	remaining []string
 	hasNode   bool
 	status    etcd.ClusterStatus
+}
+
+// memberIDPattern matches nearly all IDs of members, which are random numbers of 64 bits.
+var memberIDPattern = regexp.MustCompile(`^[0-9a-f]{13,16}$`)
+
+// nodeName returns the name for the printed commands. A member that has never started, or is gone, may be known only by its ID.
+func (d deletion) nodeName() string {
+	isID := d.name == d.member.ID || (d.member.ID == "" && memberIDPattern.MatchString(d.name))
+	if isID && !d.hasNode {
+		return nodePlaceholder
+	}
+	return d.name
 }
 
 func (c Cluster) planDeletion(ctx context.Context, name string, admin fleet.Config) (plan deletion, err error) {
@@ -85,7 +98,7 @@ func (c Cluster) planDeletion(ctx context.Context, name string, admin fleet.Conf
 			return plan, err
 		}
 	}
-	plan.name = cmp.Or(plan.member.Name, name)
+	plan.name = cmp.Or(plan.member.OwnName(), plan.member.ID, name)
 	var node *fleet.Member
 	// A load balancer may still send a request to the dead node.
 	err = c.Operator.Await(ctx, apiTimeout, func() (err error) {
@@ -117,17 +130,23 @@ func checkIsDead(status etcd.ClusterStatus, member etcd.MemberStatus, node *flee
 	}
 	for _, other := range status.Members {
 		if other.ID != member.ID && slices.ContainsFunc(other.PeerURLs, isAtNode) {
-			return operator.Refuse("Node %s has the etcd member %s; remove that first", node.Name, cmp.Or(other.Name, other.ID))
+			return operator.Refuse("Node %s has the etcd member %s; remove that first", node.Name, cmp.Or(other.OwnName(), other.ID))
 		}
 	}
 	return nil
 }
+
+// nodePlaceholder stands for the node of a member that has no name.
+const nodePlaceholder = "NODE"
 
 const otherEditsAdvice = "With another name or address, run `perch node add NAME --ip ADDRESS --replaces %[1]s` in a clone instead.\n" +
 	"If the node will not return, run `perch node remove %[1]s` there."
 
 // printJoinSteps prints the commands that bring a node back with the commit that this one runs.
 func (c Cluster) printJoinSteps(ctx context.Context, name string, peerURLs []string) error {
+	if name == nodePlaceholder {
+		c.Operator.Reportf("etcd does not know the name of that machine, so replace %s with it in each command.", nodePlaceholder)
+	}
 	if c.IsEtcdHost {
 		local, _ := controlplane.Find(c.Member.Pod, controlplane.Etcd)
 		steps := join.EtcdHostReplacement{Survivor: c.Node.Name, Endpoint: local.Get("advertise-client-urls"), Node: name, PeerURLs: peerURLs}
@@ -145,7 +164,7 @@ func (c Cluster) printJoinSteps(ctx context.Context, name string, peerURLs []str
 	}
 	for _, m := range status.Members {
 		// A member publishes its client URLs when it starts. After a restore, it has a name before that.
-		if m.Name == "" || len(m.ClientURLs) == 0 {
+		if m.OwnName() == "" || len(m.ClientURLs) == 0 {
 			c.Operator.PrintField("Warning", fmt.Sprintf("the member at %s has never started, and keeps others from joining; start it, or run `perch etcd remove-member %s`",
 				strings.Join(m.PeerURLs, ","), m.ID))
 			continue
