@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -11,15 +12,15 @@ import (
 	"github.com/perch-gitops/perch/sync/control"
 )
 
-func TestRollback_WarnsUnlessItUndoesTheLastPush(t *testing.T) {
+func TestRollback_NeedsACommitUnlessItUndoesTheLastPush(t *testing.T) {
 	// Each push is a patch version of etcd, whose image is also the subject. Version 666 fails.
 	subject := func(version string) string { return fmt.Sprintf(versionOfEtcd, version) }
 	for name, c := range map[string]struct{ pushes, wantTarget, wantWarning string }{
 		"the node runs the last push":  {"31 32", "31", ""},
-		"the last push failed":         {"31 32 666", "31", subject("32") + `". To return`},
-		"the failed push was reverted": {"31 32 666 32", "31", "undoes the earlier"},
-		"a push was reverted":          {"31 32 31", "32", "restores it"},
-		"two pushes were reverted":     {"31 32 33 31", "33", "restores it"},
+		"the last push failed":         {"31 32 666", "31", subject("32") + `". So name`},
+		"the failed push was reverted": {"31 32 666 32", "31", "would undo the earlier"},
+		"a push was reverted":          {"31 32 31", "32", "would restore it"},
+		"two pushes were reverted":     {"31 32 33 31", "33", "would restore it"},
 		"a push followed a revert":     {"31 32 31 33", "31", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +44,17 @@ func TestRollback_WarnsUnlessItUndoesTheLastPush(t *testing.T) {
 				t.Errorf("the dry run for a named commit warns, or holds the node:\n%s", out)
 			}
 
-			code, stdout, stderr := runMain("rollback", "--wait=false", "-o", "json", "--config", s.config)
+			args := []string{"rollback", "--wait=false", "-o", "json", "--config", s.config}
+			if c.wantWarning != "" {
+				code, _, stderr := runMain(args...)
+				command := regexp.MustCompile("`perch\\s+rollback\\s+(\\w+)`").FindStringSubmatch(stderr)
+				if code != cli.ExitRefused || s.status().Held != nil || command == nil || command[1] != preview.Target.ShortCommit() {
+					t.Fatalf("want a refusal with the commit, and no hold; got exit code %d: %s", code, stderr)
+				}
+				args = append(args, command[1])
+				preview.Warning = ""
+			}
+			code, stdout, stderr := runMain(args...)
 			var result control.CommandResult
 			if err := json.Unmarshal([]byte(stdout), &result); err != nil || code != cli.ExitOK {
 				t.Fatalf("exit code %d, %v: %s", code, err, stderr)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/etcd"
@@ -59,7 +58,8 @@ func (m *Manager) readPosition(ctx context.Context, local []Entry) *state.EtcdPo
 }
 
 func newPosition(d archive.Description) *state.EtcdPosition {
-	return &state.EtcdPosition{Backup: d.Name().String(), ClusterID: d.Etcd.ClusterID, Revision: d.Etcd.Revision}
+	position := state.DataPosition{ClusterID: d.Etcd.ClusterID, Revision: d.Etcd.Revision}
+	return &state.EtcdPosition{Backup: d.Name().String(), DataPosition: position}
 }
 
 // inheritCopies works out which copies this machine wrote before it kept a ledger. Each had a local original. Those that
@@ -88,21 +88,18 @@ func (o *operation) inheritCopies(place *state.BackupPlace, last state.StoredBac
 	}
 }
 
-// recordBackup adds a new local backup to the ledger, and notices whether etcd has lost its data since the last one. An empty
-// etcd usually has the same cluster ID, because that depends only on its flags.
+// recordBackup adds a new local backup to the ledger, and notices whether etcd has lost its data since the last one.
 func (o *operation) recordBackup(ctx context.Context, description archive.Description, stored state.StoredBackup) error {
 	last, next := o.ledger.Last, newPosition(description)
 	var reason string
 	switch {
 	case last == nil:
-	case o.manager.wasRestored(*last, *next):
+	case etcd.WasRestored(o.manager.StateDir, last.DataPosition, next.DataPosition):
 		for i := range o.ledger.Resets {
 			o.ledger.Resets[i].IsRestored = true
 		}
-	case last.ClusterID != next.ClusterID:
-		reason = fmt.Sprintf("its cluster ID changed from %s to %s", last.ClusterID, next.ClusterID)
-	case last.Revision > next.Revision:
-		reason = fmt.Sprintf("its revision fell from %d to %d", last.Revision, next.Revision)
+	default:
+		reason = etcd.DescribeLoss(last.DataPosition, next.DataPosition)
 	}
 	o.record.Reset = o.findOpenReset(ctx)
 	if reason != "" {
@@ -119,26 +116,6 @@ func (o *operation) recordBackup(ctx context.Context, description archive.Descri
 		return fmt.Errorf("the backup was stored, but older ones were not removed: %w", err)
 	}
 	return nil
-}
-
-// wasRestored reports whether `perch etcd restore`, or its --undo, has led from one position to the other.
-func (m *Manager) wasRestored(last, next state.EtcdPosition) bool {
-	if last.ClusterID == next.ClusterID {
-		return false
-	}
-	// A node that has joined after a restore has no journal of it. No cluster that started empty gets this far between two backups.
-	if next.Revision > max(last.Revision, etcd.MinRevisionBump) {
-		return true
-	}
-	journal, err := state.ReadRestore(m.StateDir)
-	if err != nil || journal == nil {
-		return false
-	}
-	restoredID := strconv.FormatUint(journal.ClusterID, 16)
-	if journal.IsUndo {
-		return last.ClusterID == restoredID
-	}
-	return next.ClusterID == restoredID
 }
 
 // findOpenReset returns the newest reset that no operator has dealt with, or nil.

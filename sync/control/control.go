@@ -158,8 +158,8 @@ func (n Node) Release(pod string) (CommandResult, error) {
 }
 
 // Rollback holds the node at a stored revision, identified by a prefix of its digest or commit. If to is empty, it
-// selects the revision of the current hold or, failing that, the previous revision. The request is durable when
-// Rollback returns, and the agent then applies it.
+// selects the revision of the current hold or, failing that, the previous revision, but only if that undoes the last push.
+// The request is durable when Rollback returns, and the agent then applies it.
 func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (CommandResult, error) {
 	stored, err := state.Read(n.Dir)
 	if err != nil {
@@ -168,6 +168,9 @@ func (n Node) Rollback(to, reason string, overrides []nodeselect.Override) (Comm
 	target, err := n.selectTarget(stored, to)
 	if err != nil {
 		return CommandResult{}, err
+	}
+	if objection := n.objectToPrevious(stored, to, target); objection != "" {
+		return CommandResult{}, &ConflictError{"nothing was changed: " + objection}
 	}
 	message := fmt.Sprintf(pendingRollbackFormat, target.Short(), target.ShortCommit())
 	if isRunning(stored, target) {
@@ -315,13 +318,30 @@ func (n Node) findRegression(stored state.State) *state.Regression {
 // the agent then retries them.
 func (n Node) Retry(prefix string) (CommandResult, error) {
 	_, result, err := n.FindRetriable(prefix)
-	if err != nil || len(result.Retried) == 0 {
+	if err != nil {
 		return result, err
 	}
-	if err := state.RequestRetry(n.Dir, result.Retried); err != nil {
-		return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
+	if len(result.Retried) > 0 {
+		if err := state.RequestRetry(n.Dir, result.Retried); err != nil {
+			return CommandResult{}, fmt.Errorf("%w; nothing was changed", err)
+		}
 	}
-	return result, nil
+	return n.DismissDataLoss(prefix, result)
+}
+
+// DismissDataLoss completes a retry. Unless that names a revision, it accepts the data that etcd has now.
+func (n Node) DismissDataLoss(prefix string, retried CommandResult) (CommandResult, error) {
+	if prefix != "" {
+		return retried, nil
+	}
+	loss, err := state.DismissDataLoss(n.Dir)
+	if err != nil {
+		return retried, fmt.Errorf("%s, but the loss of etcd's data may still be reported: %w", retried.Message, err)
+	}
+	if loss != nil {
+		retried.Message = fmt.Sprintf("accepted etcd's present data, although %s; %s", loss.Reason, retried.Message)
+	}
+	return retried, nil
 }
 
 func (n Node) updateHolds(update func(*state.Holds), message string) (CommandResult, error) {

@@ -17,7 +17,7 @@ type RollbackPreview struct {
 	Target state.Origin `json:"target"`
 	// Pods lists the Pods that differ between the two. It is empty if From is unreadable.
 	Pods []string `json:"pods,omitempty"`
-	// Warning explains why the previous revision may not be the intended one, and how to return.
+	// Warning explains why the previous revision may not be the intended one, and how to name it. Rollback then refuses.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -33,24 +33,45 @@ func (n Node) PreviewRollback(to string) (RollbackPreview, error) {
 		return RollbackPreview{}, err
 	}
 	preview := RollbackPreview{From: *cmp.Or(stored.Confirmed, &state.Origin{}), Target: target}
-	held := state.ReadHolds(n.Dir, n.HoldFile).Node
-	isRepeated := held != nil && held.Revision != ""
-	switch change := stored.InProgress; {
-	case change != nil && change.To.Digest == target.Digest: // The node is already on its way.
-	case change != nil && change.To.Digest != change.From.Digest:
+	if change := stored.InProgress; change != nil && change.To.Digest != target.Digest && change.To.Digest != change.From.Digest {
 		preview.From = change.To
-	case to == "" && !isRepeated:
-		preview.Warning = n.warnAboutPrevious(stored.Facts, preview.From, target)
 	}
+	preview.Warning = n.objectToPrevious(stored, to, target)
 	preview.Pods = listChangedPods(store, preview.From, target)
 	return preview, nil
 }
 
-// warnAboutPrevious returns a warning if the previous revision does not simply undo the last push.
-func (n Node) warnAboutPrevious(facts state.Facts, running, target state.Origin) string {
-	wayBack := fmt.Sprintf("To return afterward, run `perch rollback %s`, and then `perch release`.", running.Short())
+// objectToPrevious returns why a rollback must name its revision, or an empty string. to is what the operator has named.
+func (n Node) objectToPrevious(stored state.State, to string, target state.Origin) string {
+	held := state.ReadHolds(n.Dir, n.HoldFile).Node
+	isRepeated := held != nil && held.Revision != ""
+	change := stored.InProgress
+	concernsChange := change != nil && (change.To.Digest == target.Digest || change.To.Digest != change.From.Digest)
+	if to != "" || isRepeated || concernsChange {
+		return ""
+	}
+	running := *cmp.Or(stored.Confirmed, &state.Origin{})
+	doubt := n.doubtPrevious(stored.Facts, running, target)
+	if doubt == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s. So name the commit: if that is what you want, run `perch rollback %s`; `perch history` lists the others. "+
+		"To return afterward, run `perch rollback %s`, and then `perch release`.", doubt, n.nameRevision(target), running.Short())
+}
+
+// nameRevision returns the commit of a revision, or its digest if the commit would select another revision.
+func (n Node) nameRevision(revision state.Origin) string {
+	commit := revision.ShortCommit()
+	if found, err := state.FindRevision(n.Dir, commit); commit != "" && err == nil && found.Digest == revision.Digest {
+		return commit
+	}
+	return revision.Short()
+}
+
+// doubtPrevious returns an explanation if the previous revision does not simply undo the last push.
+func (n Node) doubtPrevious(facts state.Facts, running, target state.Origin) string {
 	if hasRunBefore(facts, running.Digest) {
-		return fmt.Sprintf("this node has already undone %s, as after a revert, and the rollback restores it. %s", describeCommit(target), wayBack)
+		return fmt.Sprintf("this node has already undone %s, as after a revert, and the rollback would restore it", describeCommit(target))
 	}
 	newest := running
 	if last, _ := state.ReadLastSync(n.Dir); last != nil && last.Newest != nil {
@@ -61,7 +82,8 @@ func (n Node) warnAboutPrevious(facts state.Facts, running, target state.Origin)
 	if err != nil || undone.Commit == newest.Commit {
 		return ""
 	}
-	return fmt.Sprintf("this node runs no change from the newest commit, %s, so the rollback undoes the earlier %s. %s", describeCommit(newest), describeCommit(undone), wayBack)
+	return fmt.Sprintf("this node runs no change from the newest commit, %s, so the rollback would undo the earlier %s",
+		describeCommit(newest), describeCommit(undone))
 }
 
 // hasRunBefore reports whether a revision is among its own predecessors.

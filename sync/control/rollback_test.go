@@ -24,7 +24,7 @@ func TestRollback_NamesALaterCommitWithTheSamePods(t *testing.T) {
 		if err := errors.Join(store.Save(stored), store.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if result, err := n.Rollback("", "", nil); err != nil || !strings.HasSuffix(result.Message, wantEnd) {
+		if result, err := n.Rollback(first.Digest, "", nil); err != nil || !strings.HasSuffix(result.Message, wantEnd) {
 			t.Errorf("Rollback() = %q, %v; want it to end with %q", result.Message, err, wantEnd)
 		}
 	}

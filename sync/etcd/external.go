@@ -34,13 +34,24 @@ func (e *Client) NodeStatus(ctx context.Context, installed render.Manifests, fil
 	} else if errors.Is(err, ErrSeveralMembers) {
 		return ClusterStatus{}, err
 	}
+	if storage, isExternal := findExternalStorage(installed, files); isExternal {
+		return e.externalStatus(ctx, storage)
+	}
+	return ClusterStatus{}, ErrNoMember
+}
+
+// findExternalStorage returns the main etcd of a node's API server, unless the node has a member.
+func findExternalStorage(installed render.Manifests, files MountedFiles) (Storage, bool) {
+	if !IsExternal(installed) {
+		return Storage{}, false
+	}
 	for _, m := range installed {
 		if server, isServer := controlplane.Find(m.Pod, controlplane.APIServer); isServer {
 			readFile := func(file string) ([]byte, error) { return files.ReadMountedFile(m, server.Container, file) }
-			return e.externalStatus(ctx, ListStorage(nil, server, readFile)[0])
+			return ListStorage(nil, server, readFile)[0], true
 		}
 	}
-	return ClusterStatus{}, ErrNoMember
+	return Storage{}, false
 }
 
 // externalStatus returns the status through one of the endpoints, preferably one that has a quorum.

@@ -34,9 +34,8 @@ type BackupLedger struct {
 
 // EtcdPosition is the cluster and the revision of a backup.
 type EtcdPosition struct {
-	Backup    string `json:"backup"`
-	ClusterID string `json:"clusterID"`
-	Revision  int64  `json:"revision"`
+	Backup string `json:"backup"`
+	DataPosition
 }
 
 // DataReset means that etcd's revision fell, or its cluster changed, between two backups and without a restore.

@@ -33,12 +33,28 @@ type EtcdObservation struct {
 	Name string `json:"name,omitempty"`
 	// Others lists the other members of its cluster.
 	Others []EtcdMember `json:"others,omitempty"`
-	// Foreign lists the names of those that respond as members of another cluster.
+	// Foreign lists the names of those that respond as members of another cluster. For an external etcd, it lists endpoints.
 	Foreign []string `json:"foreign,omitempty"`
 	// Lost holds the time since which each of them has not responded, by name. It is replaced and never modified.
 	Lost map[string]time.Time `json:"lost,omitempty"`
 	// IsOutdated is true if one of them was restored without this member.
 	IsOutdated bool `json:"outdated,omitempty"`
+	// LacksQuorum is true if the member, or each endpoint of an external etcd, has no quorum.
+	LacksQuorum bool `json:"noQuorum,omitempty"`
+	// Position is the last one that a quorum has confirmed.
+	Position DataPosition `json:"position,omitzero"`
+	// Loss is the reason of EtcdData.Loss, or empty.
+	Loss string `json:"loss,omitempty"`
+}
+
+// IsUnhealthy reports whether etcd has an alarm, has split, or has lost its quorum or its data. Its Pod may be ready
+// nevertheless. The observation may be nil.
+func (o *EtcdObservation) IsUnhealthy() bool {
+	if o == nil {
+		return false
+	}
+	rejectsWrites := len(o.Alarms) > 0 || o.LacksQuorum
+	return rejectsWrites || len(o.Foreign) > 0 || o.Loss != ""
 }
 
 // ReadEtcdObservation returns the last observation, or nil.

@@ -69,7 +69,7 @@ var (
 	WarningRehearsal    = newWarningKind("rehearsal")    // A recent rehearsal was inconclusive, or a start test has failed.
 	WarningCertificates = newWarningKind("certificates") // A certificate expires, a renewal had a problem, or a Pod started before it.
 	WarningBackup       = newWarningKind("backup")       // A backup, its copy or its drill has failed, or is overdue.
-	WarningEtcd         = newWarningKind("etcd")         // etcd's database is nearly full or has an alarm, or a member is lost.
+	WarningEtcd         = newWarningKind("etcd")         // etcd is unhealthy, its database is nearly full, or a member is lost.
 	WarningPod          = newWarningKind("pod")          // A Pod is failing.
 	WarningRestart      = newWarningKind("restart")      // An operator's request for a restart has expired.
 	WarningEdit         = newWarningKind("edit")         // A manual edit is kept.

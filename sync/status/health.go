@@ -9,7 +9,7 @@ import (
 	"github.com/perch-gitops/perch/sync/manifestdir"
 )
 
-// Health is the health of a node's Pods, as far as it has been checked.
+// Health is the health of a node's Pods and its etcd, as far as it has been checked.
 type Health string
 
 // These are the possible health values.
@@ -68,7 +68,7 @@ func (n *Node) UpdateHealth(checksEnabled bool) {
 		n.Health = ""
 	case !checksEnabled:
 		n.Health = NotChecked
-	case n.IsRestoring, n.InProgress != nil && !n.IsChanging():
+	case n.IsRestoring, n.Etcd.IsUnhealthy(), n.InProgress != nil && !n.IsChanging():
 		n.Health = Unhealthy
 	case n.Live != nil && n.Live.Lockout != nil, len(n.FailingPods)+len(n.MissingManifests) > 0 && n.InProgress == nil:
 		n.Health = Unhealthy

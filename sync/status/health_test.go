@@ -43,3 +43,25 @@ func TestWhetherANodeIsHealthy(t *testing.T) {
 		}
 	}
 }
+
+func TestNode_IsUnhealthyWithItsEtcd(t *testing.T) {
+	for name, test := range map[string]struct {
+		etcd state.EtcdObservation
+		want status.Health
+	}{
+		"it is emptied":     {state.EtcdObservation{Loss: "its revision fell from 9 to 1"}, status.Unhealthy},
+		"it is full":        {state.EtcdObservation{Alarms: []string{"NOSPACE"}}, status.Unhealthy},
+		"it has split":      {state.EtcdObservation{Foreign: []string{"cp-2"}}, status.Unhealthy},
+		"it has no quorum":  {state.EtcdObservation{LacksQuorum: true}, status.Unhealthy},
+		"it is nearly full": {state.EtcdObservation{SizeBytes: 99, QuotaBytes: 100}, status.Healthy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := status.New(state.State{Confirmed: &state.Origin{}}, state.Holds{}, nil)
+			n.Live = &health.Report{Pods: []health.PodReport{{Ready: true, Known: true}}}
+			n.Etcd = &test.etcd
+			if n.UpdateHealth(true); n.Health != test.want {
+				t.Errorf("health = %q, want %q", n.Health, test.want)
+			}
+		})
+	}
+}

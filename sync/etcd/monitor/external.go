@@ -11,23 +11,20 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// observeExternal observes the etcd of this node's API server. The previous observation may be nil.
-func (m *Monitor) observeExternal(ctx context.Context, installed render.Manifests, previous *state.EtcdObservation) {
+// inspectExternal describes the etcd of this node's API server. It returns nil if that has never responded.
+func (m *Monitor) inspectExternal(ctx context.Context, installed render.Manifests, previous *state.EtcdObservation) *state.EtcdObservation {
 	status, err := m.Etcd.NodeStatus(ctx, installed, m.Files)
-	switch {
-	case ctx.Err() != nil:
-	case err != nil && previous == nil:
-		m.store(nil)
-	default:
-		m.store(DescribeExternal(status, installed, previous))
+	if err != nil && previous == nil {
+		return nil
 	}
+	return describeExternal(status, installed, previous)
 }
 
-// DescribeExternal turns the status of an external etcd into an observation. An empty status means that no member responds.
+// describeExternal turns the status of an external etcd into an observation. An empty status means that no member responds.
 //
 // Members behind a load balancer may advertise addresses that this node never reaches. One therefore counts as lost only if the
 // API server names it, or if this node has reached any member at its advertised address.
-func DescribeExternal(status etcd.ClusterStatus, installed render.Manifests, previous *state.EtcdObservation) *state.EtcdObservation {
+func describeExternal(status etcd.ClusterStatus, installed render.Manifests, previous *state.EtcdObservation) *state.EtcdObservation {
 	previous = cmp.Or(previous, &state.EtcdObservation{})
 	next := &state.EtcdObservation{IsExternal: true}
 	var silent []etcd.ProbeResult

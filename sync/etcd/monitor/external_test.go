@@ -31,7 +31,7 @@ func TestDescribeExternal_LosesOnlyMembersThatThisNodeShouldReach(t *testing.T) 
 		t.Run(name, func(t *testing.T) {
 			server := corev1.Container{Name: "kube-apiserver", Command: []string{"kube-apiserver", "--etcd-servers=" + test.endpoint}}
 			installed := render.Manifests{{Pod: &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{server}}}}}
-			if got := slices.Sorted(maps.Keys(DescribeExternal(test.status, installed, test.previous).Lost)); !slices.Equal(got, test.want) {
+			if got := slices.Sorted(maps.Keys(describeExternal(test.status, installed, test.previous).Lost)); !slices.Equal(got, test.want) {
 				t.Errorf("the lost members are %q, want %q", got, test.want)
 			}
 		})

@@ -1,6 +1,7 @@
-// Package monitor watches this node's etcd member beside the agent's loop: how full its database is, whether the other
-// members respond and are still in its cluster, and whether a restart should defragment it. On a control-plane node without
-// a member, it watches the etcd of the API server.
+// Package monitor watches this node's etcd member beside the agent's loop: how full its database is, whether it has its
+// quorum and its data, whether the other members respond and are still in its cluster, and whether a restart should
+// defragment it. On a control-plane node without a member, it watches the etcd of the API server. Its findings are only
+// reported, and delay no change.
 package monitor
 
 import (
@@ -22,8 +23,12 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// interval is the time between two observations.
-const interval = time.Minute
+const (
+	// interval is the time between two observations.
+	interval = time.Minute
+	// unhealthyInterval lets the status show a recovery soon.
+	unhealthyInterval = 10 * time.Second
+)
 
 // Monitor observes one member. It is safe for concurrent use.
 type Monitor struct {
@@ -46,8 +51,13 @@ type Monitor struct {
 func (m *Monitor) Run(ctx context.Context, publish func(*state.EtcdObservation)) {
 	for {
 		m.observe(ctx)
-		publish(m.Observation())
-		if !wait.Sleep(ctx, interval) {
+		observation := m.Observation()
+		publish(observation)
+		pause := interval
+		if observation.IsUnhealthy() {
+			pause = unhealthyInterval
+		}
+		if !wait.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -64,41 +74,91 @@ func (m *Monitor) Observation() *state.EtcdObservation {
 	return m.current
 }
 
+// Inspect returns a new observation, or nil if there is no etcd or it has never responded. It stores nothing.
+func (m *Monitor) Inspect(ctx context.Context, installed render.Manifests) *state.EtcdObservation {
+	return m.inspect(ctx, installed).observation
+}
+
+// inspection is the result of one round of requests.
+type inspection struct {
+	observation *state.EtcdObservation
+	// respondingMember is this node's member if it has responded.
+	respondingMember *render.Manifest
+	// advanceData updates the durable record. It is nil if the record is recent enough.
+	advanceData func(state.EtcdData) state.EtcdData
+}
+
 func (m *Monitor) observe(ctx context.Context) {
-	previous := m.Observation()
 	scan, err := manifestdir.New(m.ManifestDir).Scan()
 	if err != nil {
 		return // The agent's loop reports this.
 	}
-	member, err := etcd.SelectMember(scan.Pods())
-	if previous != nil && previous.IsExternal != errors.Is(err, etcd.ErrExternal) {
-		previous = nil
-	}
-	if errors.Is(err, etcd.ErrExternal) {
-		m.observeExternal(ctx, scan.Pods(), previous)
+	result := m.inspect(ctx, scan.Pods())
+	if ctx.Err() != nil {
 		return
 	}
-	if err != nil {
-		m.store(nil)
-		return
+	if result.advanceData != nil {
+		// After a failure, the observation still reports a loss, and the next one tries again.
+		_ = state.UpdateEtcdData(m.StateDir, result.advanceData)
 	}
-	// While the member does not respond, its last values remain.
-	next := ptr.Deref(previous, state.EtcdObservation{})
-	usage, usageErr := m.Etcd.Usage(ctx, member.Pod)
-	if usageErr == nil {
-		next.EtcdUsage = usage
-	}
-	m.compareClusters(ctx, member, &next)
-	if ctx.Err() != nil || (previous == nil && usageErr != nil) {
-		return
-	}
-	m.store(&next)
+	m.store(result.observation)
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
 	m.plan = defragmentationPlan{}
-	if m.Defragments && usageErr == nil {
-		m.plan = m.planDefragmentation(member, next)
+	if m.Defragments && result.respondingMember != nil {
+		m.plan = m.planDefragmentation(*result.respondingMember, *result.observation)
 	}
+}
+
+func (m *Monitor) inspect(ctx context.Context, installed render.Manifests) (result inspection) {
+	// Both are read before the requests, or an agent in another process could record a newer position in between.
+	previous := m.Observation()
+	data := state.ReadEtcdData(m.StateDir)
+	lastPosition := ptr.Deref(previous, state.EtcdObservation{}).Position
+
+	member, err := etcd.SelectMember(installed)
+	isExternal := errors.Is(err, etcd.ErrExternal)
+	if previous != nil && previous.IsExternal != isExternal {
+		previous = nil
+	}
+	switch {
+	case isExternal:
+		result.observation = m.inspectExternal(ctx, installed, previous)
+	case err == nil:
+		result = m.inspectMember(ctx, member, previous)
+	}
+	if result.observation == nil {
+		return result
+	}
+
+	var survey etcd.Survey
+	if isExternal || result.respondingMember != nil {
+		survey = m.Etcd.Survey(ctx, installed, m.Files)
+	}
+	position, foreign := selectPosition(survey, data.Position.ClusterID)
+	advanced := m.advanceData(data, lastPosition, position)
+	if advanced != data {
+		result.advanceData = func(stored state.EtcdData) state.EtcdData { return m.advanceData(stored, lastPosition, position) }
+	}
+	result.observation.LacksQuorum = survey.LacksQuorum
+	result.observation.Foreign = append(result.observation.Foreign, foreign...)
+	result.observation.Position = cmp.Or(position, lastPosition)
+	result.observation.Loss = ptr.Deref(advanced.Loss, state.DataLoss{}).Reason
+	return result
+}
+
+// inspectMember describes this node's member. While the member does not respond, its last values remain.
+func (m *Monitor) inspectMember(ctx context.Context, member render.Manifest, previous *state.EtcdObservation) (result inspection) {
+	next := ptr.Deref(previous, state.EtcdObservation{})
+	if usage, err := m.Etcd.Usage(ctx, member.Pod); err == nil {
+		next.EtcdUsage = usage
+		result.respondingMember = &member
+	} else if previous == nil {
+		return result
+	}
+	m.compareClusters(ctx, member, &next)
+	result.observation = &next
+	return result
 }
 
 // compareClusters finds the members that respond with the ID of another cluster. A member that has returned after a restore

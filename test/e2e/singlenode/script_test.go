@@ -5,6 +5,7 @@ package singlenode
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -54,7 +55,13 @@ func (s *steered) play(step string) {
 			s.Fatal(err)
 		}
 	case "roll":
-		s.must(0, "", "rollback")
+		args := []string{"rollback"}
+		// After a revert or a failed push, the command asks for the commit.
+		_, preview := s.perch("rollback", "--dry-run")
+		if named := regexp.MustCompile("run `perch rollback (\\w+)`").FindStringSubmatch(preview); named != nil {
+			args = append(args, named[1])
+		}
+		s.must(0, "", args...)
 	case "release":
 		s.must(0, "", "release")
 	default:

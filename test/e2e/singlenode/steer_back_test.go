@@ -159,7 +159,8 @@ func steeredWhenCondemned(s *steered) {
 func rolledBackWhenBlocked(s *steered, bad past) string {
 	same, newest, older := s.same("store"), s.now, s.before
 	s.must(4, "perch retry "+bad.digest[:12], "rollback", bad.digest)
-	s.must(0, "and be held there", "rollback")
+	s.must(4, "nothing was changed", "rollback")
+	s.must(0, "and be held there", "rollback", older.digest)
 	s.returns(older)
 	s.crash()
 	s.must(4, "is blocked", "sync", "--wait")

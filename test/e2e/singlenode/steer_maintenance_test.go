@@ -36,7 +36,7 @@ func steeredByWindows(s *steered) {
 	})
 	s.cell("closed window", "rollback", func(s *steered) string {
 		newest, before, note := s.now, s.before, s.next()
-		s.must(0, "and be held there", "rollback")
+		s.must(0, "and be held there", "rollback", before.digest)
 		s.returns(before)
 		s.must(0, "and be held there", "rollback", newest.digest)
 		s.returns(newest)

@@ -27,7 +27,7 @@ func steeredWhilePulling(s *steered) {
 	heldWhilePulling(s)
 	s.cell("images are pulled", "rollback", func(s *steered) string {
 		same, next, before := s.same("store"), s.pulling(), s.before
-		s.must(0, "and be held there", "rollback")
+		s.must(0, "and be held there", "rollback", before.digest)
 		s.returns(before)
 		s.waits("hold", next.note, "rollback requested")
 		s.must(0, "released", "release", "--wait")

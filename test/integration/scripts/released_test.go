@@ -99,7 +99,9 @@ perch once
 manifests | diff before -
 
 # Rollbacks reach the revisions that the released perch has kept.
-perch rollback
+# The node has undone that revision before, so the command asks for its commit.
+perch rollback --dry-run >out
+perch rollback "$(grep -o 'you want, run .perch rollback [0-9a-f]*' out | grep -o '[0-9a-f]*$')"
 grep proxy:v2 node/manifests/proxy.yaml
 perch rollback "$(git -C fleet rev-list --max-parents=0 HEAD)"
 grep web:v1 node/manifests/web.yaml

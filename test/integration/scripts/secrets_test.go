@@ -209,7 +209,7 @@ func TestNothingThatPerchWritesOrSaysHoldsASecret(t *testing.T) {
 	if got := v.mounted("password"); got != "hunter2-password\n" {
 		t.Errorf("after an edit by hand the Pod reads the password %q", got)
 	}
-	v.asks("perch rollback")
+	v.asks(`perch rollback "$(git -C fleet rev-parse ":/^first")"`)
 	if got := v.mounted("config.yaml"); got != first {
 		t.Errorf("after a rollback the Pod reads %q", got)
 	}

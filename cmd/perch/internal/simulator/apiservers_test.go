@@ -143,7 +143,7 @@ func TestFleet_RestartsAPIServersOneAtATimeWithoutAKubeconfig(t *testing.T) {
 		"an operator's rollback on all nodes": {func(w *world) {
 			w.arrive(pushAPIServer(w, "3"))
 			for _, n := range w.nodes {
-				n.operate(n.steer().Rollback("", "", nil))
+				n.operate(n.requestRollback())
 				time.Sleep(apart)
 			}
 		}, "1"},

@@ -339,7 +339,7 @@ func (w *world) returns() {
 	targets := map[*simNode]string{}
 	for _, n := range w.nodes {
 		n.inject(func(f *faults) { f.awaited = nil })
-		done, err := n.steer().Rollback("", "", nil)
+		done, err := n.requestRollback()
 		n.operate(done, err)
 		if err == nil {
 			targets[n] = done.Target.Digest

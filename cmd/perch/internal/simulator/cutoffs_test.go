@@ -76,7 +76,7 @@ func (c cutoff) revertWithoutAPIServer() {
 }
 
 func (c cutoff) rollBack() {
-	c.lost.operate(c.lost.steer().Rollback("", "", nil))
+	c.lost.operate(c.lost.requestRollback())
 	c.awaitManifest(c.lost, "etcd", "1")
 	c.pushVersions(content{"etcd": "1"})
 	c.sleepMinutes(1, 5)

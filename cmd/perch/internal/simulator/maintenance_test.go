@@ -57,7 +57,7 @@ func (p *process) startMaintenance(ctx context.Context, assembled *assembly.Node
 
 // isMaintenanceWrite reports whether a file belongs to the backups or to the monitor of etcd, which run beside the loop.
 func isMaintenanceWrite(path string) bool {
-	return strings.HasPrefix(path, "state/backup") || path == "state/etcd-status.json" || path == "state/defragmentation.json"
+	return strings.HasPrefix(path, "state/backup") || strings.HasPrefix(path, "state/etcd-") || path == "state/defragmentation.json"
 }
 
 func (m *maintenance) attach(w *world) {

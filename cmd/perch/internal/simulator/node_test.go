@@ -165,6 +165,15 @@ func (n *simNode) touch() {
 
 func (n *simNode) steer() control.Node { return control.Node{Dir: n.state(), HoldFile: n.holdFile()} }
 
+// requestRollback is an operator who wants the previous revision, and names it if perch asks for that.
+func (n *simNode) requestRollback() (control.CommandResult, error) {
+	var to string
+	if preview, err := n.steer().PreviewRollback(""); err == nil && preview.Warning != "" {
+		to = preview.Target.Digest
+	}
+	return n.steer().Rollback(to, "", nil)
+}
+
 // teller adds what an agent logs to the story.
 type teller struct{ *simNode }
 

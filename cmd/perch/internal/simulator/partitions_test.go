@@ -251,7 +251,7 @@ func (f partitionedFleet) fixPostponedRollback() {
 func (f partitionedFleet) requestPostponedRollback() {
 	n, lost := f.loseMemberAfterEtcd()
 	time.Sleep(10 * time.Second)
-	n.operate(n.steer().Rollback("", "", nil))
+	n.operate(n.requestRollback())
 	f.awaitPostponement(n, lost)
 	f.pushVersions(content{"web": "12"})
 	lost.returnToCluster()

@@ -160,7 +160,7 @@ func TestFleet_SlotHolderAndSlotlessNodeNeverStopTogether(t *testing.T) {
 					holder := w.nodes[2]
 					sleepUntilPhase(sliceStart - syncDuration - lead)
 					w.pushAndSync(content{"etcd": "3", "kube-apiserver": "1"}, holder, w.nodes[0])
-					slotless.operate(slotless.steer().Rollback("", "", nil))
+					slotless.operate(slotless.requestRollback())
 					sleepUntilPhase(sliceStart - 2*time.Second)
 					hadSlotEarly := w.cluster.HoldsLease(holder.name)
 					sleepUntilPhase(sliceStart + 500*time.Millisecond)

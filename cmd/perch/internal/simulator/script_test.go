@@ -50,7 +50,7 @@ func (n *simNode) play(step string) {
 	case "edit":
 		n.edit("web", "hand")
 	case "roll":
-		n.operate(n.steer().Rollback("", "", nil))
+		n.operate(n.requestRollback())
 	case "release":
 		n.operate(n.steer().Release(""))
 	default:

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli/terminal"
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/etcd/monitor"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
@@ -111,6 +112,9 @@ func (v statusView) describePhase() string {
 	return text
 }
 
+// maxProblemBytes limits a problem that names other etcd members.
+const maxProblemBytes = 300
+
 // describeHealth returns the health of the running Pods and the source of that information.
 func (v statusView) describeHealth() string {
 	switch v.Health {
@@ -137,6 +141,9 @@ func (v statusView) describeHealth() string {
 	}
 	if failing := len(v.FailingPods); failing > 0 {
 		text += ", " + english.Plural(failing, "Pod", "") + " failing"
+	}
+	if failures := monitor.AdviseOnFailures(v.Etcd); len(failures) > 0 {
+		text += ", " + sanitize.Text(failures[0].Problem, maxProblemBytes)
 	}
 	if evidence != "" {
 		text += " (source: " + evidence + ")"
@@ -231,6 +238,8 @@ func (v statusView) suggestNextStep() string {
 		return "follow the advice in the last error; if it has none, push a fix or a revert"
 	case !v.AgentRunning:
 		return "run `systemctl enable --now perch` or `perch once`"
+	case v.Etcd.IsUnhealthy() && !v.IsChanging():
+		return monitor.AdviseOnFailures(v.Etcd)[0].Fix
 	case v.Health == status.Unhealthy && !v.IsChanging():
 		return "for details, run `crictl ps -a`, `crictl logs CONTAINER` and `journalctl -u kubelet -e`"
 	case v.hasFailedToFetch():

@@ -33,6 +33,9 @@ The user, time and reason are recorded in the perch/retry annotation of the
 Both forms also release a commit that is held back because a Pod began to fail
 after it. That Pod still shows as failing.
 
+Without a digest or --fleet, the command also accepts etcd's present data, so
+that the node stops reporting a loss after a deliberate reset or restore.
+
 Exit codes:
   0  success
   4  no matching revision was rolled back or failed a rehearsal
@@ -98,5 +101,8 @@ func retryLocally(n control.Node, digestPrefix string) (done control.CommandResu
 	for _, digest := range done.Retried {
 		stored.Retry(digest, state.Now())
 	}
-	return done, store.Save(stored)
+	if err := store.Save(stored); err != nil {
+		return done, err
+	}
+	return n.DismissDataLoss(digestPrefix, done)
 }

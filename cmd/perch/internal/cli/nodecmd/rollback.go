@@ -36,7 +36,8 @@ without Git, an API server or a running agent.
 
 The command first prints what it will undo, and never asks. Name the good commit,
 except to abort a change: on a node that never ran the bad commit, the previous
-revision lacks a good one, and after a revert, it is the bad one.
+revision lacks a good one, and after a revert, it is the bad one. In those cases,
+the command changes nothing without a commit, and prints the command with it.
 
 A change in progress is aborted first, without blocking its revision. If the node
 does not become healthy on the requested revision, it returns to the revision that
@@ -92,8 +93,8 @@ Exit codes:
 			if isDryRun {
 				return printDryRun(o, cmd, preview, err)
 			}
-			// A failed preview must not prevent the rollback, which reports its own errors.
-			if err == nil {
+			// A failed preview must not prevent the rollback, which reports its own errors, and refuses after a warning.
+			if err == nil && preview.Warning == "" {
 				cmd.PrintErr(preview)
 			}
 			result, err := runOperation(cmd, c, operation{

@@ -23,6 +23,9 @@ func ReadStatus(ctx context.Context, c config.AgentConfiguration, report status.
 func readStatusWith(ctx context.Context, c config.AgentConfiguration, report status.Reporter, unsaved *state.LastSync) (status.Node, error) {
 	now, err := status.ReadWith(c.State.Dir, c.HoldFile, unsaved)
 	now.SetName(c.Node.Name)
+	if c.NewEtcd(etcd.Config{}) == nil { // No agent updates an observation from before etcd.mode was none.
+		now.Etcd = nil
+	}
 	if err == nil {
 		pods := now.ObservePods(ctx, c.Kubelet.StaticPodPath, report)
 		now.AddMissingManifests(manifestset.FindMissing(listExpectedManifests(c, now), pods))

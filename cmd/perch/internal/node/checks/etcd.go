@@ -67,11 +67,12 @@ func checkEtcdMembers(ctx context.Context, n *Node) Result {
 		}
 		size = max(size, cluster.Members)
 		if !cluster.HasLeader {
-			problems = append(problems, fail(member.String()+": the cluster has no leader", statusFix))
+			problems = append(problems, fail(member.String()+": the cluster has no leader", monitor.AdviseOnQuorum(false).Fix))
 		}
 		for _, objection := range cluster.Objections {
 			message, fix := cmp.Or(objection.Advice.Describe(), objection.Reason), cmp.Or(objection.Advice.Fix, statusFix)
-			if canOverride := objection.Of != ""; canOverride {
+			// An operator may accept a risk, but a full etcd is down already.
+			if objection.Of != "" && objection.Rule != guard.EtcdNoSpace {
 				problems = append(problems, warn(message, fix))
 			} else {
 				problems = append(problems, fail(message, fix))
@@ -82,7 +83,7 @@ func checkEtcdMembers(ctx context.Context, n *Node) Result {
 	return combine(problems, pass("%s healthy", english.Plural(size, "member", "")))
 }
 
-// checkExternalEtcd only warns, because this node can neither repair nor harm the etcd of its API server.
+// checkExternalEtcd fails only if etcd itself is unhealthy, because the API server may reach members that perch cannot.
 func (n *Node) checkExternalEtcd(ctx context.Context, client *etcd.Client) Result {
 	var problems []Result
 	var version string
@@ -92,16 +93,18 @@ func (n *Node) checkExternalEtcd(ctx context.Context, client *etcd.Client) Resul
 	} else {
 		version = status.Source().Version
 	}
-	if err == nil && !status.HasQuorum {
-		problems = append(problems, warn("the external etcd has no quorum", statusFix))
+	observation := n.inspectEtcd(ctx, client)
+	if observation == nil { // No member has ever responded.
+		observation = &state.EtcdObservation{IsExternal: true}
+		observation.LacksQuorum = client.Survey(ctx, n.installed, volumes.New(n.Config.State.Volumes)).LacksQuorum
 	}
+	observation.LacksQuorum = observation.LacksQuorum || (err == nil && !status.HasQuorum)
+	observation.Lost = nil // The members follow.
+	problems = append(problems, n.judgeEtcd(observation)...)
 	for _, member := range status.Members {
 		if member.Error != "" {
 			problems = append(problems, warn("the etcd member "+member.Name+" does not respond to this node", statusFix))
 		}
-	}
-	for _, advice := range monitor.Advise(monitor.DescribeExternal(status, n.installed, nil)) {
-		problems = append(problems, warn(advice.Describe(), advice.Fix))
 	}
 	if err := temppod.CheckEtcdImage(n.Config.Etcd.Image, version); err != nil {
 		problems = append(problems, warn(err.Error()+", so the tests that need a temporary etcd are inconclusive", temppod.EtcdImageFix))
@@ -109,15 +112,35 @@ func (n *Node) checkExternalEtcd(ctx context.Context, client *etcd.Client) Resul
 	return combine(problems, pass("%s of the external etcd healthy", english.Plural(len(status.Members), "member", "")))
 }
 
-// checkEtcdDatabase reports a database that is nearly full or cannot be defragmented automatically, and members that the
-// agent has seen in another cluster.
+// inspectEtcd observes etcd as the agent does. The result is nil if etcd has never responded.
+func (n *Node) inspectEtcd(ctx context.Context, client *etcd.Client) *state.EtcdObservation {
+	observer := monitor.Monitor{Etcd: client, StateDir: n.Config.State.Dir, Files: volumes.New(n.Config.State.Volumes)}
+	return observer.Inspect(ctx, n.installed)
+}
+
+// judgeEtcd fails for what makes the status unhealthy, and warns about the rest.
+func (n *Node) judgeEtcd(observation *state.EtcdObservation) (problems []Result) {
+	for _, advice := range monitor.AdviseOnFailures(observation) {
+		problems = append(problems, fail(advice.Describe(), advice.Fix))
+	}
+	if observation.Loss != "" && state.ReadEtcdData(n.Config.State.Dir).Loss == nil {
+		problems = append(problems, warn("the agent has not seen that loss yet", "before `perch retry`, let the agent run until `perch status` shows the loss"))
+	}
+	for _, advice := range monitor.AdviseOnRisks(observation) {
+		problems = append(problems, warn(advice.Describe(), advice.Fix))
+	}
+	return problems
+}
+
+// checkEtcdDatabase reports a database that is lost, nearly full or cannot be defragmented automatically, and members in
+// another cluster.
 func (n *Node) checkEtcdDatabase(ctx context.Context, client *etcd.Client, members int) (problems []Result) {
 	member, _ := etcd.SelectMember(n.installed) // The caller has found one.
-	observation := *cmp.Or(state.ReadEtcdObservation(n.Config.State.Dir), &state.EtcdObservation{})
-	observation.EtcdUsage, _ = client.Usage(ctx, member.Pod) // The caller reports a member that is down, and the alarms.
-	observation.Alarms = nil
-	for _, advice := range monitor.Advise(&observation) {
-		problems = append(problems, warn(advice.Describe(), advice.Fix))
+	if observation := n.inspectEtcd(ctx, client); observation != nil {
+		// The caller reports these two, and a member that is down.
+		observation.Alarms = nil
+		observation.LacksQuorum = false
+		problems = n.judgeEtcd(observation)
 	}
 	component, _ := controlplane.Find(member.Pod, controlplane.Etcd)
 	switch {
