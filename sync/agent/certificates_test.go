@@ -79,7 +79,7 @@ func TestAgent_PublishesAnExpiringCertificateBetweenPolls(t *testing.T) {
 
 func TestAgent_AdvisesOnAnInvalidKubeletCertificate(t *testing.T) {
 	for advice, years := range map[string]int{"timedatectl": 1, certificates.ExpiredKubeletAdvice: -2} {
-		file := filepath.Join(t.TempDir(), "kubelet.crt")
+		file := filepath.Join(t.TempDir(), "kubelet-client-current.pem")
 		writeCertificateFor(t, file, time.Now().AddDate(years, 0, 0), time.Now().AddDate(years+1, 0, 0))
 		s := newSite(t)
 		s.OtherCertificates = []certificates.ExtraFile{{UsedBy: "kubelet", File: file}}
