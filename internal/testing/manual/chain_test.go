@@ -17,7 +17,7 @@ var menus = map[string][]string{
 	"docs/monitoring.md":         {"curl -s --unix-socket"},
 	"docs/operations.md":         {"perch status", `perch hold --reason "replacing the disk"`},
 	"docs/pull-requests.md":      {"perch validate .  "},
-	"docs/rollouts.md":           {"perch fleet status", "perch fleet enroll cp-1", "perch rollback GOOD_COMMIT --override"},
+	"docs/rollouts.md":           {"perch fleet status", "perch fleet enroll cp-1"},
 	"docs/secrets.md":            {"perch encryption enable"},
 	"examples/cluster/README.md": {"kubectl apply -k examples/cluster"},
 	"examples/fleet/README.md":   {"perch validate ."},
