@@ -52,6 +52,7 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 	newest := state.NewestCommit{Commit: commit.Revision.Commit, Subject: commit.Revision.Subject, UnusableReason: errorText(commit.Err)}
 	if commit.Err == nil && len(commit.step.Steps) > 0 {
 		newest = state.NewestCommit{Commit: commit.newest.Commit, Subject: commit.newest.Subject, Barrier: commit.step.Steps[0].Barrier, Steps: commit.Steps()}
+		newest.Digest = commit.newest.Digest
 	}
 	if isJoinWait(commit.Err) {
 		newest.UnusableReason = ""

@@ -53,6 +53,20 @@ func TestAgent_FollowsItsRoute(t *testing.T) {
 		}
 	})
 
+	t.Run("the status has the digest of the newest commit behind a barrier", func(t *testing.T) {
+		s := start(t, "app:1")
+		s.commitImage("app:2", "")
+		s.commitImage("app:3", barrier)
+		s.Reconcile(t.Context(), agent.TriggerPoll)
+		s.expectChanges("app:1", "app:2")
+		got := s.Status().Newest.Digest
+		s.Reconcile(t.Context(), agent.TriggerPoll)
+		s.expectChanges("app:1", "app:2", "app:3")
+		if want := s.Status().Confirmed.Digest; got != want {
+			t.Errorf("digest = %q, want %q", got, want)
+		}
+	})
+
 	t.Run("a sync that proceeds alone goes all the way", func(t *testing.T) {
 		s := start(t, "app:1")
 		s.commitImage("app:2", "")

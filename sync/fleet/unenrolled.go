@@ -37,6 +37,19 @@ type unenrolledStatus struct {
 	Commit string `json:"commit,omitempty"`
 }
 
+func newUnenrolledStatus(node status.Node, agentVersion string) unenrolledStatus {
+	s := unenrolledStatus{Agent: agentVersion, Commit: commitOrEmpty(node.Desired)}
+	if !node.IsDesiredConfirmed() {
+		s.Commit = commitOrEmpty(node.Confirmed)
+		s.Missed = commitOrEmpty(node.Desired)
+	}
+	// Such a node cannot see the others, so it never passes a barrier, even if no commit behind the barrier changes it.
+	if node.IsBehindBarrier() && node.IsDesiredConfirmed() && node.Newest.Digest == node.Confirmed.Digest {
+		s.Commit = node.Newest.Commit
+	}
+	return s
+}
+
 // UnenrolledNode is a Node whose agent is not enrolled.
 type UnenrolledNode struct {
 	Name string `json:"name"`
@@ -70,11 +83,7 @@ func (c *Cluster) markIfUnenrolled(ctx context.Context, node status.Node, reques
 	if !errors.Is(requestErr, apiclient.ErrNotEnrolled) {
 		return
 	}
-	next := unenrolledStatus{Agent: c.config.Version, Commit: commitOrEmpty(node.Desired)}
-	if !node.IsDesiredConfirmed() {
-		next.Commit = commitOrEmpty(node.Confirmed)
-		next.Missed = commitOrEmpty(node.Desired)
-	}
+	next := newUnenrolledStatus(node, c.config.Version)
 	if c.mark.unenrolledStatus == next && time.Since(c.mark.time) < unenrolledInterval {
 		return
 	}

@@ -96,6 +96,8 @@ type NewestCommit struct {
 	Barrier string `json:"barrier,omitempty"`
 	// Steps lists the commits that the node runs before this one, starting with that of the desired revision.
 	Steps []string `json:"steps,omitempty"`
+	// Digest identifies the manifests of this commit while there is a barrier. It is not stored, because each poll sets it.
+	Digest string `json:"-"`
 }
 
 // Wait explains why an acceptable revision is waiting.
