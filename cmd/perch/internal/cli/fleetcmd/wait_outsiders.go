@@ -98,12 +98,19 @@ func explainOutsider(o fleet.Outsider) string {
 	switch {
 	case !o.HasNode:
 		return "has no Node, so this command cannot see it; check it with `perch status` there"
+	case o.Unenrolled != nil && o.Commit == "" && o.Unenrolled.Missed == "": // An agent of 0.11.0 publishes only a commit that it misses.
+		return "is not enrolled, and has published no commit; upgrade perch there, or run `" + o.Unenrolled.Command + "`" + adviseOnStaleMark(o.Name)
 	case o.Unenrolled != nil:
-		return "is not enrolled, so it takes no commit that changes it; run `" + o.Unenrolled.Command + "`"
+		return "is not enrolled, so it takes no commit that changes it; run `" + o.Unenrolled.Command + "`" + adviseOnStaleMark(o.Name)
 	case o.Commit == "":
 		return "is in no rollout group, and has published no commit; run `perch setup` there"
 	}
 	return "is in no rollout group, and has last published commit " + sanitize.ShortHash(o.Commit) + "; run `perch check` there"
+}
+
+// adviseOnStaleMark returns a suffix for a node whose mark may have outlasted its agent.
+func adviseOnStaleMark(name string) string {
+	return "; if perch was removed there, run `kubectl label node " + name + " " + fleet.LabelUnenrolled + "-`"
 }
 
 // warnAboutUnseenHosts says at the start that the wait cannot succeed. It goes on, so that a failure of the commit is reported.

@@ -146,6 +146,14 @@ func TestWait_CountsNodesOutsideTheGroups(t *testing.T) {
 		s.markUnenrolled("other", `{"commit": "`+s.repo.Head()+`"}`)
 		s.want(cli.ExitOK, "runs on 2 of 2 nodes", "--skip=cp-2")
 	})
+	t.Run("a mark without a commit gets advice that ends the wait", func(t *testing.T) {
+		s := newWaitSite(t)
+		s.markUnenrolled("other", `{"agent": "0.11.0"}`)
+		s.wantTimeout("other: is not enrolled, and has published no commit; upgrade perch there, or run `perch fleet enroll other`; "+
+			"if perch was removed there, run `kubectl label node other perch/unenrolled-`", "--skip=cp-2")
+		s.patch("other", `{"metadata": {"labels": {"perch/unenrolled": null}}}`)
+		s.want(cli.ExitOK, "runs on 1 of 1 node", "--skip=cp-2")
+	})
 	t.Run("an agent that misses the commit knows better than the clone", func(t *testing.T) {
 		s := newWaitSite(t)
 		first := s.repo.Head()
