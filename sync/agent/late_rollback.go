@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/rollout"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
@@ -91,10 +93,7 @@ func (w *lateWatch) collectEvidence(ctx context.Context, stored state.State, ser
 	w.hasWorked = w.hasWorked || update.Tick > w.startClock || (!isFailing && server.isWorking())
 	hasTrouble := isFailing || server.isDisturbed || len(server.crashes) > 0
 	if !hasTrouble {
-		w.next.WaitingDigest = ""
-		if desired := w.store.LastSync().Desired; desired != nil {
-			w.next.WaitingDigest = desired.Digest
-		}
+		w.next.WaitingDigest = ptr.Deref(w.store.LastSync().Desired, state.Origin{}).Digest
 	}
 	if !w.hasWorked || (!hasTrouble && time.Since(update.ConfirmedAt) > state.RegressionWindow) {
 		w.isPaused = false
@@ -116,13 +115,13 @@ func (h *podHistory) isWorking() bool {
 func (w *lateWatch) readPause(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pauseQueryTimeout)
 	defer cancel()
-	var group string
-	if placement := state.ReadPlacement(w.store.Dir()); placement != nil {
-		group = placement.Group.Name
-	}
-	if isPaused, err := w.fleet.IsPaused(ctx, group); err == nil {
+	if isPaused, err := w.fleet.IsPaused(ctx, w.readPlacement().Group.Name); err == nil {
 		w.isPaused = isPaused
 	}
+}
+
+func (w *lateWatch) readPlacement() state.Placement {
+	return ptr.Deref(state.ReadPlacement(w.store.Dir()), state.Placement{})
 }
 
 // checkConditions returns nil if a failing API server needs a rollback, and otherwise the first missing condition. The lasting
@@ -131,13 +130,12 @@ func (w *lateWatch) checkConditions(s suspicion, pod state.FailingPod, last heal
 	if err := w.rollout.CheckLateRollback(pod); err != nil {
 		return err
 	}
-	placement := state.ReadPlacement(w.store.Dir())
 	switch {
 	case len(s.editedFiles) > 0:
 		return errors.New("a mounted file on the node differs from the commit")
 	case !w.hasWorked:
 		return errors.New("the failure may have begun before the agent started")
-	case w.isPaused, placement != nil && placement.Group.Pause:
+	case w.isPaused, w.readPlacement().Group.Pause:
 		return errors.New("the rollout is paused")
 	case len(w.exits.times) < lateExits && time.Since(w.exits.failedAt) < crashWindow:
 		return errors.New("etcd has failed a read, so its outage may be the cause")

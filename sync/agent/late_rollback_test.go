@@ -23,7 +23,10 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
 )
 
-const serverFile = "kube-apiserver.yaml"
+const (
+	serverFile          = "kube-apiserver.yaml"
+	serverKustomization = "namespace: kube-system\nresources: [server.yaml]\nconfigMapGenerator: [{name: audit, literals: [policy=a]}]\n"
+)
 
 // crashingSite is a node with a running agent, whose API server and etcd behave as a test tells them. It needs a synctest bubble.
 type crashingSite struct {
@@ -45,6 +48,7 @@ type crashingState struct {
 	etcdLatency                          time.Duration
 	reads                                int
 	isPaused, isClusterDown              bool
+	pausedGroup                          string
 }
 
 func (s *crashingSite) set(change func(*crashingState)) {
@@ -87,13 +91,13 @@ type pausingFleet struct {
 	site *crashingSite
 }
 
-func (f pausingFleet) IsPaused(context.Context, string) (bool, error) {
+func (f pausingFleet) IsPaused(_ context.Context, group string) (bool, error) {
 	f.site.mutex.Lock()
 	defer f.site.mutex.Unlock()
 	if f.site.isClusterDown {
 		return false, errors.New("connection refused")
 	}
-	return f.site.isPaused, nil
+	return f.site.isPaused || (group != "" && group == f.site.pausedGroup), nil
 }
 
 // newCrashingSite returns a node that has just confirmed the version "2" of its API server, by a commit with the given message.
@@ -107,7 +111,7 @@ func newCrashingSite(t *testing.T, message string) *crashingSite {
 	s.forRollout.Etcd = crashingEtcd{Member: etcddata.Disconnected{}, site: s}
 	s.forRollout.Cluster.Etcd = newBusyEtcd(time.Time{})
 	s.MaxPollDuration = 2 * slowFetchTime
-	s.put("pods/kustomization.yaml", "namespace: kube-system\nresources: [server.yaml]\nconfigMapGenerator: [{name: audit, literals: [policy=a]}]\n")
+	s.put("pods/kustomization.yaml", serverKustomization)
 	s.startAgent()
 	t.Cleanup(func() { s.stopAgent() })
 	s.pushServer("1", "Add the API server")
@@ -161,6 +165,18 @@ func (s *crashingSite) wantNoRollback(condition string) {
 	if warnings := fmt.Sprint(s.Store.LastSync().Warnings); !strings.Contains(s.file(serverFile), "--v=2") || !strings.Contains(warnings, condition) {
 		s.t.Fatalf("want no rollback because of %q, got the warnings %s and the log\n%s", condition, warnings, s.log.String())
 	}
+}
+
+// wantNoReads checks that the agent does not read etcd within an hour.
+func (s *crashingSite) wantNoReads() {
+	s.t.Helper()
+	s.set(func(c *crashingState) { c.reads = 0 })
+	sleepAndSettle(time.Hour)
+	s.set(func(c *crashingState) {
+		if c.reads > 0 {
+			s.t.Errorf("the agent has read etcd %d times", c.reads)
+		}
+	})
 }
 
 func TestAgent_RollsBackAnAPIServerThatKeepsCrashing(t *testing.T) {
@@ -240,13 +256,40 @@ func TestAgent_RollsBackAnAPIServerThatKeepsCrashing(t *testing.T) {
 		},
 		"after an hour, etcd is left alone, and no commit is suspect": func(s *crashingSite) {
 			sleepAndSettle(62 * time.Minute)
-			s.set(func(c *crashingState) { c.reads = 0 })
-			sleepAndSettle(time.Hour)
-			if s.reads > 0 {
-				s.t.Errorf("an idle agent has read etcd %d times", s.reads)
-			}
+			s.wantNoReads()
 			s.crash(4)
 			s.wantNoRollback("no commit is suspect")
+		},
+		"etcd is left alone after a commit that does not change the API server": func(s *crashingSite) {
+			s.put("pods/web.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\nspec: {containers: [{name: a, image: a}]}\n")
+			s.put("pods/kustomization.yaml", strings.Replace(serverKustomization, "server.yaml", "server.yaml, web.yaml", 1))
+			s.pushServer("2", "Add another Pod")
+			s.wantNoReads()
+		},
+		"etcd is left alone after a commit that an earlier release has confirmed": func(s *crashingSite) {
+			s.stopAgent()
+			stored := s.Store.State()
+			stored.LastUpdate.WayBack = nil
+			if err := s.Store.Save(stored); err != nil {
+				s.t.Fatal(err)
+			}
+			s.startAgent()
+			s.wantNoReads()
+		},
+		"etcd is left alone while a new agent has not seen the server work": func(s *crashingSite) {
+			s.stopAgent()
+			s.set(func(c *crashingState) { c.exits, c.isDown = 1, true })
+			s.startAgent()
+			s.wantNoReads()
+		},
+		"the agent that has confirmed a commit acts without having seen the server work again": func(s *crashingSite) {
+			s.stopAgent()
+			s.set(func(c *crashingState) { c.exits = 1 })
+			s.startAgent()
+			s.pushServer("1", "Change the API server back")
+			s.pushServer("2", "Change the API server again")
+			s.crash(4)
+			s.wantRollback()
 		},
 		"a new agent does not act on a known failure": func(s *crashingSite) {
 			s.set(func(c *crashingState) { c.exits = 3 })
@@ -332,6 +375,13 @@ func TestAgent_RollsBackAnAPIServerThatKeepsCrashing(t *testing.T) {
 			s.crash(4)
 			s.wantNoRollback("paused")
 		},
+		"an operator pauses the group": func(s *crashingSite) {
+			s.put("perch.yaml", contentFleet+"rollout: {groups: [{name: all, nodeSelector: {}}]}\n")
+			s.pushServer("2", "Add a group")
+			s.set(func(c *crashingState) { c.pausedGroup = "all" })
+			s.crash(4)
+			s.wantNoRollback("paused")
+		},
 		"a barrier follows the commit": func(s *crashingSite) {
 			s.pushServer("2", "Go on\n\nBarrier: true")
 			s.restartAgent()
@@ -380,4 +430,54 @@ func TestAgent_RollsBackAnAPIServerThatKeepsCrashing(t *testing.T) {
 			s.wantNoRollback("barrier")
 		})
 	})
+}
+
+// A fix skips the maintenance window, so a commit must count as one only if it was pushed after the trouble began.
+func TestAgent_OnlyALaterCommitFixesAFailedLateRollback(t *testing.T) {
+	for name, test := range map[string]struct {
+		beforePush func(*crashingSite)
+		isFix      bool
+	}{
+		"the server works": {beforePush: func(*crashingSite) {}},
+		"the server is unready": {isFix: true, beforePush: func(s *crashingSite) {
+			s.set(func(c *crashingState) { c.isDown = true })
+			sleepAndSettle(time.Minute)
+		}},
+		"the server has crashed, and is ready again": {isFix: true, beforePush: func(s *crashingSite) {
+			s.set(func(c *crashingState) { c.exits = 1 })
+			sleepAndSettle(2 * time.Minute)
+		}},
+		"the server has been reported, and has not recovered yet": {isFix: true, beforePush: func(s *crashingSite) {
+			s.set(func(c *crashingState) { c.isDown = true })
+			sleepAndSettle(10 * time.Minute)
+			s.set(func(c *crashingState) { c.isDown = false })
+			sleepAndSettle(20 * time.Second)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newCrashingSite(t, "Change the API server")
+				s.judge = func(want health.DesiredState) error {
+					if server := want.Running.Of(serverFile); server != nil && !strings.Contains(string(server.Data), "--v=3") {
+						return &health.UnhealthyError{Reason: "the API server does not start"}
+					}
+					return nil
+				}
+				test.beforePush(s)
+				s.put("perch.yaml", contentFleet+"windows: [{schedule: '0 0 1 7 *', duration: 1h, nodeSelector: {}}]\n")
+				s.pushServer("3", "Change the API server in the next window")
+				sleepAndSettle(time.Minute)
+				s.crash(4)
+				wait.Wake(s.requests)
+				sleepAndSettle(time.Minute)
+				want := "--v=1"
+				if test.isFix {
+					want = "--v=3"
+				}
+				if !strings.Contains(s.file(serverFile), want) {
+					t.Errorf("the API server lacks %s:\n%s", want, s.log.String())
+				}
+			})
+		})
+	}
 }

@@ -119,7 +119,7 @@ func checkWayBack(stored state.State, pod state.FailingPod) error {
 // newWayBack returns what the rollback of a change needs after its confirmation. It returns nil if a part of the change has
 // become permanent, because From then no longer shows the whole difference.
 func newWayBack(t *ledger.Change, owned state.Ownership) *state.WayBack {
-	if len(t.FromSubject.Pods) > 0 || t.OriginalFrom != "" {
+	if len(t.FromSubject.Pods) > 0 {
 		return nil
 	}
 	return &state.WayBack{
@@ -220,7 +220,11 @@ func (r *Rollout) checkNoOperator(t *ledger.Change) error {
 			return fmt.Errorf("the Pod %s is held", m)
 		}
 	}
-	if _, editedFiles, err := r.InstalledPods(); err != nil || len(editedFiles) > 0 {
+	_, editedFiles, err := r.InstalledPods()
+	if err != nil {
+		return errors.New("the manifests on the node cannot be read")
+	}
+	if len(editedFiles) > 0 {
 		return errors.New("the manifests on the node differ from the commit")
 	}
 	return nil

@@ -35,9 +35,8 @@ type lateNode struct {
 // latePods describes a revision. The API server and the other Pods get their versions through a variable.
 type latePods struct {
 	server, web, plugin, sidecar string
-	// flags are those of the API server, separated by commas. hasEtcd adds a member that listens on the loopback address.
-	flags   string
-	hasEtcd bool
+	// flags are those of the API server, separated by commas. etcd is the version of a member on the loopback address.
+	flags, etcd string
 }
 
 func (n lateNode) render(commit string, pods latePods) state.Revision {
@@ -57,8 +56,8 @@ func (n lateNode) render(commit string, pods latePods) state.Revision {
 	if pods.plugin != "" {
 		containers["plugin"] = container("plugin", "plugin:"+pods.plugin, "1", mountsSocket)
 	}
-	if pods.hasEtcd {
-		containers["etcd"] = container("etcd", "etcd:3.6.16-0", "1", "command: [etcd, '--listen-client-urls=https://127.0.0.1:2379']")
+	if pods.etcd != "" {
+		containers["etcd"] = container("etcd", "etcd:"+pods.etcd, "1", "command: [etcd, '--listen-client-urls=https://127.0.0.1:2379']")
 	}
 	r := state.Revision{Source: state.SourceGit, Origin: state.Origin{Commit: commit}}
 	for name, list := range containers {
@@ -127,7 +126,10 @@ func TestRollout_RollsBackLateOnlyWhatNothingDependsOn(t *testing.T) {
 		"a flag for etcd":                 {before: latePods{server: "1"}, after: latePods{server: "2", flags: "--etcd-compaction-interval=1m"}, want: "etcd-compaction"},
 		"a possible proxy for etcd":       {before: latePods{server: "1", flags: localEtcd}, after: latePods{server: "2", web: "2", flags: localEtcd}, want: "traffic to etcd"},
 		"the API server behind a proxy":   {before: latePods{server: "1", flags: localEtcd}, after: latePods{server: "2", flags: localEtcd}},
-		"another Pod beside a local etcd": {before: latePods{server: "1", flags: localEtcd, hasEtcd: true}, after: latePods{server: "2", web: "2", flags: localEtcd, hasEtcd: true}},
+		"another Pod beside a local etcd": {before: latePods{server: "1", flags: localEtcd, etcd: "3.6.16-0"}, after: latePods{server: "2", web: "2", flags: localEtcd, etcd: "3.6.16-0"}},
+		"an upgrade of etcd": {
+			before: latePods{server: "1", etcd: "3.6.16-0"}, after: latePods{server: "2", etcd: "3.7.2-0"}, want: "no way back",
+		},
 		"a KMS plugin": {
 			before: latePods{server: "1", plugin: "1", flags: encrypts}, after: latePods{server: "2", plugin: "2", flags: encrypts}, config: kmsConfig, want: "KMS plugin",
 		},
@@ -197,6 +199,10 @@ func TestRollout_RollsBackLateOnlyItsLastUndisturbedUpdate(t *testing.T) {
 			requireNoError(n.t, state.UpdateHolds(n.state, func(holds *state.Holds) { holds.Maintenance = &state.Maintenance{} }))
 		}},
 		"a manifest is edited": {afterUpdate: func(n lateNode) { n.write("web.yaml", pod("web", "edited")) }, want: "differ from the commit"},
+		"the manifests cannot be read": {want: "cannot be read", afterUpdate: func(n lateNode) {
+			requireNoError(n.t, os.RemoveAll(n.dir))
+			requireNoError(n.t, os.WriteFile(n.dir, nil, 0o600))
+		}},
 		"the API server was unhealthy before": {want: "unhealthy before", beforeUpdate: func(n lateNode) {
 			n.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) {
 				return map[string]string{lateServerFile: "it is not ready"}, nil
@@ -226,6 +232,23 @@ func TestRollout_RollsBackLateOnlyItsLastUndisturbedUpdate(t *testing.T) {
 				test.afterUpdate(n)
 			}
 			n.wantObstacle(failing, test.want)
+		})
+	}
+}
+
+func TestRollout_LateRollbackLeavesAHeldPodThatWasAddedOrRemoved(t *testing.T) {
+	for name, test := range map[string]struct{ before, after latePods }{
+		"added":   {before: latePods{server: "1"}, after: latePods{server: "2", plugin: "1"}},
+		"removed": {before: latePods{server: "1", plugin: "1"}, after: latePods{server: "2"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newLateNode(t)
+			n.confirm("before", test.before)
+			n.confirm("after", test.after)
+			requireNoError(t, state.UpdateHolds(n.state, func(holds *state.Holds) {
+				holds.Pods = map[string]state.Hold{"kube-system/plugin": {}}
+			}))
+			n.wantObstacle(n.failServer(), "kube-system/plugin is held")
 		})
 	}
 }
@@ -277,6 +300,21 @@ func TestRollout_BlocksOnlyIfALateRollbackHelps(t *testing.T) {
 		n.breakPod("web.yaml")
 		n.resume(lifecycle.RolledBack)
 		wantBlocked(n, bad, true)
+	})
+	t.Run("a bad fix that replaces the rollback is blamed", func(t *testing.T) {
+		n, _, _ := begin(t)
+		fix := n.render("fix", latePods{server: "3", plugin: "1"})
+		n.UnhealthyPods = func(context.Context, render.Manifests) (map[string]string, error) {
+			return map[string]string{lateServerFile: "it is not ready"}, nil
+		}
+		n.judge = func(_ context.Context, want health.DesiredState) error {
+			if server := want.Running.Of(lateServerFile); server != nil && server.Digest == fix.Manifests.Of(lateServerFile).Digest {
+				return &health.UnhealthyError{Reason: "the API server does not start"}
+			}
+			return nil
+		}
+		n.mustApply(fix, lifecycle.RolledBack)
+		wantBlocked(n, fix, true)
 	})
 	t.Run("an API server that stays down blames neither the revision nor its retry", func(t *testing.T) {
 		n, _, bad := begin(t)
