@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -63,11 +64,17 @@ func embedded(certificate string) string {
 	return configOf("client-certificate-data: " + base64.StdEncoding.EncodeToString([]byte(certificate)))
 }
 
+var hostPathPattern = regexp.MustCompile(`path: /[^\s,}]*`)
+
 // parse reads manifests whose paths of the host are this node's.
 func (n node) parse(texts ...string) (set render.Manifests) {
 	n.Helper()
 	for _, text := range texts {
-		m, err := render.Parse("a.yaml", []byte(strings.ReplaceAll(text, "path: /", "path: "+n.root+"/")))
+		// The root has the test's name, in which a comma would end an unquoted value.
+		text = hostPathPattern.ReplaceAllStringFunc(text, func(field string) string {
+			return fmt.Sprintf("path: %q", n.root+strings.TrimPrefix(field, "path: "))
+		})
+		m, err := render.Parse("a.yaml", []byte(text))
 		if err != nil {
 			n.Fatal(err)
 		}

@@ -54,6 +54,7 @@ func TestUsage_NeedsNoRestartForAServedCertificate(t *testing.T) {
 		"the file also has the key":          {arguments: "--tls-cert-file=/pki/tls.crt, --tls-private-key-file=/pki/tls.crt"},
 		"it is served for a name":            {arguments: `"--tls-sni-cert-key=/pki/tls.crt,/pki/tls.key:a.example,b.example"`, servedAs: []string{"a.example"}},
 		"it is presented in one of two uses": {arguments: servingFlags + `, "--tls-sni-cert-key=/pki/tls.crt,/pki/tls.key:a.example"`, wantRestart: true},
+		"another file is served for a name":  {arguments: servingFlags + `, "--tls-sni-cert-key=/pki/sni.crt,/pki/sni.key:a.example"`},
 		"it is only a client certificate":    {arguments: "--etcd-certfile=/pki/tls.crt", wantRestart: true},
 		"another flag names it":              {arguments: servingFlags + ", --etcd-certfile=/pki/tls.crt", wantRestart: true},
 		"another flag has a similar name":    {arguments: servingFlags + ", --etcd-certfile=/pki/etcd/tls.crt"},
