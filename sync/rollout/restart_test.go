@@ -140,6 +140,9 @@ func TestRestart_ResumesOnlyWithinAnHour(t *testing.T) {
 				if (expired != nil) != tt.wantExpired || (tt.wantExpired && !slices.Equal(expired.Pods, []string{"kube-system/web"})) {
 					t.Errorf("the expired restart is %+v, want one for Pod web: %t", expired, tt.wantExpired)
 				}
+				if expired != nil && strings.Contains(expired.Cause, "unhealthy") != tt.fails {
+					t.Errorf("the cause is %q, want an unhealthy node: %t", expired.Cause, tt.fails)
+				}
 				if tt.wantExpired {
 					m.wantReplaced()
 				} else {

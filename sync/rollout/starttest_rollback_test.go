@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -79,6 +81,14 @@ func (n *startTestNode) reportUnreadyMoment() {
 		}
 		return unhealthy, nil
 	}
+}
+
+// withPort returns a revision with a Pod that uses a port of the host.
+func (n *startTestNode) withPort(r state.Revision, name string, port int) state.Revision {
+	text := fmt.Sprintf("%s    ports: [{containerPort: %d, hostPort: %[2]d}]\n", pod(name, name+":1"), port)
+	r.Manifests = manifestset.Union(render.Manifests{manifestOf(n.t, name+".yaml", text)}, r.Manifests)
+	r.Digest = r.Manifests.Digest()
+	return r
 }
 
 // untriedRehearser cannot hand its start test to the kubelet.
@@ -208,6 +218,86 @@ func TestRollback_KeepsWorkingPodsUntilTheNodeStartsAContainer(t *testing.T) {
 			n.wantReplaced(schedulerName)
 		})
 	}
+}
+
+func TestRollback_HandlesEventsAroundAFailedStartTest(t *testing.T) {
+	runOnStartTestNode(t, "a restored Pod that fails meanwhile withdraws the blame", func(n *startTestNode) {
+		bad := n.postponeRollback()
+		n.judge = unhealthyWith(schedulerName + ":v1.37.2")
+		n.wantResume(lifecycle.Degraded)
+		n.judge = unhealthyWith("")
+		n.runtime.WithholdSandboxes(0)
+		time.Sleep(startTestPause)
+		n.wantResume(lifecycle.RolledBack)
+		n.wantFate(bad, fateBackoff)
+	})
+	runOnStartTestNode(t, "an interrupted start test has no result", func(n *startTestNode) {
+		n.postponeRollback()
+		earlier := *n.Store.State().Delays.Find(state.DelayStartTest)
+		time.Sleep(startTestPause)
+		ctx, cancel := context.WithCancel(n.t.Context())
+		defer cancel()
+		n.disturbStartTests(func() { time.AfterFunc(time.Second, cancel) }, func() {})
+		if outcome, err := n.Resume(ctx); outcome != lifecycle.Interrupted {
+			n.t.Errorf("outcome = %s, %v; want an interruption", outcome, err)
+		}
+		if failure := n.Store.State().Delays.Find(state.DelayStartTest); failure == nil || !failure.Time.Equal(earlier.Time) {
+			n.t.Errorf("the stored failure is %+v, want %+v", failure, earlier)
+		}
+		n.wantReplaced()
+	})
+	runOnStartTestNode(t, "the override of a rollback to another revision does not apply", func(n *startTestNode) {
+		overrides := guard.StoredOverrides([]nodeselect.Override{guard.Rehearsal.Override()}, nil)
+		_, _ = n.failChange(lifecycle.Degraded, func(desired health.DesiredState) {
+			n.loseSandboxes(desired)
+			n.hold(func(holds *state.Holds) {
+				holds.Node = &state.Hold{Revision: revision("c0", "web=web:1").Digest, Since: state.Now(), Overrides: overrides}
+			})
+		}, serverName, schedulerName)
+		n.wantReplaced(schedulerName)
+	})
+}
+
+func TestRollback_DelaysNoWriteThatStopsNoWorkingPod(t *testing.T) {
+	runOnStartTestNode(t, "the file no longer defines a Pod", func(n *startTestNode) {
+		const file = balancerName + ".yaml"
+		_, _ = n.failChange(lifecycle.RolledBack, func(health.DesiredState) {
+			n.runtime.WithholdSandboxes(time.Hour)
+			n.judge = unhealthyWith("")
+			requireNoError(n.t, os.WriteFile(filepath.Join(n.dir, file), nil, 0o600))
+		}, balancerName)
+		n.wantTemporaryPods(0)
+		if !manifestset.Contains(n.confirmed.Manifests, n.read(file)) {
+			n.t.Errorf("%s was not restored", file)
+		}
+	})
+	runOnStartTestNode(t, "the Pod was removed to free its port", func(n *startTestNode) {
+		good := n.withPort(n.withPort(n.commit("c2"), "web", 80), "db", 81)
+		bad := n.withPort(n.withPort(n.commit("c3"), "web", 81), "db", 80)
+		n.mustApply(good, lifecycle.Confirmed)
+		n.judge = func(_ context.Context, desired health.DesiredState) error {
+			if !desired.IsComplete {
+				return nil
+			}
+			n.judge = unhealthyWith("")
+			n.runtime.WithholdSandboxes(time.Hour)
+			n.reportUnhealthy("web.yaml", "db.yaml")
+			return &health.UnhealthyError{Reason: "both Pods crash"}
+		}
+		n.mustApply(bad, lifecycle.RolledBack)
+	})
+	runOnStartTestNode(t, "the Pod has failed during a wait for disk space", func(n *startTestNode) {
+		node := &fullNode{Node: n.Node}
+		n.Node = node
+		n.rebuild()
+		_, _ = n.failChange(lifecycle.Degraded, func(health.DesiredState) { node.dir = "/var/log/pods" }, serverName)
+		n.reportUnhealthy(serverFile)
+		started := time.Now()
+		n.wantResume(lifecycle.RolledBack)
+		if took := time.Since(started); took >= time.Minute {
+			n.t.Errorf("the rollback took %s", took)
+		}
+	})
 }
 
 func TestRollback_RunsAStartTestOnlyWithoutOtherEvidence(t *testing.T) {
@@ -386,12 +476,6 @@ func TestRollout_StopsNoWorkingPodForAnOperatorWithoutAStart(t *testing.T) {
 }
 
 func TestRollout_RestoresOnlyIndependentPodsAheadOfARollback(t *testing.T) {
-	withPort := func(n *startTestNode, r state.Revision, name string, port int) state.Revision {
-		text := fmt.Sprintf("%s    ports: [{containerPort: %d, hostPort: %[2]d}]\n", pod(name, name+":1"), port)
-		r.Manifests = manifestset.Union(render.Manifests{manifestOf(n.t, name+".yaml", text)}, r.Manifests)
-		r.Digest = r.Manifests.Digest()
-		return r
-	}
 	for name, test := range map[string]struct {
 		broken string
 		// revisions returns the good and the bad revision. The latter also changes the working API server.
@@ -404,7 +488,7 @@ func TestRollout_RestoresOnlyIndependentPodsAheadOfARollback(t *testing.T) {
 			return good, withPods(bad, "web=web:1")
 		}},
 		"a working Pod has the port": {"web.yaml", func(n *startTestNode, good, bad state.Revision) (state.Revision, state.Revision) {
-			return withPort(n, withPort(n, good, "web", 80), "db", 81), withPort(n, withPort(n, bad, "web", 82), "db", 80)
+			return n.withPort(n.withPort(good, "web", 80), "db", 81), n.withPort(n.withPort(bad, "web", 82), "db", 80)
 		}},
 	} {
 		runOnStartTestNode(t, name, func(n *startTestNode) {

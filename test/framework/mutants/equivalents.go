@@ -31,6 +31,8 @@ var equivalents = map[string]string{
 
 	"sync/rollout markDegraded: t.Rollback.Obstacle == state.ObstacleSpace is true": "Only IsPostponed reads AwaitsSpace, " +
 		"and any other obstacle of a rollback that has only waited sets another field that it reads.",
+	"sync/rollout markDegraded: t.Rollback.Obstacle == state.ObstacleRuntime is true": "Only IsPostponed reads AwaitsRuntime, " +
+		"and any other obstacle of a rollback that has only waited sets another field that it reads.",
 	"sync/rollout listReplacedPods: change.Action != manifestdir.Add is true": "Only the addition of a split change has " +
 		"an old Pod, which its removal lists too. A restart splits no change, and for a commit a duplicate has no effect.",
 	"sync/rollout listBrokenPods: len(pods) > 0 is true": "Without Pods none is broken, " +
