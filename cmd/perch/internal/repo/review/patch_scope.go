@@ -1,5 +1,7 @@
 package review
 
+//lint:file-ignore SA1019 Repositories may use deprecated fields, which must also be checked.
+
 import (
 	"cmp"
 	"fmt"
@@ -65,7 +67,7 @@ func (s *patchScope) addGenerated(kind string, args types.GeneratorArgs, common 
 
 // applyCommonMetadata applies the fields of a kustomization that change the metadata of all its objects.
 func (s *patchScope) applyCommonMetadata(k types.Kustomization) {
-	added := labels.Set(k.CommonLabels) //nolint:staticcheck // Repositories may use the deprecated field.
+	added := labels.Set(k.CommonLabels)
 	for _, entry := range k.Labels {
 		added = labels.Merge(entry.Pairs, added)
 	}

@@ -1,5 +1,7 @@
 package review
 
+//lint:file-ignore SA1019 Repositories may use deprecated fields, which must also be checked.
+
 import (
 	"cmp"
 	"fmt"
@@ -89,7 +91,7 @@ func (u *unmatchedChecker) checkImages(dir string, set render.Manifests, parentI
 		}
 		u.recordEntry(k, fmt.Sprintf("images[%d]", i), problem)
 	}
-	parentImages = slices.Concat(parentImages, k.Images, k.ImageTags) //nolint:staticcheck // Repositories may use the deprecated field.
+	parentImages = slices.Concat(parentImages, k.Images, k.ImageTags)
 	for _, child := range slices.Concat(k.listResources(), k.Components) {
 		u.checkImages(path.Join(dir, child), set, parentImages)
 	}
@@ -128,7 +130,7 @@ func (u *unmatchedChecker) readKustomization(dir string) *kustomization {
 }
 
 func (k *kustomization) listResources() []string {
-	return slices.Concat(k.Resources, k.Bases) //nolint:staticcheck // Repositories may use the deprecated field.
+	return slices.Concat(k.Resources, k.Bases)
 }
 
 func hasImage(set render.Manifests, name string) bool {

@@ -1,5 +1,7 @@
 package review
 
+//lint:file-ignore SA1019 Repositories may use deprecated fields, which must also be checked.
+
 import (
 	"bufio"
 	"bytes"
