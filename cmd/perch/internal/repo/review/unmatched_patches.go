@@ -26,8 +26,6 @@ import (
 
 // checkPatches applies the kustomization in dir to a scope, and records which of its patches match. The order is that of
 // accumulateTarget and configureBuiltinTransformers in kustomize (api/internal/target).
-//
-//nolint:staticcheck // Repositories may use deprecated fields.
 func (u *unmatchedChecker) checkPatches(dir string, scope *patchScope, rendered render.Manifests) {
 	k := u.readKustomization(dir)
 	if k == nil {
