@@ -137,7 +137,7 @@ func (t *transfer) put(ctx context.Context, target store.Store) (err error) {
 // checkNameIsFree keeps a copy in a directory from replacing that of another machine.
 func (t *transfer) checkNameIsFree(ctx context.Context, path string) error {
 	if t.isRetry || t.ledgerErr != nil {
-		return nil
+		return nil //nolint:nilerr // Without its ledger, the node cannot tell its own copy from that of another machine.
 	}
 	switch _, err := store.Stat(ctx, path); {
 	case err == nil:

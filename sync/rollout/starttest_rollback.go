@@ -50,7 +50,7 @@ func (ins *installer) checkRollbackStartsPods(ctx context.Context, in installati
 	// An unhealthy API server may delay the start test, and this write may be its repair; see canRunStartTest.
 	pods := manifestset.SelectFiles(installed, []string{change.File, manifestset.FindAPIServerFile(installed)})
 	if !isWaiting && (in.unobservableErr != nil || ins.waiter.hasJustSeenUnhealthy(pods)) {
-		return false, nil
+		return false, nil //nolint:nilerr // A Pod that cannot be observed may be broken.
 	}
 	if ins.hasRestoredPodStarted(ctx, in, installed) {
 		ins.recordContainerStart(in)
@@ -179,7 +179,7 @@ func (r *Rollout) restoreBrokenPod(ctx context.Context, p *plan, change manifest
 	// The Pod may have recovered during the start test, or an operator may have held it.
 	unhealthy, _ := r.node.UnhealthyPods(ctx, render.Manifests{*change.Old}) // Without evidence, a Pod counts as working.
 	if unhealthy[change.File] == "" || runChecks(ctx, p, r.preflight.operatorChecks()) != nil {
-		return nil
+		return nil //nolint:nilerr // The Pod stays as it is, and the rollback reports its own wait.
 	}
 	scan, scanErr := r.dir.Scan()
 	if err := cmp.Or(scanErr, r.volumes.Write(render.Manifests{*change.New})); err != nil {

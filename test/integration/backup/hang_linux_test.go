@@ -202,7 +202,7 @@ func TestBackup_EndsAlthoughAShareHangsDuringTheCopy(t *testing.T) {
 	}
 	r.check(command.Process.Signal(syscall.SIGTERM))
 	select {
-	case <-exited:
+	case <-exited: //nolint:errcheck // A terminated command fails.
 	case <-time.After(30 * time.Second):
 		t.Fatal("the command does not end")
 	}
