@@ -17,6 +17,8 @@ type objectCount struct {
 	included int
 	// droppable is how many of them the overlay may drop at most.
 	droppable int
+	// largestFile is the resource with the most objects. It is empty if only generators were counted.
+	largestFile string
 }
 
 // countObjects counts the objects of an overlay whose walk has found no problem.
@@ -33,12 +35,18 @@ func (w *walker) countObjects() (count objectCount) {
 	if roughCount <= w.src.limits.maxObjects {
 		return objectCount{}
 	}
+	var largest int
 	for _, file := range w.resources {
 		content := w.memory[toMemoryPath(file)]
 		docs := w.src.parseDocuments(content)
 		partCount := 1 + bytes.Count(content, []byte("\n---")) // See checkFile.
+		var objects int
 		for _, doc := range docs[:min(len(docs), partCount)] {
-			count.included += countDocumentObjects(doc)
+			objects += countDocumentObjects(doc)
+		}
+		count.included += objects
+		if objects > largest {
+			largest, count.largestFile = objects, file
 		}
 	}
 	count.droppable = w.countDroppable(count.included)

@@ -106,7 +106,8 @@ func (r renderer) build(ctx context.Context, src *treeReader, overlay string) (b
 	}
 	count := w.countObjects()
 	if atLeast := count.included - count.droppable; atLeast > r.limits.maxObjects {
-		w.addProblem("", 0, "", "renders at least %d objects, exceeding the limit of %d", atLeast, r.limits.maxObjects)
+		w.addProblem(count.largestFile, 0, "", "the overlay renders at least %d objects, exceeding the limit of %d",
+			atLeast, r.limits.maxObjects)
 		return builtOverlay{walker: w}, nil
 	}
 	memory, err := newMemoryTree(w.memory)
