@@ -62,6 +62,17 @@ func (r Retention) maxCount() int {
 	}
 }
 
+// IsShorterThan reports whether r has a limit that other lacks, or a lower one, so that it may remove a backup that other keeps.
+// Two retentions can each be shorter than the other. An empty one counts as the default, and not as that of the node.
+func (r Retention) IsShorterThan(other Retention) bool {
+	return isLowerLimit(r.maxCount(), other.maxCount()) || isLowerLimit(r.Age.Duration, other.Age.Duration)
+}
+
+// isLowerLimit compares two limits, of which zero means none.
+func isLowerLimit[T int | time.Duration](limit, other T) bool {
+	return limit > 0 && (other == 0 || limit < other)
+}
+
 // Duration is a duration that may start with a number of days, as in "30d" or "1d12h".
 type Duration struct{ time.Duration }
 
@@ -93,6 +104,8 @@ type Destination struct {
 	Directory string    `json:"directory,omitempty"`
 	S3        *store.S3 `json:"s3,omitempty"`
 	Retention Retention `json:"retention,omitzero"`
+	// IsFromGit is true if the fleet file has set this destination, and not the node's own file.
+	IsFromGit bool `json:"-"`
 }
 
 // String returns the name of the destination, which is its path or its URL.
