@@ -52,6 +52,7 @@
 package nodeselect
 
 import (
+	"encoding/json"
 	"strings"
 
 	"github.com/perch-gitops/perch/internal/lists"
@@ -91,6 +92,9 @@ type Fleet struct {
 	// Rollout defines the order in which nodes change and how many change at once. If it is nil, nodes change one at a
 	// time.
 	Rollout *Rollout `json:"rollout,omitempty"`
+	// Agents holds the settings of the nodes' agents. Parse does not check them, because a mistake in them must not keep
+	// a commit from the Pods.
+	Agents json.RawMessage `json:"agents,omitempty"`
 }
 
 // Overlay is a kustomization directory and the nodes that it applies to.

@@ -21,7 +21,7 @@ const maxWindows = 100
 func (f Fleet) Windows(n Node) (window.Windows, error) {
 	var windows []window.Window
 	for i, m := range f.Maintenance {
-		ok, err := m.matches(n)
+		ok, err := m.Matches(n)
 		if err != nil {
 			return window.Windows{}, fmt.Errorf("fleet file %s: windows[%d]: %w", File, i, err)
 		}

@@ -7,6 +7,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/perch-gitops/perch/internal/strictyaml"
 )
 
 // Nodes selects the nodes whose labels match the selector and whose names match one of the patterns. An omitted field
@@ -18,7 +20,8 @@ type Nodes struct {
 	NodeNames []string `json:"nodeNames,omitempty"`
 }
 
-func (ns Nodes) matches(n Node) (bool, error) {
+// Matches reports whether a node is selected.
+func (ns Nodes) Matches(n Node) (bool, error) {
 	if ns.NodeSelector == nil && len(ns.NodeNames) == 0 {
 		return false, nil
 	}
@@ -59,6 +62,13 @@ func (ns Nodes) describeRequirements() string {
 		parts = append(parts, "a name matching "+strings.Join(ns.NodeNames, " or "))
 	}
 	return strings.Join(parts, " and ")
+}
+
+// FindProblems returns the problems of the selection, which is at the given field of the fleet file.
+func (ns Nodes) FindProblems(field string) strictyaml.Problems {
+	var v validator
+	v.validateNodes(field, ns)
+	return v.problems
 }
 
 func (v *validator) validateNodes(field string, ns Nodes) {

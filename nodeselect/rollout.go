@@ -55,7 +55,7 @@ func (f Fleet) Place(n Node) (Place, error) {
 		groups = f.Rollout.Groups
 	}
 	for i, g := range groups {
-		ok, err := g.matches(n)
+		ok, err := g.Matches(n)
 		if err != nil {
 			return Place{}, fmt.Errorf("fleet file %s: rollout.groups[%d]: %w", File, i, err)
 		}

@@ -59,7 +59,7 @@ func (n Node) String() string {
 func (f Fleet) Select(n Node) ([]string, error) {
 	var paths []string
 	for i, o := range f.Overlays {
-		ok, err := o.matches(n)
+		ok, err := o.Matches(n)
 		if err != nil {
 			return nil, fmt.Errorf("fleet file %s: overlays[%d]: %w", File, i, err)
 		}

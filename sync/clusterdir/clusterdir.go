@@ -80,8 +80,9 @@ func newScope(dir string) *gitsrc.Scope {
 	return gitsrc.NewScope(func(ctx context.Context, repository fs.FS) ([]string, error) { return ListInputs(ctx, repository, dir) })
 }
 
-// ListInputs returns the sorted paths in the repository that can affect any node of a cluster: the fleet file, and all that
-// its overlays read or look for. If the fleet file is missing or invalid, it is the only one.
+// ListInputs returns the sorted paths in the repository that can affect any node of a cluster: the fleet file, the
+// files of its agent settings, and all that its overlays read or look for. If the fleet file is missing or invalid, it is
+// the only one.
 func ListInputs(ctx context.Context, repository fs.FS, dir string) ([]string, error) {
 	tree := Open(repository, dir)
 	data, err := fs.ReadFile(tree, nodeselect.File)
@@ -94,8 +95,10 @@ func ListInputs(ctx context.Context, repository fs.FS, dir string) ([]string, er
 		return nil, err
 	}
 	paths := []string{FleetFile(dir)}
-	for _, name := range names {
-		paths = append(paths, path.Join(dir, name))
+	for _, name := range slices.Concat(names, render.ListAgentFiles(fleet)) {
+		if name := path.Join(dir, name); fs.ValidPath(name) {
+			paths = append(paths, name)
+		}
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths), nil
