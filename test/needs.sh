@@ -9,7 +9,7 @@ declare -A needs=(
   [demo]='git make=make'
   [test]='ssh-keygen=openssh-client gpg=gnupg curl openssl'
   [servers]='sshd=openssh-server gh prometheus promtool=prometheus prometheus-node-exporter'
-  [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age zstd strace mkfs.ext4=e2fsprogs'
+  [e2e]='runc ip=iproute2 mount chromium etcdctl=etcd-client age jq zstd strace mkfs.ext4=e2fsprogs'
   [package]='debootstrap systemd-nspawn=systemd-container rpm dpkg mksquashfs=squashfs-tools apt-ftparchive=apt-utils createrepo_c=createrepo-c dnf ansible-playbook=ansible-core /usr/lib/python3/dist-packages/apt=python3-apt'
   [ci]='man=man-db gcc lintian rpmlint cpio shellcheck ansible-lint mypy pyflakes3'
   [robustness]='nft=nftables age-keygen=age etcdctl=etcd-client zstd openssl'

@@ -69,6 +69,23 @@ func replaceFile(path string, data []byte, permissions renameio.Option, setOwner
 	return SyncDir(dir)
 }
 
+// WriteNewFile is like WriteFile, but fails with fs.ErrExist instead of replacing a file. A crash leaves either no file at
+// the path or the complete one.
+func WriteNewFile(path string, data []byte) error {
+	if err := injectFault(path); err != nil {
+		return err
+	}
+	dir := filepath.Dir(path)
+	file, err := os.CreateTemp(dir, "."+filepath.Base(path))
+	if err != nil {
+		return err
+	}
+	if err = writeAndClose(file, data, nil); err == nil {
+		err = os.Link(file.Name(), path) // Unlike rename(2), link(2) never replaces its target.
+	}
+	return errors.Join(err, os.Remove(file.Name()), SyncDir(dir))
+}
+
 // Create writes a new file and returns once its content is on disk. The directory entry is durable only after SyncDir.
 // If setPermissions is not nil, it can change the mode or owner before the file is synced; otherwise only the owner can
 // access the file.

@@ -1,6 +1,8 @@
 package durable_test
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,6 +29,23 @@ func TestWriteFileReplacesTheContentAndLeavesNothingElse(t *testing.T) {
 	}
 	if names := list(t, dir); !slices.Equal(names, []string{"etcd.yaml"}) {
 		t.Errorf("the folder holds %v", names)
+	}
+}
+
+func TestWriteNewFile_NeverReplacesAFile(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "age.txt")
+	if err := durable.WriteNewFile(path, []byte("one")); err != nil {
+		t.Fatal(err)
+	}
+	if err := durable.WriteNewFile(path, []byte("two")); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("got error %v, want fs.ErrExist", err)
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != "one" {
+		t.Errorf("got content %q and error %v", got, err)
+	}
+	if names := list(t, dir); len(names) != 1 {
+		t.Errorf("the directory contains %q", names)
 	}
 }
 

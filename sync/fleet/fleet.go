@@ -49,6 +49,8 @@ type Config struct {
 	MayBeEtcdHost bool
 	// IsMemberOut, if not nil, reports whether the node's etcd member is down or has no leader.
 	IsMemberOut func() bool
+	// DescribeSetup, if not nil, returns the value for Overview.Setup. It must be safe for concurrent use.
+	DescribeSetup func() Setup
 
 	// Random is the source of jitter and must not be shared. If it is nil, the global source is used.
 	Random *rand.Rand

@@ -34,11 +34,14 @@ type Overview struct {
 	Polling
 	// ControlPlane is nil on a worker.
 	ControlPlane *status.ControlPlane `json:"controlPlane,omitempty"`
+	// Setup is nil if the agent has not published it.
+	Setup *Setup `json:"setup,omitempty"`
 }
 
-func encodeOverview(node status.Node, agentVersion string, polling Polling) string {
+func encodeOverview(node status.Node, agentVersion string, polling Polling, setup *Setup) string {
 	overview := Overview{Agent: agentVersion, Polling: polling, Subjects: listSubjects(node), IsHeld: node.Held != nil || len(node.HeldPods) > 0}
 	overview.HasDrift = hasDrift(node)
+	overview.Setup = setup
 	if failure := node.FetchFailure(); failure != nil {
 		overview.FetchFailingSince = failure.Since
 	}
@@ -91,6 +94,9 @@ func (m *Member) parseOverview(annotation string) {
 	}
 	if summary := overview.ControlPlane; summary != nil {
 		summary.Pods = summary.Pods[:min(len(summary.Pods), maxStaticPods)]
+	}
+	if setup := overview.Setup; setup != nil {
+		setup.Recipients = limitRecipients(setup.Recipients)
 	}
 	m.Overview = overview
 }

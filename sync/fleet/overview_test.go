@@ -20,7 +20,7 @@ func TestOverview_IsSmallAndPublic(t *testing.T) {
 		node.ControlPlane.Pods = append(node.ControlPlane.Pods, status.StaticPod{Name: fmt.Sprint("pod-", i), Health: status.Healthy})
 	}
 	node.ControlPlane.Pods[99].Health = status.Unhealthy
-	annotation := encodeOverview(node, "v0.7.0", Polling{})
+	annotation := encodeOverview(node, "v0.7.0", Polling{}, nil)
 	if len(annotation) > 2<<10 || strings.Contains(annotation, "private") || strings.Contains(annotation, `\u001b`) {
 		t.Errorf("the annotation is too long, or has too much: %s", annotation)
 	}

@@ -41,7 +41,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationBackups] = encodeBackups(node)
 	annotations[AnnotationUpgradeWarnings] = encodeUpgradeWarnings(node)
 	annotations[AnnotationWarnings] = encodeWarnings(node, c.config.Version)
-	annotations[AnnotationOverview] = encodeOverview(node, c.config.Version, c.trackPolling(commitOrEmpty(node.Desired)))
+	annotations[AnnotationOverview] = encodeOverview(node, c.config.Version, c.trackPolling(commitOrEmpty(node.Desired)), c.describeSetup())
 	annotations[AnnotationProgress] = ""
 	annotations[AnnotationAgentVersion] = c.config.Version
 	annotations[AnnotationPath] = cmp.Or(c.config.Path, rootPath)

@@ -84,7 +84,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 	"docs/secrets.md": {
 		"Rotate a node's key": {"sh": 1},
 		"Encryption at rest":  {"sh": 3},
-		"Set up":              {"yaml": 1},
+		"Set up":              {"sh": 1, "yaml": 1},
 	},
 	"docs/several-clusters.md": {
 		"Add a cluster":           {"sh": 2},

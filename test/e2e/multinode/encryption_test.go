@@ -77,6 +77,9 @@ func adoptWithKey(ctx context.Context, t *testing.T, a *adoption, nodes []*clust
 		c.runOnNode(ctx, m, blocks[1], "No Pod was restarted.")
 	}
 	c.runOnLaptop(ctx, "fleet", "perch fleet wait --timeout 1m")
+	if printed := c.runOnLaptop(ctx, "fleet", manual.Blocks(t, "docs/secrets.md", "Set up", "sh")[0]); !strings.Contains(printed, identities[0].Recipient) {
+		t.Errorf("the nodes' key is not among the recipients:\n%s", printed)
+	}
 	rules := strings.ReplaceAll(manual.Blocks(t, "docs/secrets.md", "Set up", "yaml")[0], "age1…, age1…", identities[0].Recipient)
 	c.runInClone(ctx, "cat > .sops.yaml <<'END'\n"+rules+"END\ngit add -A; git commit -qm 'Add the recipients'\n"+pushCommand)
 	return c

@@ -98,7 +98,7 @@ func (n *setupNode) snapshot() string {
 	if strings.Contains(n.sh("systemctl show perch"), "ActiveState=active") {
 		omitted = " -not -path state -not -name '*last-sync.json*'"
 	}
-	return n.sh("cat perch.yaml; find perch.yaml unit manifests state volumes -not -name '*.log'" + omitted + " -printf '%p %i %T@\n' 2> /dev/null || true")
+	return n.sh("cat perch.yaml; find perch.yaml age.txt unit manifests state volumes -not -name '*.log'" + omitted + " -printf '%p %i %T@\n' 2> /dev/null || true")
 }
 
 func (n *setupNode) wantUnchanged(before string) {
@@ -130,6 +130,9 @@ func TestSetup_Scenarios(t *testing.T) {
 		"starts nothing before the node has joined":    waitsForJoin,
 		"keeps the settings of a running agent":        keepsWorkingSettings,
 		"detects the settings of a control plane node": detectsControlPlane,
+		"creates an age key and never replaces it":     createsAgeKey,
+		"gives a key to a running node that is behind": addsAgeKeyLater,
+		"leaves the keys to an operator who has some":  keepsOwnKeys,
 		"authenticates to Git":                         authenticates,
 		"rejects invalid input":                        rejectsInput,
 		"leaves the service of another configuration":  leavesOtherService,
@@ -152,7 +155,8 @@ func adoptsIdempotently(n *setupNode) {
 	if n.read("manifests/a.yaml") != n.read("fleet/pods/pod.yaml") {
 		n.t.Error("the manifest was rewritten")
 	}
-	if got, want := n.read("perch.yaml"), original+"source:\n  url: "+n.url+"\netcd:\n  allowBootstrap: false\n"; got != want {
+	if got, want := n.read("perch.yaml"), original+"source:\n  url: "+n.url+"\netcd:\n  allowBootstrap: false\n"+
+		"secrets:\n  identities: ["+n.work+"/age.txt]\n"; got != want {
 		n.t.Errorf("got configuration\n%s\nwant\n%s", got, want)
 	}
 	says(n.t, n.sh("stat -c %a perch.yaml"), "600")

@@ -28,7 +28,7 @@ var toured = map[string]map[string]string{
 		"Change the token issuer":        "TestEverydayChanges_OnThreeNodes",
 	},
 	"docs/external-etcd.md":   {"Control-plane nodes": "TestExternalEtcd_AsAService", "Restore a backup": "TestExternalEtcd_WithStandaloneHosts"},
-	"docs/secrets.md":         {"Encryption at rest": "TestEncryption_OnThreeNodes"},
+	"docs/secrets.md":         {"Set up": "TestEncryption_OnThreeNodes", "Encryption at rest": "TestEncryption_OnThreeNodes"},
 	"README.md":               {"Adopt a kubeadm cluster": "TestREADME_AdoptsThreeNodes"}, // which needs three nodes, and so is in test/e2e/multinode
 	"docs/getting-started.md": {"Make a change": "TestGettingStarted_RunsInTheSandbox", "Make a mistake": "TestGettingStarted_RunsInTheSandbox"},
 	"docs/pull-requests.md":   {"Check a change": "TestCheckingARepositoryAsItIsWritten"},

@@ -14,6 +14,15 @@ type Secrets struct {
 	Identities []string `json:"identities,omitempty"`
 }
 
+// ListRecipients returns the public keys of the usable identities.
+func (s Secrets) ListRecipients() (recipients []string) {
+	identities, _ := sops.ReadIdentities(s.Identities) //nolint:errcheck // The agent and `perch check` report unusable files.
+	for _, identity := range identities {
+		recipients = append(recipients, identity.Recipient)
+	}
+	return recipients
+}
+
 func (s Secrets) validate(report problemReporter) {
 	for i, name := range s.Identities {
 		if err := secretfile.Validate(name); err != nil {

@@ -62,7 +62,10 @@ it reads the leaders' Leases, and nothing else, with that node's admin.conf.`,
   perch fleet status --watch
 
   # Wait until the rollout is complete
-  until perch fleet status -o json | jq -e .done; do sleep 10; done`,
+  until perch fleet status -o json | jq -e .done; do sleep 10; done
+
+  # Print the public keys of the control-plane nodes, for .sops.yaml
+  perch fleet status -o json | jq .recipients`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := cluster.ToReadConfig(o)

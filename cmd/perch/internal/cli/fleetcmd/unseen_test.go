@@ -45,9 +45,10 @@ func serveCluster(t *testing.T, cluster *fakes.Cluster) string {
 }
 
 // syncAgent runs one sync of a new agent.
-func syncAgent(t *testing.T, name, repository, kubeconfig string) {
+func syncAgent(t *testing.T, name, repository, kubeconfig string, settings ...string) {
 	t.Helper()
-	c, err := config.Load(agenttest.WriteConfig(t, t.TempDir(), "node: {name: "+name+"}", "source: {url: "+repository+"}", "kubernetes: {kubeconfig: "+kubeconfig+"}"))
+	required := []string{"node: {name: " + name + "}", "source: {url: " + repository + "}", "kubernetes: {kubeconfig: " + kubeconfig + "}"}
+	c, err := config.Load(agenttest.WriteConfig(t, t.TempDir(), slices.Concat(required, settings)...))
 	if err != nil {
 		t.Fatal(err)
 	}

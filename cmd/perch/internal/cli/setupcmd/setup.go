@@ -36,6 +36,7 @@ cluster. It prompts for nothing, and is safe to repeat. It does the following:
      it prints the "perch fleet enroll" command for an administrator.
   3. Runs the checks of "perch check".
   4. Adds the settings to the agent configuration, and keeps its existing content.
+     If the node has no key for encrypted files, it creates one, and never replaces it.
      If another user owns the manifest directory, as with Kubespray, it also gives the
      service CAP_DAC_OVERRIDE in a drop-in.
   5. Starts the service, if no check failed and the first sync would start, stop and
@@ -139,6 +140,10 @@ func printReport(report setup.Report, width int, out io.Writer) error {
 	}
 	for _, action := range report.Actions {
 		w.Printf("  %s: %s\n", action.Target, action.Change)
+	}
+	if len(report.Recipients) > 0 {
+		printParagraph("This node's public keys, for .sops.yaml:")
+		w.Printf("  %s\n", strings.Join(report.Recipients, "\n  "))
 	}
 	for _, note := range report.Notes {
 		printParagraph("Note: " + note)

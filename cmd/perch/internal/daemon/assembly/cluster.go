@@ -42,6 +42,7 @@ func (n *Node) openCluster(tracker *peers.Tracker, follows string) agent.Fleet {
 		return agent.NoFleet
 	}
 	fleetConfig.Follows = follows
+	fleetConfig.DescribeSetup = n.describeSetup
 	fleetConfig.EtcdRank = tracker.EtcdRank
 	fleetConfig.IsMemberOut = tracker.IsMemberOut
 	n.cluster = fleet.New(fleetConfig, n.config.State.Dir)

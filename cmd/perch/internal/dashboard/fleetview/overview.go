@@ -37,6 +37,7 @@ func (n Node) CannotFetch() bool { return !n.FetchFailingSince.IsZero() }
 func (n *Node) addOverview(m fleet.Member, now time.Time) {
 	n.IsHeld = m.Overview.IsHeld
 	n.HasDrift = m.Overview.HasDrift
+	n.Recipients = m.Recipients()
 	n.polling = m.Overview.Polling
 	n.IsAgentStopped = m.IsAgentStopped
 	n.FetchFailingSince = m.Overview.FetchFailingSince

@@ -36,6 +36,7 @@ func NewReport(f fleet.Fleet) Report {
 	r.Warnings = mergeWarnings(f.Members)
 	r.UpgradeWarnings = mergeUpgradeWarnings(f.Members)
 	r.Backups = mergeBackups(f.Members)
+	r.Recipients = collectRecipients(f)
 	r.Blocked = v.listBlockedCommits()
 	r.Newest = v.findCommitBehindBarrier()
 	allUpdated := r.Nodes > 0 && r.Running == r.Nodes && r.Newest == ""

@@ -51,6 +51,8 @@ type Report struct {
 	UpgradeWarnings []string `json:"upgradeWarnings,omitempty"`
 	// Backups holds the newest backups of any node, and the warnings of all nodes about them and about etcd.
 	Backups *fleet.Backups `json:"backups,omitempty"`
+	// Recipients holds the public keys of the control plane, for .sops.yaml.
+	Recipients Recipients `json:"recipients"`
 	// Paused is set if an operator has paused all groups.
 	Paused *rule.OperatorAction `json:"paused,omitempty"`
 	// Retry is the most recent fleet-wide retry.
@@ -149,6 +151,8 @@ type Node struct {
 	Backups *fleet.Backups `json:"backups,omitempty"`
 	// AgentVersion is the version of perch on the node, if the agent has published it.
 	AgentVersion string `json:"agentVersion,omitempty"`
+	// Recipients lists the public keys that this node has published for itself.
+	Recipients []string `json:"recipients,omitempty"`
 	// IsAgentStopped is true if the agent has reported its shutdown. One that is killed cannot.
 	IsAgentStopped bool `json:"agentStopped,omitempty"`
 	// IsHeld is true if an operator holds the node or one of its Pods.

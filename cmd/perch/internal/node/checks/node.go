@@ -38,6 +38,8 @@ type Options struct {
 	Version string
 	// GrantsAccess is true if the caller gives the service access to Node.ForeignDirs, which are then no problem.
 	GrantsAccess bool
+	// CreatesKey is true if the caller creates the only file in secrets.identities, whose absence is then no problem.
+	CreatesKey bool
 	// OnFetchProgress, if not nil, receives the progress of the fetch.
 	OnFetchProgress func(received, total int)
 }
@@ -107,6 +109,11 @@ func (n *Node) loadConfig(ctx context.Context) {
 	}
 	n.unit, _ = systemd.Find(ctx, path) // The agent also works without systemd.
 	n.Config, n.hostProblems, n.ConfigErr = config.CheckContent(path, content)
+	if n.options.CreatesKey {
+		n.hostProblems = slices.DeleteFunc(n.hostProblems, func(p strictyaml.Problem) bool {
+			return strings.HasPrefix(p.Field, secretsFields)
+		})
+	}
 	if n.ConfigErr != nil || n.unit == nil {
 		return
 	}

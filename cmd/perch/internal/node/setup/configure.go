@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
@@ -19,12 +18,8 @@ import (
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 )
 
-const (
-	// controlPlaneLabel is the label that kubeadm gives to control plane nodes.
-	controlPlaneLabel = "node-role.kubernetes.io/control-plane"
-	// ageKeyFile is the conventional name of the node's age key, in the directory of the agent configuration.
-	ageKeyFile = "age.txt"
-)
+// controlPlaneLabel is the label that kubeadm gives to control plane nodes.
+const controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 
 // newBootstrapSetting returns the setting that determines whether the agent may create an etcd cluster. It is
 // written even if it is false, because release 0.11.0, to which a node may go back, defaults to true.
@@ -54,6 +49,7 @@ func (r *runner) buildConfig(ctx context.Context) (*document, error) {
 	}
 	// The configuration may be invalid until the detected settings are added, so it is validated afterward.
 	c, _ := config.Parse(r.ConfigPath, d.bytes())
+	r.needsAgeKey = needsAgeKey(c)
 	settings := append(r.detectSettings(c), r.detectRenewal(d)...)
 	image := detectEtcdImage(ctx, c)
 	settings = append(settings, image...)
@@ -94,7 +90,7 @@ func (r *runner) detectSettings(c config.AgentConfiguration) (settings []setting
 			settings = append(settings, detectKubeletClient(*apiServer)...)
 		}
 	}
-	if ageKey := filepath.Join(filepath.Dir(c.HoldFile), ageKeyFile); c.Secrets.Identities == nil && exists(ageKey) {
+	if ageKey := ageKeyPath(c); c.Secrets.Identities == nil && exists(ageKey) {
 		settings = append(settings, newSetting("secrets.identities", listItem(ageKey)))
 	}
 	return append(settings, detectIdentity(c)...)

@@ -93,7 +93,7 @@ var ConfigFlags = []ConfigFlag{
 
 	{Name: "allowed-signers", field: "source.verify.allowedSigners", kind: kindFile, Usage: "require a signature by one of the SSH keys in this `file`"},
 	{Name: "openpgp-keyring", field: "source.verify.openPGPKeyrings", kind: kindFileList, Usage: "require a signature by one of the OpenPGP keys in this `file`; can be repeated"},
-	{Name: "identity-file", field: "secrets.identities", kind: kindFileList, Usage: "`file` with an age or SSH key that decrypts Secrets; can be repeated (default age.txt next to the agent configuration)"},
+	{Name: "identity-file", field: "secrets.identities", kind: kindFileList, Usage: "`file` with an age or SSH key that decrypts Secrets; can be repeated (default age.txt next to the agent configuration, which is created if it is missing)"},
 
 	{Name: "label", field: "node.labels", kind: kindMapEntry, Usage: "node label as `key=value`; can be repeated"},
 	{Name: "var", field: "node.vars", kind: kindMapEntry, Usage: "node variable as `key=value`; can be repeated"},

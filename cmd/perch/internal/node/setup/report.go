@@ -31,13 +31,15 @@ type Report struct {
 	Actions []Action `json:"actions"`
 	// Notes lists observations that do not affect the outcome.
 	Notes []string `json:"notes,omitempty"`
+	// Recipients lists the node's public keys for .sops.yaml. It is empty if the settings were rejected.
+	Recipients []string `json:"recipients,omitempty"`
 	// EnrollCommand is set if an administrator still has to enroll the node.
 	EnrollCommand string `json:"enrollCommand,omitempty"`
 }
 
 // Action is one change that setup made.
 type Action struct {
-	// Target is the path of the agent configuration, "cluster" or "service".
+	// Target is the path of the agent configuration or of the age key, "cluster" or "service".
 	Target string `json:"target"`
 	// Change is an imperative phrase.
 	Change string `json:"change"`

@@ -43,6 +43,8 @@ type runner struct {
 	isEnrolled bool
 	// canRenew is true if the renewal service would find kubeadm and a certificate to renew.
 	canRenew bool
+	// needsAgeKey is true if the node has no identity, so that setup creates one when it writes the configuration.
+	needsAgeKey bool
 
 	// desired is the configuration that setup intends to write, and node holds the facts that result from it.
 	desired *document
@@ -70,7 +72,7 @@ func (r *runner) run(ctx context.Context) error {
 	obstacle, advice := r.findObstacle()
 	switch {
 	case obstacle == "":
-		if err := r.writeConfig(r.desired); err != nil {
+		if err := r.writeDesiredConfig(); err != nil {
 			return err
 		}
 		if err := r.grantAccess(ctx); err != nil {
@@ -97,7 +99,7 @@ func (r *runner) run(ctx context.Context) error {
 		}
 		r.report.Outcome = obstacle
 		r.report.Summary = "The agent is not started. " + advice
-		return r.writeConfig(r.desired)
+		return r.writeDesiredConfig()
 	}
 }
 
@@ -118,7 +120,7 @@ func (r *runner) inspect(ctx context.Context) (err error) {
 		return &InputError{err}
 	}
 	r.node, err = checks.Inspect(ctx, checks.Options{ConfigPath: r.ConfigPath, Content: r.desired.bytes(), Version: r.Version,
-		GrantsAccess: true, OnFetchProgress: r.OnFetchProgress})
+		GrantsAccess: true, CreatesKey: r.needsAgeKey, OnFetchProgress: r.OnFetchProgress})
 	if err != nil {
 		return err
 	}
@@ -190,6 +192,18 @@ func (r *runner) protectExistingConfig(ctx context.Context) error {
 		return nil
 	}
 	return r.perform(targetService, "reload perch.service", func() error { return r.unit.Reload(ctx) })
+}
+
+// writeDesiredConfig creates the age key first, so that the configuration never names a missing file.
+func (r *runner) writeDesiredConfig() error {
+	if err := r.createAgeKey(); err != nil {
+		return err
+	}
+	if err := r.writeConfig(r.desired); err != nil {
+		return err
+	}
+	r.report.Recipients = r.node.Config.Secrets.ListRecipients()
+	return nil
 }
 
 func (r *runner) writeConfig(d *document) error {
