@@ -7,12 +7,14 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/agentsettings"
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/gitsrc"
@@ -38,7 +40,12 @@ type schemaSource struct {
 	sections map[string]string
 	// enums holds the valid values by field path.
 	enums map[string][]any
+	// omitted lists the fields that the Go types have, and that this file must not set.
+	omitted []string
 }
+
+// agentSettingsPrefix starts the paths of the fleet file that repeat a part of the agent configuration.
+const agentSettingsPrefix = "agents[]."
 
 var schemaSources = map[string]schemaSource{
 	"agent": {
@@ -78,6 +85,7 @@ var schemaSources = map[string]schemaSource{
 		root:     reflect.TypeFor[nodeselect.Fleet](),
 		page:     "fleet-file.md",
 		sections: map[string]string{"rollout": "Order in which nodes are updated, and how many change at once."},
+		omitted:  []string{"agents[].metrics.textfile", "agents[].backup.destinations[].directory"},
 		enums: map[string][]any{
 			"apiVersion":        {nodeselect.APIVersion},
 			"kind":              {nodeselect.Kind},
@@ -110,11 +118,14 @@ type schemaGenerator struct {
 	t *testing.T
 	schemaSource
 	descriptions map[string]string
+	// agentDescriptions describes the agent settings that have no row on the page.
+	agentDescriptions map[string]string
 }
 
 func generateSchema(t *testing.T, source schemaSource) []byte {
 	t.Helper()
 	g := schemaGenerator{t: t, schemaSource: source, descriptions: readDescriptions(t, source.page)}
+	g.agentDescriptions = readDescriptions(t, schemaSources["agent"].page)
 	schema := g.generate(source.root, "")
 	schema.Schema = "http://json-schema.org/draft-07/schema#"
 	schema.Title = source.title
@@ -131,6 +142,9 @@ func generateSchema(t *testing.T, source schemaSource) []byte {
 // generate returns the schema of the field at path. Mappings and lists may be null, which is the value of a section whose
 // content is commented out.
 func (g schemaGenerator) generate(typ reflect.Type, path string) *jsonSchema {
+	if path == "agents" { // nodeselect keeps this section as text.
+		typ = reflect.TypeFor[[]agentsettings.Entry]()
+	}
 	switch typ {
 	case reflect.TypeFor[metav1.Duration](), reflect.TypeFor[backup.Duration]():
 		return &jsonSchema{Type: "string"}
@@ -148,6 +162,9 @@ func (g schemaGenerator) generate(typ reflect.Type, path string) *jsonSchema {
 	case reflect.Pointer:
 		return g.generate(typ.Elem(), path)
 	case reflect.String:
+		if agentPath, ok := strings.CutPrefix(path, agentSettingsPrefix); ok {
+			return &jsonSchema{Type: "string", Enum: schemaSources["agent"].enums[agentPath]}
+		}
 		return &jsonSchema{Type: "string", Enum: g.enums[path]}
 	case reflect.Bool:
 		return &jsonSchema{Type: "boolean"}
@@ -176,10 +193,10 @@ func (g schemaGenerator) addFields(schema *jsonSchema, typ reflect.Type, parent 
 			g.addFields(schema, field.Type, parent)
 			continue
 		}
-		if name == "-" || !field.IsExported() {
+		path := strings.TrimPrefix(parent+"."+name, ".")
+		if name == "-" || !field.IsExported() || slices.Contains(g.omitted, path) {
 			continue
 		}
-		path := strings.TrimPrefix(parent+"."+name, ".")
 		property := g.generate(field.Type, path)
 		property.Description = g.describe(typ, name, path)
 		schema.Properties[name] = property
@@ -198,6 +215,9 @@ func (g schemaGenerator) describe(typ reflect.Type, name, path string) string {
 	// The page describes the authentication of mirrors only as a whole.
 	sourcePath := strings.Replace(path, "source.mirrors[].", "source.", 1)
 	description := cmp.Or(g.descriptions[path], g.descriptions[sourcePath], g.sections[sourcePath])
+	if agentPath, ok := strings.CutPrefix(path, agentSettingsPrefix); ok {
+		description = cmp.Or(description, g.agentDescriptions[agentPath], schemaSources["agent"].sections[agentPath])
+	}
 	if description == "" {
 		g.t.Errorf("%s has no description: add a row to docs/%s, or an entry to sections", path, g.page)
 	}

@@ -142,6 +142,11 @@ func TestSchema_RejectsMistakes(t *testing.T) {
 		{"fleet", fleetHeader + "nodes: [{name: a, var: {}}]", "var"},
 		{"fleet", fleetHeader + "nodes: [{name: a, vars: {ips: [b]}}]", "ips"},
 		{"fleet", fleetHeader + "nodes: [{vars: {}}]", "name"},
+		{"fleet", fleetHeader + "agents: [{source: {url: /a}}]", "source"},
+		{"fleet", fleetHeader + "agents: [{backup: {schedule: '@daily'}}]", "schedule"},
+		{"fleet", fleetHeader + "agents: [{backup: {destinations: [{directory: /a}]}}]", "directory"},
+		{"fleet", fleetHeader + "agents: [{metrics: {textfile: /a.prom}}]", "textfile"},
+		{"fleet", fleetHeader + "agents: [{notifications: [{format: teams}]}]", "format"},
 	} {
 		if err := validateWithSchema(t, test.schema, test.document); err == nil || !strings.Contains(err.Error(), test.field) {
 			t.Errorf("got %v, want an error about %s:\n%s", err, test.field, test.document)
