@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -42,6 +43,7 @@ var ErrChanging = errors.New("the Pods on this node are being replaced")
 
 // Manager takes, copies, lists and verifies the backups of one node.
 type Manager struct {
+	// Config is the configuration at the start. Scheduler.SetCopies overrides a part of it.
 	Config Config
 	// Node is the name of this node, and Version that of perch.
 	Node, Version string
@@ -74,9 +76,14 @@ type Manager struct {
 	// updateMutex lets concurrent copies take turns without polling the lock, and without a call of OnLockBusy.
 	updateMutex sync.Mutex
 
+	// liveConfig replaces Config unless it is nil.
+	liveConfig atomic.Pointer[Config]
+
 	mutex sync.Mutex
 	// unsaved is the record if it could not be written.
 	unsaved *state.Backups
+	// probed lists the fingerprints of the destinations that have passed the last Probe.
+	probed []string
 }
 
 // Dir returns the directory of the local backups.
@@ -107,7 +114,8 @@ func (m *Manager) Take(ctx context.Context) (state.StoredBackup, error) {
 	m.Log.WithFields(logrus.Fields{"file": stored.Name, "bytes": stored.SizeBytes, "took": time.Since(started).Round(time.Millisecond)}).Info("saved backup")
 	if err = o.recordBackup(ctx, description, stored); err == nil {
 		var pruned pruneResult
-		pruned, err = m.removeExpired(ctx, m.localStore(), m.Config.Retention, description.Name(), o.ledger, o.record.Proven)
+		policy := pruningPolicy{retentions: []Retention{m.config().Retention}}
+		pruned, err = m.removeExpired(ctx, m.localStore(), policy, description.Name(), o.ledger, o.record.Proven)
 		err = o.recordPruning(m.Dir(), pruned, err)
 	}
 	if err != nil {

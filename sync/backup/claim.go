@@ -68,7 +68,7 @@ func (m *Manager) hasUnfinishedCopy(d Destination) bool {
 // recordInterruptedCopies records a failure for each copy whose process was killed.
 func (o *operation) recordInterruptedCopies(ctx context.Context) {
 	m := o.manager
-	for _, d := range m.Config.Destinations {
+	for _, d := range m.config().Destinations {
 		if !m.hasUnfinishedCopy(d) {
 			continue
 		}

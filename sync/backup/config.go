@@ -196,6 +196,11 @@ func (c Config) encrypt(w io.Writer) (io.WriteCloser, error) {
 	return age.Encrypt(w, recipients...)
 }
 
+// hashRecipients returns a value that identifies the set of recipients.
+func (c Config) hashRecipients() string {
+	return hashBytes([]byte(strings.Join(slices.Sorted(slices.Values(c.Recipients)), "\n")))
+}
+
 // nextBackup returns when the backup after last is due on a node that is offset from the schedule.
 func nextBackup(schedule cron.Schedule, last time.Time, offset time.Duration) time.Time {
 	// A cron expression is in the node's time zone, and a stored time is in UTC.

@@ -7,14 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 
 	"github.com/perch-gitops/perch/sync/backup/store"
-	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Copy encrypts the newest local backup, stores it in the given destinations, and prunes each one that has verified it. The
@@ -49,7 +47,7 @@ func (m *Manager) startTransfer(ctx context.Context, destination Destination, wa
 	if err != nil {
 		return nil, m.update(ctx, func(o *operation) error { return o.recordFailure(ctx, destination.String(), err) })
 	}
-	t := &transfer{manager: m, destination: destination, claim: c}
+	t := &transfer{manager: m, config: m.config(), destination: destination, claim: c}
 	err = m.update(ctx, func(o *operation) error {
 		if err := c.begin(); err != nil {
 			return o.recordFailure(ctx, destination.String(), err)
@@ -77,7 +75,8 @@ func (m *Manager) update(ctx context.Context, step func(*operation) error) error
 
 // encryptToFile writes the ciphertext to a temporary file, because a store needs its size and hashes in advance. The
 // file outlasts workDir without a name, so its space is freed as soon as it is closed or the process ends.
-func (m *Manager) encryptToFile(ctx context.Context, stored state.StoredBackup, workDir string, needsMD5 bool) (store.Source, error) {
+func (t *transfer) encryptToFile(ctx context.Context, workDir string) (store.Source, error) {
+	m, stored := t.manager, t.stored
 	if err := m.Space.Check(workDir, stored.SizeBytes); err != nil {
 		return store.Source{}, err
 	}
@@ -92,11 +91,11 @@ func (m *Manager) encryptToFile(ctx context.Context, stored state.StoredBackup, 
 	}
 	md5Hash, sha256Hash := md5.New(), sha256.New() //nolint:gosec // See the import.
 	outputs := []io.Writer{file, sha256Hash}
-	if needsMD5 {
+	if t.destination.S3 != nil {
 		outputs = append(outputs, md5Hash)
 	}
 	source := store.Source{File: file}
-	encrypter, err := m.Config.encrypt(io.MultiWriter(outputs...))
+	encrypter, err := t.config.encrypt(io.MultiWriter(outputs...))
 	if err == nil {
 		_, err = io.Copy(encrypter, store.NewContextReader(ctx, plaintext))
 	}
@@ -112,11 +111,4 @@ func (m *Manager) encryptToFile(ctx context.Context, stored state.StoredBackup, 
 	source.MD5 = md5Hash.Sum(nil)
 	source.SHA256 = sha256Hash.Sum(nil)
 	return source, nil
-}
-
-// forgetRemovedDestinations drops the results of the destinations that are no longer configured.
-func (o *operation) forgetRemovedDestinations() {
-	maps.DeleteFunc(o.record.Destinations, func(name string, _ state.BackupTarget) bool {
-		return !slices.ContainsFunc(o.manager.Config.Destinations, func(d Destination) bool { return d.String() == name })
-	})
 }

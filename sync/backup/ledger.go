@@ -12,7 +12,7 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
-// loadLedger reads the ledger, and completes it with what a release without one has left.
+// loadLedger reads the ledger, and completes it with what a release without one has left, and with the configured retentions.
 func (o *operation) loadLedger(ctx context.Context) {
 	m := o.manager
 	if o.ledger, o.ledgerErr = state.ReadBackupLedger(m.StateDir); o.ledgerErr != nil {
@@ -26,11 +26,13 @@ func (o *operation) loadLedger(ctx context.Context) {
 	if o.ledger.Last == nil {
 		o.ledger.Last = m.readPosition(ctx, local)
 	}
-	for _, destination := range m.Config.Destinations {
+	c := m.config()
+	for _, destination := range c.Destinations {
 		name := destination.String()
 		if last := o.record.Destinations[name].Last; last != nil && last.Revision == 0 && o.ledger.Places[name] == nil {
 			o.inheritCopies(o.ledger.Place(name), *last, local)
 		}
+		rememberRetention(&o.ledger, destination, c.resolveRetention(destination))
 	}
 }
 
@@ -72,7 +74,7 @@ func (o *operation) inheritCopies(place *state.BackupPlace, last state.StoredBac
 		place.Add(entry.id.String(), 0)
 	}
 	place.Add(last.Name, last.SizeBytes)
-	retention := o.manager.Config.Retention
+	retention := o.manager.config().Retention
 	if retention.Age.Duration == 0 {
 		count := cmp.Or(retention.maxCount(), defaultKeep) // Those releases read a count of zero as the default.
 		if len(local) < count {
@@ -111,11 +113,23 @@ func (o *operation) recordBackup(ctx context.Context, description archive.Descri
 		o.record.Reset = &reset
 	}
 	o.ledger.Last = next
+	o.ledger.Recipients = o.manager.config().hashRecipients()
 	o.ledger.Place(o.manager.Dir()).Add(stored.Name, stored.SizeBytes)
 	if err := o.saveLedger(); err != nil {
 		return fmt.Errorf("the backup was stored, but older ones were not removed: %w", err)
 	}
 	return nil
+}
+
+// recordRecipients notes that the newest backup is being encrypted with c, and reports whether another copy of it may have other
+// recipients.
+func (o *operation) recordRecipients(c Config) (mayDiffer bool) {
+	if hash := c.hashRecipients(); o.ledger.Recipients == hash || o.ledger.Recipients == (Config{}).hashRecipients() {
+		o.ledger.Recipients = hash
+		return false
+	}
+	o.ledger.Recipients = ""
+	return true
 }
 
 // findOpenReset returns the newest reset that no operator has dealt with, or nil.

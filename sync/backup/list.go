@@ -68,7 +68,7 @@ func (m *Manager) List(ctx context.Context) ([]Entry, error) {
 
 func (m *Manager) listStores() []store.Store {
 	stores := []store.Store{m.localStore()}
-	for _, destination := range m.Config.Destinations {
+	for _, destination := range m.config().Destinations {
 		stores = append(stores, destination.open(m.Space))
 	}
 	return stores
@@ -131,7 +131,7 @@ func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCl
 
 // openURL uses only the configured buckets, so that their credentials go nowhere else.
 func (m *Manager) openURL(ctx context.Context, url string) (io.ReadCloser, error) {
-	for _, destination := range m.Config.Destinations {
+	for _, destination := range m.config().Destinations {
 		if name, isInStore := strings.CutPrefix(url, destination.String()+"/"); isInStore && destination.S3 != nil {
 			return destination.S3.Open(ctx, name)
 		}

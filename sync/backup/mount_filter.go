@@ -88,10 +88,10 @@ type mountFilter struct {
 func (m *Manager) newMountFilter(ctx context.Context, manifests render.Manifests) *mountFilter {
 	own := append([]string{m.StateDir, m.ManifestDir, configmap.Root, m.locateFile(configmap.Root)}, m.Host.OwnDirs...)
 	f := &mountFilter{ownDirs: withTargets(own...), kubeletDirs: withTargets(m.Host.KubeletDir), logFiles: listLogFiles(manifests)}
-	for _, destination := range m.Config.Destinations {
+	for _, destination := range m.config().Destinations {
 		f.ownDirs = append(f.ownDirs, withTargetOnShare(ctx, destination.Directory)...)
 	}
-	for _, excluded := range m.Config.Exclude {
+	for _, excluded := range m.config().Exclude {
 		f.excluded = append(f.excluded, withTargetOnShare(ctx, excluded)...)
 	}
 	if member, err := etcd.SelectMember(manifests); err == nil {

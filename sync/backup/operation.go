@@ -73,7 +73,7 @@ func (m *Manager) lock(ctx context.Context) (*operation, error) {
 		return nil, fmt.Errorf("lock the backups: %w", preferCause(ctx, err))
 	}
 	o.record = m.readRecord()
-	o.forgetRemovedDestinations()
+	m.config().dropRemovedDestinations(&o.record)
 	if step := o.record.Running; step != nil {
 		o.recordInterruption(*step)
 	}

@@ -21,10 +21,10 @@ type pruneResult struct {
 	keepsVersions bool
 }
 
-// removeExpired removes the backups that exceed the retention, once current has been stored. If the credentials may only
+// removeExpired removes the backups that the policy does not keep, once current has been stored. If the credentials may only
 // write, retention is left to the store.
 func (m *Manager) removeExpired(
-	ctx context.Context, s store.Store, retention Retention, current archive.Name, ledger state.BackupLedger, proven []state.Drill,
+	ctx context.Context, s store.Store, policy pruningPolicy, current archive.Name, ledger state.BackupLedger, proven []state.Drill,
 ) (result pruneResult, err error) {
 	// Only a backup that the ledger has compared with its predecessor may displace others.
 	var entries []Entry
@@ -32,7 +32,7 @@ func (m *Manager) removeExpired(
 		entries, err = listStore(ctx, s)
 	}
 	m.annotate(entries, ledger, proven)
-	for _, entry := range selectExpired(entries, retention, current) {
+	for _, entry := range policy.selectExpired(entries, current) {
 		if err = s.Remove(ctx, entry.Name); errors.Is(err, store.ErrVersionKept) {
 			result.keepsVersions = true
 			err = nil

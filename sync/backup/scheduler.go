@@ -49,21 +49,57 @@ type Scheduler struct {
 	// activeSince is when this process first found a member among the manifests.
 	activeSince time.Time
 	cancelDrill context.CancelCauseFunc
+	// targets and changes are valid after initTargets. The channel wakes Run after a change of the settings.
+	targets []*target
+	changes chan struct{}
 }
 
 // Run runs the schedule until ctx is done.
 func (s *Scheduler) Run(ctx context.Context) {
-	if record := s.Manager.Record(); record != nil {
-		if o, err := s.Manager.lock(ctx); err == nil { // This reports a step in which the last agent was killed.
-			o.end()
-		}
+	defer s.copies.Wait()
+	_, changes := s.listTargets()
+	for ctx.Err() == nil {
+		s.refreshRecord(ctx)
+		s.runUntilChange(ctx, changes)
 	}
-	if s.Schedule == nil {
+}
+
+// refreshRecord reports a step in which the last agent was killed, drops the results of removed destinations, and remembers the
+// retentions of the others.
+func (s *Scheduler) refreshRecord(ctx context.Context) {
+	m := s.Manager
+	if m.Record() == nil {
 		return
 	}
-	defer s.copies.Wait()
-	for delay := time.Duration(0); wait.Sleep(ctx, delay); {
-		delay = min(max(s.runOnce(ctx), time.Second), checkInterval)
+	err := m.update(ctx, func(o *operation) error {
+		if len(m.config().Destinations) == 0 {
+			return nil
+		}
+		o.loadLedger(ctx)
+		return o.saveLedger()
+	})
+	if err != nil && ctx.Err() == nil { // The next backup has the same error, and reports it.
+		m.Log.WithError(err).Warn("failed to update the record of the backups")
+	}
+}
+
+// runUntilChange runs the schedule until the settings change or ctx is done. Without a schedule, it makes one attempt to copy the
+// newest backup to each destination with new settings.
+func (s *Scheduler) runUntilChange(ctx context.Context, changes <-chan struct{}) {
+	for {
+		delay := checkInterval
+		if s.Schedule != nil {
+			delay = min(max(s.runOnce(ctx), time.Second), checkInterval)
+		} else {
+			s.startCopies(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changes:
+			return
+		case <-time.After(delay):
+		}
 	}
 }
 
@@ -96,19 +132,43 @@ func (s *Scheduler) runOnce(ctx context.Context) time.Duration {
 
 // startCopies starts the copies that are due and not in progress. It returns a channel for each, which is closed at its end.
 func (s *Scheduler) startCopies(ctx context.Context) (ends []<-chan struct{}) {
-	for _, destination := range s.findDueDestinations(s.Manager.readRecord()) {
-		t, err := s.Manager.startTransfer(ctx, destination, false)
-		if err != nil {
+	for _, target := range s.findDueTargets(s.Manager.readRecord()) {
+		if s.Schedule == nil && (!target.isNew.Load() || s.Manager.isWorker()) {
 			continue
 		}
-		end := make(chan struct{})
-		ends = append(ends, end)
-		s.copies.Go(func() {
-			defer close(end)
-			_, _ = t.run(ctx)
-		})
+		if end := s.startCopy(ctx, target); end != nil {
+			ends = append(ends, end)
+		}
 	}
 	return ends
+}
+
+// startCopy starts a copy that ends with its target. It returns a channel that is closed at its end, or nil if it has not started.
+func (s *Scheduler) startCopy(ctx context.Context, target *target) <-chan struct{} {
+	ctx, cancel := context.WithCancel(ctx)
+	stopWatching := context.AfterFunc(target.lifetime, cancel)
+	finish := func() {
+		if wasReplaced := !stopWatching(); wasReplaced { // The next target has waited for the claim.
+			_, changes := s.listTargets()
+			wait.Wake(changes)
+		}
+		cancel()
+	}
+	t, err := s.Manager.startTransfer(ctx, target.Destination, false)
+	if !errors.Is(err, errClaimed) {
+		target.isNew.Store(false)
+	}
+	if err != nil {
+		finish()
+		return nil
+	}
+	end := make(chan struct{})
+	s.copies.Go(func() {
+		defer close(end)
+		defer finish()
+		_, _ = t.run(ctx) //nolint:errcheck // The record has the error.
+	})
+	return end
 }
 
 // awaitAll waits until all channels are closed, or the timeout expires.
@@ -183,18 +243,21 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// findDueDestinations returns the destinations that lack the newest backup or have failed, unless they have just failed on it.
-func (s *Scheduler) findDueDestinations(record state.Backups) []Destination {
+// findDueTargets returns the targets that lack the newest backup or have failed, unless they have just failed on it with the
+// same settings.
+func (s *Scheduler) findDueTargets(record state.Backups) []*target {
 	newest := record.Local.Last
-	return slices.DeleteFunc(slices.Clone(s.Manager.Config.Destinations), func(d Destination) bool {
-		target := record.Destinations[d.String()]
+	targets, _ := s.listTargets()
+	return slices.DeleteFunc(targets, func(t *target) bool {
+		result := record.Destinations[t.String()]
 		switch {
 		case newest == nil:
 			return true
-		case target.Failure != nil:
-			return time.Since(target.Failure.Time).Abs() < retryInterval && !newest.Time.After(target.Failure.Time)
+		case result.Failure != nil:
+			hasJustFailed := time.Since(result.Failure.Time).Abs() < retryInterval && !newest.Time.After(result.Failure.Time)
+			return hasJustFailed && !t.isNew.Load()
 		default:
-			return target.Last != nil && target.Last.Name == newest.Name
+			return result.Last != nil && result.Last.Name == newest.Name
 		}
 	})
 }

@@ -75,7 +75,7 @@ func TestScheduler_RepeatsCopiesAndDrills(t *testing.T) {
 	} {
 		record := state.Backups{Local: state.BackupTarget{Last: newest}, Destinations: map[string]state.BackupTarget{"/share": test.target}, Drill: test.drill}
 		s := newScheduler(t, "@daily")
-		isCopyDue := len(s.findDueDestinations(record)) > 0
+		isCopyDue := len(s.findDueTargets(record)) > 0
 		if isCopyDue != test.want || s.isDrillDue(record) != test.want {
 			t.Errorf("%s: copy is due = %t, drill is due = %t, want %t", name, isCopyDue, s.isDrillDue(record), test.want)
 		}

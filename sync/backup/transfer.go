@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -25,7 +24,9 @@ const copyTimeout = 2 * time.Hour
 // transfer is the copy of one backup to one destination. It holds the lock of the backups only at its start and at its end,
 // and never while it accesses the destination.
 type transfer struct {
-	manager     *Manager
+	manager *Manager
+	// config is as it was at the start.
+	config      Config
 	destination Destination
 	claim       *claim
 
@@ -34,6 +35,9 @@ type transfer struct {
 	source store.Source
 	// isRetry is true if the ledger listed the copy before this transfer.
 	isRetry bool
+	// keepsExisting is true if the transfer must not replace a copy of the same backup.
+	keepsExisting bool
+	policy        pruningPolicy
 	// ledger and proven are as they were at the start. Pruning by them has the same result as if nothing had run since.
 	ledger    state.BackupLedger
 	ledgerErr error
@@ -41,6 +45,8 @@ type transfer struct {
 
 	// hasBegun is true once the destination may have received the file, and isStored once it has verified it.
 	hasBegun, isStored bool
+	// isKept is true if the destination had a copy already, which has stayed.
+	isKept bool
 	// result is what the record will say about the destination.
 	result state.BackupTarget
 	pruned pruneResult
@@ -56,18 +62,28 @@ func (t *transfer) prepare(ctx context.Context, o *operation) (err error) {
 	t.stored = *o.record.Local.Last
 	t.result = o.record.Destinations[name]
 	t.proven = slices.Clone(o.record.Proven)
+	retention := t.config.resolveRetention(t.destination)
+	rememberRetention(&o.ledger, t.destination, retention)
+	t.policy = newPruningPolicy(o.ledger, t.destination, retention)
 	// A retry after a failure to prune must not add another version to a bucket.
 	if last := t.result.Last; last == nil || last.Name != t.stored.Name || t.result.IsOnNode {
-		if t.source, err = t.manager.encryptToFile(ctx, t.stored, o.workDir, t.destination.S3 != nil); err != nil {
+		if t.source, err = t.encryptToFile(ctx, o.workDir); err != nil {
 			return o.recordFailure(ctx, name, err)
 		}
 		t.stored.SizeBytes = t.source.SizeBytes
 		t.stored.SHA256 = hex.EncodeToString(t.source.SHA256)
 		place := o.ledger.Place(name)
 		_, t.isRetry = place.Files[t.stored.Name]
-		place.Add(t.stored.Name, t.stored.SizeBytes)
-		_ = o.saveLedger() // A copy matters more than its pruning, which reports the error.
+		// Otherwise Git could make a copy unreadable, by changing the recipients and adding its destination again.
+		mayDiffer := o.recordRecipients(t.config)
+		t.keepsExisting = t.destination.IsFromGit && mayDiffer && !slices.Contains(place.Failed, t.stored.Name)
+		if t.keepsExisting {
+			place.Add(t.stored.Name, 0) // The size depends on the recipients of the copy that stays.
+		} else {
+			place.Add(t.stored.Name, t.stored.SizeBytes)
+		}
 	}
+	_ = o.saveLedger() //nolint:errcheck // A copy matters more than its pruning, which reports the error.
 	t.ledger = o.ledger
 	t.ledgerErr = o.ledgerErr
 	return nil
@@ -95,9 +111,8 @@ func (t *transfer) send(ctx context.Context) (err error) {
 		}
 	}
 	current, _ := archive.ParseName(t.stored.Name) // perch has chosen the name.
-	retention := cmp.Or(t.destination.Retention, m.Config.Retention)
-	t.pruned, err = m.removeExpired(ctx, target, retention, current, t.ledger, t.proven)
-	if hasNoLimit := retention.maxCount() == 0 && retention.Age.Duration == 0; len(t.pruned.removed) > 0 || hasNoLimit {
+	t.pruned, err = m.removeExpired(ctx, target, t.policy, current, t.ledger, t.proven)
+	if len(t.pruned.removed) > 0 || t.policy.keepsEverything() {
 		t.result.KeepsVersions = t.pruned.keepsVersions
 	}
 	return err
@@ -114,7 +129,14 @@ func (t *transfer) put(ctx context.Context, target store.Store) (err error) {
 		}
 	}
 	t.hasBegun = true
-	if err := target.Put(ctx, name, t.source); err != nil {
+	write := target.Put
+	if t.keepsExisting && t.destination.S3 != nil {
+		write = t.destination.S3.Create
+	}
+	if err := write(ctx, name, t.source); t.keepsExisting && errors.Is(err, fs.ErrExist) {
+		t.isKept = true
+		t.stored.SHA256 = ""
+	} else if err != nil {
 		return err
 	}
 	if t.destination.S3 == nil {
@@ -130,7 +152,11 @@ func (t *transfer) put(ctx context.Context, target store.Store) (err error) {
 		t.result.OffNodeTime = lastOffNode
 	}
 	t.ledger.Place(target.String()).SetFailed(t.stored.Name, false)
-	m.Log.WithFields(logrus.Fields{"file": name, "destination": target.String(), "sha256": t.stored.SHA256}).Info("copied backup")
+	if log := m.Log.WithFields(logrus.Fields{"file": name, "destination": target.String()}); t.isKept {
+		log.Info("kept the existing copy, which may have the earlier recipients")
+	} else {
+		log.WithField("sha256", t.stored.SHA256).Info("copied backup")
+	}
 	return nil
 }
 
@@ -167,6 +193,9 @@ func (t *transfer) record(ctx context.Context, o *operation, err error) error {
 	}
 	if t.isStored {
 		place.SetFailed(t.stored.Name, false)
+		if _, isListed := place.Files[t.stored.Name]; isListed && !t.isKept {
+			place.Add(t.stored.Name, t.stored.SizeBytes)
+		}
 	} else if o.record.Destinations[name].Last == nil { // A drill has found the copy damaged in the meantime.
 		return o.recordPruning(name, t.pruned, err)
 	}

@@ -1,12 +1,10 @@
 package backup
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
@@ -76,12 +74,10 @@ func (c Config) AdviseOnSafety(record *state.Backups) (advice []lifecycle.Advice
 
 // Advise returns the problems in the results of the backups, and whether a backup is overdue without having failed.
 func (s *Scheduler) Advise(record *state.Backups) []lifecycle.Advice {
-	advice := s.Manager.Config.Advise(record)
-	if len(advice) > 0 {
-		// A node that has become a worker takes no further backup, so nothing else would end these warnings.
-		if _, _, err := s.Manager.FindMember(); errors.Is(err, etcd.ErrNoMember) && !errors.Is(err, etcd.ErrExternal) {
-			return nil
-		}
+	advice := s.Manager.config().Advise(record)
+	// A node that has become a worker takes no further backup, so nothing else would end these warnings.
+	if len(advice) > 0 && s.Manager.isWorker() {
+		return nil
 	}
 	s.mutex.Lock()
 	since := s.activeSince

@@ -18,14 +18,16 @@ const (
 	maxLedgerFiles = 10_000
 )
 
-// BackupLedger holds the facts on which retention depends. Unlike Backups, it is not advisory, and no earlier release
-// rewrites it.
+// BackupLedger holds the facts on which retention depends. Unlike Backups, it is not advisory. An earlier release drops the
+// fields that it does not know, so a missing field must keep more backups, and never fewer.
 // It records which copies are this machine's, because file names cannot, and write-only credentials cannot read a marker.
 type BackupLedger struct {
 	// Machine is a hash of the ID of the machine that has written the files in Places.
 	Machine string `json:"machine,omitempty"`
 	// Last describes etcd in the newest backup.
 	Last *EtcdPosition `json:"last,omitempty"`
+	// Recipients is a hash of the recipients of all copies of the newest backup. It is empty if those may differ.
+	Recipients string `json:"recipients,omitempty"`
 	// Resets lists the unexplained losses of etcd's data, oldest first.
 	Resets []DataReset `json:"resets,omitempty"`
 	// Places describes the state directory and the destinations, by their names.
@@ -56,6 +58,17 @@ type BackupPlace struct {
 	InheritedBefore time.Time `json:"inheritedBefore,omitzero"`
 	// Failed lists the files that have failed their last drill.
 	Failed []string `json:"failed,omitempty"`
+	// Retentions lists the longest retentions that a bucket has had since the node's own file last set one. None of them keeps
+	// everything that another one keeps.
+	Retentions []BackupRetention `json:"retentions,omitempty"`
+	// UnknownRetentionUntil is the time of the newest backup that was copied without a record of its retention, or zero.
+	UnknownRetentionUntil time.Time `json:"unknownRetentionUntil,omitzero"`
+}
+
+// BackupRetention holds the limits of a retention. Zero means no limit.
+type BackupRetention struct {
+	Count int           `json:"count,omitempty"`
+	Age   time.Duration `json:"ageNanoseconds,omitempty"`
 }
 
 // Place returns the place with the given name, and adds it if it is missing.

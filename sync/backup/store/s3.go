@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5" //nolint:gosec // S3 confirms an upload with this hash.
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,8 +13,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,7 +26,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/secretfile"
 	"github.com/perch-gitops/perch/internal/strictyaml"
 )
@@ -33,8 +35,6 @@ const (
 	maxAttempts = 3
 	// maxEntries bounds the memory of a list.
 	maxEntries = 100_000
-	// maxMessageBytes leaves room for a denial by AWS, which names a user, an action, a resource and a policy.
-	maxMessageBytes = 600
 )
 
 // S3 is a Store in an S3-compatible bucket. It is a part of the agent configuration. Its files are read on each use.
@@ -78,6 +78,8 @@ type bucket struct {
 	isInHost  bool
 	client    *minio.Core
 	transport *transport
+	// credentials matches the access key ID and the secret in a store's text.
+	credentials *regexp.Regexp
 }
 
 // virtualHostPattern matches a bucket and the endpoint of a provider that shows its buckets as host names. In any other host
@@ -111,7 +113,21 @@ func (s S3) parseURL() (*bucket, error) {
 	return &bucket{endpoint: u, name: name, prefix: prefix, isInHost: match != nil}, nil
 }
 
-func (s S3) connect() (*bucket, error) {
+// MayBeSameS3 reports whether two URLs may lead to the same files. It ignores the endpoints, because a store can have any number
+// of names and addresses. A prefix inside another one has files of its own, because List does not descend.
+func MayBeSameS3(url, otherURL string) bool {
+	a, errA := S3{URL: url}.parseURL()
+	b, errB := S3{URL: otherURL}.parseURL()
+	return errA == nil && errB == nil && strings.EqualFold(path.Join(a.name, a.prefix), path.Join(b.name, b.prefix))
+}
+
+// connect sends no request, so each of its errors is one of the settings.
+func (s S3) connect() (_ *bucket, err error) {
+	defer func() {
+		if err != nil {
+			err = refusedError{err}
+		}
+	}()
 	b, err := s.parseURL()
 	if err != nil {
 		return nil, err
@@ -121,6 +137,9 @@ func (s S3) connect() (*bucket, error) {
 	roots, rootsErr := s.readRoots()
 	err = errors.Join(nameField("accessKeyIDFile", idErr), nameField("secretAccessKeyFile", secretErr), nameField("caFile", rootsErr))
 	if err != nil {
+		return nil, err
+	}
+	if b.credentials, err = matchCredentials(string(id), string(secret)); err != nil {
 		return nil, err
 	}
 	b.transport = newTransport(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots})
@@ -181,13 +200,62 @@ func (s S3) Put(ctx context.Context, name string, source Source) error {
 	if err != nil {
 		return err
 	}
+	return b.put(ctx, name, source.File, source, false)
+}
+
+// Create is like Put, but returns fs.ErrExist instead of replacing a file. If the credentials may only write, that takes a store
+// with conditional writes (https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html).
+func (s S3) Create(ctx context.Context, name string, source Source) error {
+	entries, err := s.List(ctx)
+	isUnknown := errors.Is(err, ErrDenied)
+	if err != nil && !isUnknown {
+		return err
+	}
+	if slices.ContainsFunc(entries, func(entry Entry) bool { return entry.Name == name }) {
+		return fs.ErrExist
+	}
+	b, err := s.connect()
+	if err != nil {
+		return err
+	}
+	return b.put(ctx, name, source.File, source, isUnknown)
+}
+
+// Probe makes the requests of a copy with a small file, which it removes again if it may. It needs only the permission to write.
+func (s S3) Probe(ctx context.Context, name string) error {
+	b, err := s.connect()
+	if err != nil {
+		return err
+	}
+	data := []byte("perch has written this file to test its access. It is not a backup, and may be deleted.\n")
+	md5Hash, sha256Hash := md5.Sum(data), sha256.Sum256(data) //nolint:gosec // See the import.
+	if err := b.put(ctx, name, bytes.NewReader(data), Source{SizeBytes: int64(len(data)), MD5: md5Hash[:], SHA256: sha256Hash[:]}, false); err != nil {
+		return err
+	}
+	_ = b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}) //nolint:errcheck // A copy does not need that.
+	if _, err := s.List(ctx); err != nil && !errors.Is(err, ErrDenied) {
+		return err
+	}
+	return nil
+}
+
+// put uploads content, which has the size and the hashes in source. If isConditional is true, it asks the store to keep an existing
+// object, and then returns fs.ErrExist.
+func (b *bucket) put(ctx context.Context, name string, content io.ReaderAt, source Source, isConditional bool) error {
 	// The hash is signed as a whole, because not every store accepts a body in signed chunks.
 	options := minio.PutObjectOptions{ContentType: "application/octet-stream", DisableContentSha256: true}
-	content := io.NewSectionReader(source.File, 0, source.SizeBytes)
-	info, err := b.client.PutObject(ctx, b.name, b.prefix+name, content, source.SizeBytes,
+	if isConditional {
+		options.SetMatchETagExcept("*")
+	}
+	info, err := b.client.PutObject(ctx, b.name, b.prefix+name, io.NewSectionReader(content, 0, source.SizeBytes), source.SizeBytes,
 		base64.StdEncoding.EncodeToString(source.MD5), hex.EncodeToString(source.SHA256), options)
-	if err != nil {
-		return simplifyBucketError(err, name)
+	switch response := minio.ToErrorResponse(err); {
+	case isConditional && response.StatusCode == http.StatusPreconditionFailed:
+		return fs.ErrExist
+	case isConditional && (response.StatusCode == http.StatusNotImplemented || response.Code == minio.NotImplemented):
+		return b.put(ctx, name, content, source, false)
+	case err != nil:
+		return b.simplifyBucketError(err, name)
 	}
 	// The ETag of an object that the store encrypts need not be its MD5.
 	if strings.EqualFold(info.ETag, hex.EncodeToString(source.MD5)) || b.transport.isEncryptedAtRest.Load() {
@@ -213,7 +281,7 @@ var md5Pattern = regexp.MustCompile(`^[0-9a-fA-F]{32}$`)
 func (b *bucket) compare(ctx context.Context, name string, source Source) error {
 	content, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
-		return simplifyError(err, name)
+		return b.simplifyError(err, name)
 	}
 	defer content.Close() //nolint:errcheck // The object is only read.
 	hash := sha256.New()
@@ -234,7 +302,7 @@ func (s S3) List(ctx context.Context) (entries []Entry, err error) {
 	}
 	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
 		if object.Err != nil {
-			return nil, simplifyBucketError(object.Err, "")
+			return nil, b.simplifyBucketError(object.Err, "")
 		}
 		if len(entries) == maxEntries {
 			return nil, fmt.Errorf("it has more than %d objects; give the backups a prefix of their own", maxEntries)
@@ -251,7 +319,7 @@ func (s S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	content, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return content, simplifyError(err, name)
+	return content, b.simplifyError(err, name)
 }
 
 // Remove implements Store. It never removes a version, because versioning is the operator's protection against a deletion.
@@ -261,7 +329,7 @@ func (s S3) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	if err := b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}); err != nil {
-		return simplifyError(err, name)
+		return b.simplifyError(err, name)
 	}
 	if b.transport.hasKeptVersion.Load() && !b.expiresVersions(ctx, b.prefix+name) {
 		return ErrVersionKept
@@ -280,43 +348,4 @@ func (b *bucket) expiresVersions(ctx context.Context, key string) bool {
 		expiration := rule.NoncurrentVersionExpiration
 		return rule.Status == "Enabled" && coversKey && expiration.NoncurrentDays > 0 && expiration.NewerNoncurrentVersions == 0
 	})
-}
-
-// simplifyBucketError is like simplifyError for a request that needs no existing object. If the store misses one nonetheless,
-// it has taken the bucket from the host name, and the name of the bucket for that of an object.
-func simplifyBucketError(err error, name string) error {
-	if response, ok := errors.AsType[minio.ErrorResponse](err); ok && response.Code == minio.NoSuchKey {
-		return errors.New("the host name seems to include the bucket; write s3.url as https://HOST/BUCKET/PREFIX, with only the S3 endpoint as the host")
-	}
-	return simplifyError(err, name)
-}
-
-// simplifyError removes the name of the object from an error, so that a lasting failure keeps its message. It also makes
-// the store's text safe to display.
-func simplifyError(err error, name string) error {
-	if urlErr, ok := errors.AsType[*url.Error](err); ok {
-		return urlErr.Err
-	}
-	response, ok := errors.AsType[minio.ErrorResponse](err)
-	if !ok {
-		return err
-	}
-	if name != "" {
-		response.Message = strings.ReplaceAll(response.Message, name, "*")
-	}
-	reason := sanitize.Message(response.Message, maxMessageBytes)
-	switch {
-	case response.Code == minio.EntityTooLarge:
-		return errors.New("the backup exceeds the store's size limit for one upload (EntityTooLarge); " +
-			"raise that limit above the size that `perch etcd backups` shows, or use a directory as the destination")
-	case response.StatusCode == http.StatusRequestEntityTooLarge:
-		return errors.New("the backup exceeds the size limit for one request (status 413), probably that of a proxy or a CDN in front of the store; " +
-			"raise that limit above the size that `perch etcd backups` shows (client_max_body_size in nginx), or set s3.url to an address that bypasses the proxy")
-	case response.Code != minio.AccessDenied || response.StatusCode != http.StatusForbidden:
-		return errors.New(sanitize.Text(response.Code+": "+reason, maxMessageBytes))
-	case strings.HasPrefix("Access Denied.", reason): // Most stores only repeat the code.
-		return ErrDenied
-	default:
-		return fmt.Errorf("%w: %s", ErrDenied, reason)
-	}
 }

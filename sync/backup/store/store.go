@@ -12,6 +12,9 @@ import (
 // ErrDenied means that the credentials do not permit an operation.
 var ErrDenied = errors.New("access denied")
 
+// ErrRefused matches the errors of an S3 store that last until the settings or the store's permissions change.
+var ErrRefused = errors.New("the store has refused the request")
+
 // ErrCorrupt means that a store keeps a file that differs from the one that it was sent.
 var ErrCorrupt = errors.New("the checksum that the store has returned differs from that of the file")
 

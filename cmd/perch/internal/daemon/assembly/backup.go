@@ -94,7 +94,7 @@ func (n *Node) newEtcdData(members *etcd.Client) (*etcdData, error) {
 }
 
 func (d *etcdData) ReadDataStatus() agent.DataStatus {
-	record := d.backups.Manager.Record()
+	record := d.backups.Record()
 	return agent.DataStatus{
 		Backups:         record,
 		Etcd:            d.monitor.Observation(),
@@ -105,6 +105,21 @@ func (d *etcdData) ReadDataStatus() agent.DataStatus {
 }
 
 func (d *etcdData) RecordDefragmentation() error { return d.monitor.RecordRestart() }
+
+// setBackupCopies gives the running agent the recipients and destinations of c. It never blocks. While a backup is being taken,
+// it changes nothing and returns false.
+func (n *Node) setBackupCopies(c backup.Config) (applied bool) {
+	return n.data == nil || n.data.backups.SetCopies(c)
+}
+
+// probeDestinations tries the destinations of c that come from Git, unless this node takes no backups. It takes at most half a
+// minute. Its error may be published, and backup.IsRefusal tells whether another attempt is pointless.
+func (n *Node) probeDestinations(ctx context.Context, c backup.Config) error {
+	if n.data == nil {
+		return nil
+	}
+	return n.data.backups.Manager.Probe(ctx, c)
+}
 
 // MaintainEtcd observes etcd's database, and runs the schedule of its backups, until the context is canceled. Only the daemon
 // does that.
