@@ -57,6 +57,7 @@ type Agent struct {
 	files        *fileWatch
 	endpoint     *endpointWatch
 	maintenance  *maintenanceKeeper
+	gitSettings  *settingsKeeper
 
 	warnings                                                 *warningSet
 	syncWarnings, imageWarnings, dataWarnings, faultWarnings *warningSource
@@ -131,6 +132,7 @@ func New(d Dependencies, s Settings) *Agent {
 	a.endpoint = newEndpointWatch(r, a.warnings)
 	a.contact = &contactWatch{node: d.Node, kubeconfig: s.KubeletKubeconfig, fleet: a.fleet, dir: r.Dir(), store: d.Store, log: d.Log, warnings: a.warnings.newSource()}
 	a.faultWarnings = a.warnings.newSource()
+	a.gitSettings = newSettingsKeeper(a)
 	a.maintenance = &maintenanceKeeper{requests: &a.Requests, rollout: r, fleet: a.fleet, store: d.Store, log: d.Log, onChange: a.PublishProgress,
 		newCaller: func(isAlone bool) rollout.Caller { return caller{agent: a, isAlone: func() bool { return isAlone }} }}
 	return a
@@ -154,6 +156,8 @@ type Settings struct {
 	SourceWarnings []state.Warning
 	// Alarms are the limits beyond which the newest commit counts as stale.
 	Alarms Alarms
+	// Applier, if not nil, applies the agent settings of the fleet file.
+	Applier SettingsApplier
 	// Faults, if not nil, is shared with the services around the agent, whose faults then become warnings too.
 	Faults *faults.Set
 }

@@ -318,6 +318,10 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 	if err == nil {
 		revision.ContentID, err = p.contentID(ctx, commit)
 	}
+	if err == nil {
+		tree := clusterdir.Open(commit.FS(), p.Path)
+		revision.AgentSettings, err = render.ReadAgentSettings(ctx, tree, p.fleetFile.data, p.fleetFile.fleet)
+	}
 	if err != nil {
 		return revision, &renderError{commit: commit.String(), cause: err}
 	}

@@ -67,6 +67,7 @@ func (a *Agent) recordCommit(ctx context.Context, commit PollResult) {
 		last.Desired = new(commit.Revision.Origin)
 		a.record.place = new(commit.Revision.Place)
 		a.restart.windows = commit.Revision.Windows
+		a.gitSettings.observe(commit.Revision)
 		state.SavePlacement(a.Store.Dir(), commit.Revision) //nolint:errcheck // Each sync tries again, and saveRecord reports a failing disk.
 	}
 	a.withdrawDesiredCommit(commit.Err)
@@ -113,6 +114,7 @@ func (a *Agent) finishRecord(ctx context.Context, trigger Trigger, result Result
 	if last.Refusal != nil {
 		last.RefusalCause = describeRefusalCause(result.Err)
 	}
+	a.gitSettings.advance(ctx, !a.isDaemon)
 	a.refreshDataStatus()
 	a.kubeadm.check(ctx)
 	a.pods.check(ctx)

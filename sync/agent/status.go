@@ -12,6 +12,7 @@ func (a *Agent) Status() status.Node {
 	current.AgentRunning = true
 	current.Backups = a.data.Backups
 	current.Etcd = a.data.Etcd
+	current.Settings = a.gitSettings.status()
 	current.Place = a.record.place
 	current.WatchingSince = a.pods.since
 	current.MissingManifests = a.drift.missing

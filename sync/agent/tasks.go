@@ -52,6 +52,7 @@ func (a *Agent) listTasks(events *eventQueue) []task {
 		{run: do(a.endpoint.check), dueAt: a.endpoint.nextCheck},
 		{run: when(func() bool { return isDue(events.requeueAt) || a.hasWaitExpired() }), trigger: TriggerRequeue, dueAt: func() time.Time { return events.requeueAt }},
 		{run: a.isRestartDue, trigger: TriggerRequeue, dueAt: func() time.Time { return a.restart.retryAt }},
+		{run: a.gitSettings.check, trigger: TriggerRequeue, dueAt: a.gitSettings.dueAt},
 		{run: when(a.refreshDataStatus), trigger: TriggerRequeue},
 		{run: when(func() bool { return a.warnings.hasNews }), trigger: TriggerRequeue, dueAt: a.warnings.dueAt},
 		{run: do(a.fleet.checkControlPlane)},

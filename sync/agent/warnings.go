@@ -100,6 +100,7 @@ func (a *Agent) refreshWarnings(ctx context.Context) {
 		desired = commit.Revision
 	}
 	a.pods.warn()
+	a.gitSettings.warn()
 	a.warnAboutFaults(ctx)
 	a.syncWarnings.replace(fetchWarnings(a.record.last.FetchFailure), a.settings.SourceWarnings,
 		a.Rollout.Warnings(ctx, desired), a.barriers.warnings(), a.scopeWarnings(), a.restartWarnings())

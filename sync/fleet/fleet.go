@@ -16,6 +16,7 @@ package fleet
 import (
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -69,6 +70,8 @@ type Cluster struct {
 	timeouts timeouts
 	// wake signals Serve that there is something to report. It has a capacity of one.
 	wake chan struct{}
+	// reporterID, if set, replaces config.ReporterID.
+	reporterID atomic.Pointer[string]
 
 	// mutex guards the fields up to the semaphore.
 	mutex    sync.Mutex

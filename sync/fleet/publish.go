@@ -75,7 +75,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	annotations[AnnotationRefused] = c.trackRefusals(node, block)
 	labels[LabelUnenrolled] = ""
 	annotations[AnnotationUnenrolled] = ""
-	labels[LabelReporter] = c.config.ReporterID
+	labels[LabelReporter] = c.readReporterID()
 	if node.Place != nil {
 		group := node.Place.Group
 		place := Place{Index: node.Place.Index, MaxUnavailable: group.Unavailable(), Pause: group.Pause}

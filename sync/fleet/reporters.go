@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"strconv"
@@ -49,3 +50,8 @@ func IsActiveReporter(ctx context.Context, c Config) (bool, error) {
 		query.Set("continue", continueToken)
 	}
 }
+
+// SetReporterID replaces Config.ReporterID. The next status publishes it.
+func (c *Cluster) SetReporterID(id string) { c.reporterID.Store(&id) }
+
+func (c *Cluster) readReporterID() string { return *cmp.Or(c.reporterID.Load(), &c.config.ReporterID) }

@@ -1,5 +1,17 @@
 package state
 
+import (
+	"path/filepath"
+
+	"github.com/perch-gitops/perch/internal/durable"
+)
+
+const (
+	settingsFile = "settings.json"
+	// SettingsDir is the subdirectory with the agent settings from Git, and their decrypted credentials.
+	SettingsDir = "settings"
+)
+
 // SettingsStatus says whether a node uses the agent settings of its confirmed commit.
 type SettingsStatus struct {
 	// Commit is the first commit with these settings that the node has run.
@@ -21,3 +33,72 @@ const (
 	SettingsFailing SettingsState = "Failing" // They do not work for a reason that may pass, such as a timeout.
 	SettingsFailed  SettingsState = "Failed"  // They do not work until a person acts, for example on a wrong key.
 )
+
+// Settings records which agent settings from Git the node should use. The settings themselves are in SettingsDir.
+type Settings struct {
+	// Wanted belongs to the confirmed commit.
+	Wanted SettingsVersion `json:"wanted,omitzero"`
+	// Next belongs to the commit that the node is about to run. It is nil if that has the same settings.
+	Next *SettingsVersion `json:"next,omitempty"`
+	// Attempt is the result of the last attempt to use a version.
+	Attempt SettingsAttempt `json:"attempt,omitzero"`
+	// AppliedID identifies the version in use.
+	AppliedID string `json:"applied,omitempty"`
+}
+
+// SettingsVersion identifies the agent settings of a commit for this node.
+type SettingsVersion struct {
+	Commit string `json:"commit,omitempty"`
+	// ID is empty if there are no settings, apart from those that the node's own file overrides.
+	ID         string   `json:"id,omitempty"`
+	Overridden []string `json:"overridden,omitempty"`
+}
+
+// SettingsAttempt is the result of an attempt to use a version of the settings.
+type SettingsAttempt struct {
+	ID     string        `json:"id,omitempty"`
+	State  SettingsState `json:"state,omitempty"`
+	Reason string        `json:"reason,omitempty"`
+}
+
+// Advance returns the record in which Next is wanted, if the node runs its commit.
+func (s Settings) Advance(confirmed *Origin) Settings {
+	if s.Next == nil || confirmed == nil || confirmed.Commit != s.Next.Commit {
+		return s
+	}
+	if s.Next.ID != s.Wanted.ID || s.Wanted.Commit == "" {
+		s.Wanted = *s.Next
+	}
+	s.Wanted.Overridden = s.Next.Overridden
+	s.Next = nil
+	return s
+}
+
+// Status returns the status of the settings on a node with the given confirmed revision.
+func (s Settings) Status(confirmed *Origin) *SettingsStatus {
+	wanted := s.Advance(confirmed).Wanted
+	status := &SettingsStatus{Commit: wanted.Commit, State: SettingsApplied, Overridden: wanted.Overridden}
+	isInUse := s.AppliedID == wanted.ID
+	switch {
+	case isInUse && wanted.ID == "" && len(wanted.Overridden) == 0:
+		return nil
+	case isInUse && wanted.ID == "":
+	case s.Attempt.ID == wanted.ID && s.Attempt.State != "" && (isInUse || s.Attempt.State != SettingsApplied):
+		status.State = s.Attempt.State
+		status.Reason = s.Attempt.Reason
+	default:
+		status.State = SettingsPending
+		status.Reason = "the agent has not applied them yet"
+	}
+	return status
+}
+
+// ReadSettings returns the record. The next poll makes up for one that is missing or damaged.
+func ReadSettings(dir string) Settings {
+	return durable.ReadJSONOrZero[Settings](filepath.Join(dir, settingsFile))
+}
+
+// SaveSettings replaces the record.
+func SaveSettings(dir string, settings Settings) error {
+	return durable.WriteJSON(filepath.Join(dir, settingsFile), settings)
+}

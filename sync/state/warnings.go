@@ -58,6 +58,7 @@ var (
 	WarningSource       = newWarningKind("source")       // The node cannot fetch from Git.
 	WarningTransport    = newWarningKind("transport")    // A URL of the repository uses plain HTTP without signatures.
 	WarningAgent        = newWarningKind("agent")        // A part of the agent keeps failing, such as a server or a notification target.
+	WarningSettings     = newWarningKind("settings")     // The agent settings of the fleet file do not work.
 	WarningCoordination = newWarningKind("coordination") // A control-plane node changes without a rollout slot.
 	WarningPeers        = newWarningKind("peers")        // This node no longer waits for a peer's unavailable API server.
 	WarningOverride     = newWarningKind("override")     // An override disables a guard for every change.

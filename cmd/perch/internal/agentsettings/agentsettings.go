@@ -101,6 +101,14 @@ func Select(entries []Entry, node nodeselect.Node) (selected Settings) {
 	return selected.Clone()
 }
 
+// MetricsAddress returns metrics.listen, or an empty string.
+func (s Settings) MetricsAddress() string {
+	if s.Metrics == nil {
+		return ""
+	}
+	return s.Metrics.Listen
+}
+
 // Clone returns a copy whose files can be replaced.
 func (s Settings) Clone() Settings {
 	s.Notifications = slices.Clone(s.Notifications)

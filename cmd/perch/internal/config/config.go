@@ -74,6 +74,9 @@ type AgentConfiguration struct {
 	HoldFile string `json:"-"`
 	// RunningKubelet is the kubelet process whose flags were read. It is zero if no kubelet was running.
 	RunningKubelet kubelet.Instance `json:"-"`
+	// GitSettingsID identifies the settings from Git that are merged in, and FromGit lists those that have an effect.
+	GitSettingsID string   `json:"-"`
+	FromGit       []string `json:"-"`
 	// Raw is the unparsed content of the file.
 	Raw []byte `json:"-"`
 }
@@ -229,26 +232,30 @@ const (
 	DriftReport = "report"
 )
 
-// Load reads the agent configuration, completes it with the kubelet's settings and validates the result. The error lists
-// every problem with its line and field. The valid part of the configuration is returned even if there is an error.
+// Load reads the agent configuration, completes it with the kubelet's settings, validates the result, and adds the stored
+// settings from Git. The error lists every problem with its line and field. The valid part of the configuration is returned
+// even if there is an error.
 func Load(path string) (AgentConfiguration, error) {
-	return load(path, (*AgentConfiguration).complete)
+	c, err := load(path, (*AgentConfiguration).complete)
+	return c.WithStoredSettings(), err
 }
 
 // Parse is like Load, but takes the content of the file instead of reading it.
 func Parse(path string, data []byte) (AgentConfiguration, error) {
-	return parse(path, data, (*AgentConfiguration).complete)
+	c, err := parse(path, data, (*AgentConfiguration).complete)
+	return c.WithStoredSettings(), err
 }
 
 // Check is like Load, but also reports missing or unusable files and the problems returned by checkService. If
 // checkService is nil, Check runs offline: it inspects neither this machine nor its kubelet.
 func Check(path string, checkService func(AgentConfiguration) strictyaml.Problems) (AgentConfiguration, error) {
-	return load(path, func(c *AgentConfiguration) strictyaml.Problems {
-		if checkService == nil {
-			return nil
-		}
+	if checkService == nil {
+		return load(path, func(*AgentConfiguration) strictyaml.Problems { return nil })
+	}
+	c, err := load(path, func(c *AgentConfiguration) strictyaml.Problems {
 		return slices.Concat(c.complete(), c.checkFiles(), checkService(*c))
 	})
+	return c.WithStoredSettings(), err
 }
 
 // complete fills in the kubelet's settings and returns any problems with them.

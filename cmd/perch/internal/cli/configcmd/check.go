@@ -38,6 +38,8 @@ type CheckResult struct {
 	SourceURL string              `json:"follows,omitempty"` // SourceURL is the repository that the node follows.
 	Problems  strictyaml.Problems `json:"problems"`
 	Warnings  []state.Warning     `json:"warnings,omitempty"`
+	// Origins covers the settings that may also come from the fleet file.
+	Origins []config.SettingOrigin `json:"origins,omitempty"`
 }
 
 func newConfigCheck(o *cli.Options) *cobra.Command {
@@ -47,7 +49,8 @@ func newConfigCheck(o *cli.Options) *cobra.Command {
 		Short: "Validate the agent configuration",
 		Long: `Validate the agent configuration, the kubelet settings that it depends on, and the files that it refers to. Every
 problem is reported with its file, line and field, including directories that the systemd unit makes read-only. The
-command changes nothing, and exits with code 2 if it finds problems.
+command changes nothing, and exits with code 2 if it finds problems. For each setting that the fleet file can set too,
+it shows where the node's value comes from.
 
 On a control-plane node, the command also lists the etcd members and probes their API servers to warn about missing
 coordination. Warnings do not affect the exit code.
@@ -79,6 +82,7 @@ is skipped on a node that is not set up but fails on a node with a broken config
 			check := newCheckResult(o.ConfigPath, loaded, err)
 			if check.Valid && !offline {
 				check.Warnings = collectPeerWarnings(cmd.Context(), loaded)
+				check.Origins = loaded.ListOrigins()
 			}
 			err = o.Print(cmd.OutOrStdout(), check, check.printText)
 			if err == nil && !check.Valid {
@@ -130,6 +134,11 @@ func (c CheckResult) printText(out io.Writer) error {
 		node = "node " + c.Node
 	}
 	_, err := fmt.Fprintf(out, "%s: valid: %s follows %s\n", c.File, node, c.SourceURL)
+	for _, origin := range c.Origins {
+		if err == nil {
+			_, err = fmt.Fprintf(out, "%s: %s\n", c.File, origin)
+		}
+	}
 	for _, warning := range c.Warnings {
 		if err == nil {
 			_, err = fmt.Fprintf(out, "%s: warning: %s\n", c.File, warning.Message)

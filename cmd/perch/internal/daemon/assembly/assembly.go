@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/robfig/cron/v3"
@@ -88,6 +89,12 @@ type Node struct {
 	cluster  *fleet.Cluster // This is nil if the agent has no identity in the cluster.
 	data     *etcdData      // This is nil if the agent is read-only, or does not connect to etcd.
 	closers  []func() error
+
+	// withSettings replaces config once the settings from Git have changed; see effectiveConfig.
+	withSettings atomic.Pointer[config.AgentConfiguration]
+	// These are nil unless the daemon has started them.
+	metrics       *metricsServer
+	notifications *notifications
 }
 
 // Assemble builds the agent of this node. The caller must close the result.
@@ -113,6 +120,8 @@ func (n *Node) assemble() (err error) {
 	if err != nil {
 		return err
 	}
+	// An earlier agent may have stored other settings since the configuration was loaded.
+	n.config = n.config.WithStoredSettings()
 	n.progress = &progressReporter{store: store, log: o.Log, isTerminal: o.IsTerminal}
 	forRollout := rollout.WithoutChecks(n.newManifestDir(), volumes.New(c.State.Volumes, c.Secrets.Identities...), store, o.Log)
 	forRollout.Cluster.Peers = n.newPeerTracker()
@@ -139,7 +148,12 @@ func (n *Node) assemble() (err error) {
 		adjust(&forRollout, &forAgent)
 	}
 	forAgent.Rollout = rollout.New(forRollout, newRolloutSettings(c))
+	var applier agent.SettingsApplier
+	if !o.ReadOnly {
+		applier = newSettingsApplier(n)
+	}
 	n.Agent = agent.New(forAgent, agent.Settings{
+		Applier:             applier,
 		MaxPollDuration:     repository.LongestFetch() + renderTimeout,
 		ReportDrift:         c.Drift == config.DriftReport,
 		RestartAfterRenewal: c.Certificates.Restart,

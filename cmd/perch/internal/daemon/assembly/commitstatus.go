@@ -10,9 +10,9 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// startCommitStatuses posts the statuses of the commits that the agent sees, until stop is called.
-func (n *Node) startCommitStatuses(ctx context.Context, onResult func(string)) (stop func()) {
-	c, o := n.config, n.options
+// startCommitStatuses posts the statuses of the commits that are passed to observe, until stop is called.
+func (n *Node) startCommitStatuses(ctx context.Context, onResult func(string)) (observe func(status.Node), stop func()) {
+	c, o := n.effectiveConfig(), n.options
 	options := commitstatus.Options{
 		Node:      c.Node.Name,
 		Version:   o.Version,
@@ -32,12 +32,17 @@ func (n *Node) startCommitStatuses(ctx context.Context, onResult func(string)) (
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var senders sync.WaitGroup
-	for _, reporter := range commitstatus.NewReporters(c.Notifications, options) {
+	reporters := commitstatus.NewReporters(c.Notifications, options)
+	for _, reporter := range reporters {
 		reporter.Observe(n.Agent.Status())
-		n.Agent.Subscribe(func(now status.Node, _ bool) { reporter.Observe(now) })
 		senders.Go(func() { reporter.Serve(ctx) })
 	}
-	return func() {
+	observe = func(now status.Node) {
+		for _, reporter := range reporters {
+			reporter.Observe(now)
+		}
+	}
+	return observe, func() {
 		cancel()
 		senders.Wait()
 	}

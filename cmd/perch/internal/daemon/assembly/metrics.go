@@ -13,15 +13,12 @@ import (
 // stop the agent. The returned function triggers an update of the text file.
 func (n *Node) serveMetrics(ctx context.Context, m *metrics.Metrics, servers *sync.WaitGroup) func() {
 	c, log, faults := n.config.Metrics, n.options.Log, n.options.Faults
-	if c.Listen != "" {
-		server, err := monitor.Listen(c, m.Handler(), m.ReadinessHandler())
-		if err != nil {
-			log.WithError(err).Error("failed to listen on metrics.listen; metrics are not served there until perch restarts")
-			faults.Record(metricsFault, err)
-		} else {
-			log.WithField("metrics", server.Addr().String()).Info("serving metrics")
-			servers.Go(func() { faults.Record(metricsFault, logServeError(log, server.Serve(ctx))) })
-		}
+	n.metrics = &metricsServer{ctx: ctx, metrics: m, servers: servers, log: log, faults: faults}
+	if listener, err := n.metrics.listen(c); err != nil {
+		log.WithError(err).Error("failed to listen on metrics.listen; metrics are not served there until perch restarts")
+		faults.Record(metricsFault, err)
+	} else {
+		n.metrics.switchTo(listener)
 	}
 	if err := monitor.MoveTextfile(n.config.State.Dir, c.Textfile); err != nil {
 		log.WithError(err).Error("the previous metrics.textfile may still exist; remove it, because node_exporter keeps reading it")

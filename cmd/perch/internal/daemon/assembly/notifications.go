@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
+	"github.com/perch-gitops/perch/internal/faults"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/status"
@@ -18,22 +19,52 @@ import (
 // Canceling the context does not stop the reports, because a canceled sync may still produce a result. Call the
 // returned function after the agent has stopped; it waits for the last reports.
 func (n *Node) StartNotifications(ctx context.Context, onResult func(result string)) (stop func()) {
-	report, stopNotifier := n.startNotifier(ctx, n.Agent.Status(), onResult)
-	stopCommitStatuses := n.startCommitStatuses(ctx, onResult)
-	n.Agent.Subscribe(func(now status.Node, synced bool) {
-		if synced {
-			report(now)
+	current := &notifications{faults: n.options.Faults}
+	current.start = func() {
+		report, stopNotifier := n.startNotifier(ctx, n.Agent.Status(), onResult)
+		observe, stopCommitStatuses := n.startCommitStatuses(ctx, onResult)
+		current.publish = func(now status.Node, synced bool) {
+			observe(now)
+			if synced {
+				report(now)
+			}
 		}
-	})
-	return func() {
-		stopNotifier()
-		stopCommitStatuses()
+		current.stop = func() {
+			stopNotifier()
+			stopCommitStatuses()
+		}
 	}
+	current.start()
+	n.notifications = current
+	n.Agent.Subscribe(func(now status.Node, synced bool) { current.publish(now, synced) })
+	return func() { current.stop() }
+}
+
+// notifications holds the senders for the current targets, which the fleet file can change while the agent runs. Only the
+// agent's goroutine uses it.
+type notifications struct {
+	start   func()
+	publish func(now status.Node, synced bool)
+	stop    func()
+	faults  *faults.Set
+}
+
+// restart switches to the targets of the effective configuration. The queues and the record of reported events are on disk,
+// so nothing is lost or repeated. It does nothing on a node that sends no notifications, as in `perch once`.
+func (s *notifications) restart() {
+	if s == nil {
+		return
+	}
+	s.stop()
+	for i := range notify.MaxTargets {
+		s.faults.Record(notify.NewDeliveryFault(i), nil)
+	}
+	s.start()
 }
 
 // startNotifier starts delivering the events that follow the initial status. Call report after each sync.
 func (n *Node) startNotifier(ctx context.Context, initial status.Node, onResult func(string)) (report func(status.Node), stop func()) {
-	c, cluster := n.config, n.cluster
+	c, cluster := n.effectiveConfig(), n.cluster
 	options := notify.Options{
 		Node:           c.Node.Name,
 		DefaultCluster: c.Source.Path,

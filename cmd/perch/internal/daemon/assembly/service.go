@@ -206,7 +206,7 @@ func (s *Service) reloadKubeletSettings(c *config.AgentConfiguration) *config.Ag
 	case err != nil:
 		s.Options.Log.WithError(err).Error("the kubelet restarted with unusable settings; keeping the previous ones")
 		return nil
-	case reflect.DeepEqual(*c, next):
+	case reflect.DeepEqual(c.WithoutGitSettings(), next.WithoutGitSettings()):
 		return nil
 	case hadKubelet:
 		s.Options.Log.Info("the kubelet restarted with different settings; reloaded them")

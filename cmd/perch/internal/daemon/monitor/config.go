@@ -41,3 +41,10 @@ func (c Config) Validate() (problems strictyaml.Problems) {
 func (c Config) parseAddress() (netip.AddrPort, error) {
 	return httpserver.ParseLoopbackAddress(c.Listen, 9435, "behind an authenticating proxy, or set metrics.textfile for node_exporter")
 }
+
+// HasSameAddress reports whether two configurations listen on the same address, however that is written.
+func (c Config) HasSameAddress(other Config) bool {
+	address, err := c.parseAddress()
+	otherAddress, otherErr := other.parseAddress()
+	return err == nil && otherErr == nil && address == otherAddress
+}

@@ -84,7 +84,7 @@ type target struct {
 func NewDeliveryFault(index int) faults.Fault {
 	return faults.Fault{
 		Summary: fmt.Sprintf("the agent cannot deliver to notifications[%d]", index),
-		Fix:     "repair the receiver or its entry in the agent configuration, and run `systemctl reload perch`",
+		Fix:     "repair the receiver, or its entry in the fleet file or the agent configuration; the latter needs `systemctl reload perch`",
 		Delay:   faults.OutageDelay,
 	}
 }

@@ -72,6 +72,7 @@ type check struct {
 // checklist holds the checks in the order of their output. Causes come before their effects.
 var checklist = []check{
 	{NameConfiguration, checkConfiguration},
+	{"settings", checkSettings},
 	{NameGit, checkGit},
 	{NameSignature, checkSignature},
 	{"manifests", checkManifests},
