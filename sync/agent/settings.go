@@ -176,13 +176,13 @@ func (k *settingsKeeper) checkMayApply(ctx context.Context) error {
 	case k.store.State().InProgress != nil:
 		return errors.New("a change is in progress")
 	}
-	ctx, cancel := context.WithTimeout(ctx, pauseQueryTimeout)
-	defer cancel()
 	for _, group := range append(slices.Clone(k.place.Before), k.place.Group) {
 		if group.Pause {
 			return fmt.Errorf("the fleet file sets `pause: true` for group %q", group.Name)
 		}
-		isPaused, err := k.fleet.IsPaused(ctx, group.Name)
+		queryCtx, cancel := context.WithTimeout(ctx, pauseQueryTimeout)
+		isPaused, err := k.fleet.IsPaused(queryCtx, group.Name)
+		cancel()
 		if err != nil {
 			k.log.WithError(err).Debug("failed to check for a pause")
 			return errors.New("the cluster has not answered whether the rollout is paused")

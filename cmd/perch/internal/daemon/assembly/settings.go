@@ -95,7 +95,7 @@ func (s *settingsApplier) apply(git config.GitSettings, files map[string]render.
 	if err != nil {
 		return fmt.Errorf("the node keeps its previous settings: %w", err)
 	}
-	if !reflect.DeepEqual(previous.Backup, next.Backup) && !n.setBackupCopies(next.Backup) {
+	if !n.setBackupCopies(next.Backup) {
 		return errors.Join(agent.ErrBackupRunning, listener.discard())
 	}
 	n.withSettings.Store(&next)
