@@ -27,6 +27,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/render/configmap"
 	"github.com/perch-gitops/perch/sync/backup/archive"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/temppod"
 )
 
@@ -48,6 +49,8 @@ var keySuffixes = map[string]string{".crt": ".key", ".pub": ".key", ".pem": "-ke
 type fileSet struct {
 	// locate maps a host path in a manifest to the place where this process finds it.
 	locate func(string) string
+	// settingsDir holds the decrypted credentials of the settings from Git.
+	settingsDir string
 
 	list        []archive.File
 	directories map[string]archive.Directory
@@ -67,6 +70,7 @@ type fileSet struct {
 // cannot cost the control plane a key.
 func (m *Manager) collectFiles(ctx context.Context, manifests render.Manifests) *fileSet {
 	files := &fileSet{locate: m.locateFile, seen: map[string]bool{}, directories: map[string]archive.Directory{}}
+	files.settingsDir = filepath.Join(m.StateDir, state.SettingsDir)
 	if m.Host.HasSELinux {
 		files.labels = &archive.SELinux{ContainerFiles: []string{}}
 	}
@@ -244,6 +248,9 @@ var errFull = fmt.Errorf("a backup holds at most %d files with %d MiB", archive.
 
 // insert adds a file that has been read, and the directories above it.
 func (s *fileSet) insert(file archive.File) error {
+	if s.isSetting(file.Path) {
+		return errors.New("it belongs to perch")
+	}
 	if s.sizeBytes+int64(len(file.Data)) > archive.MaxFilesBytes || len(s.list) == archive.MaxFiles {
 		return errFull
 	}
@@ -257,6 +264,21 @@ func (s *fileSet) insert(file archive.File) error {
 	s.list = append(s.list, file)
 	s.sizeBytes += int64(len(file.Data))
 	return nil
+}
+
+// isSetting reports whether a path leads to a file in settingsDir, even through a link or a bind mount. No flag may add such a
+// file, because a backup has other readers than the repository's encrypted files.
+func (s *fileSet) isSetting(hostPath string) bool {
+	settings, err := os.Stat(s.settingsDir)
+	if err != nil {
+		return false
+	}
+	target, err := filepath.EvalSymlinks(s.locate(hostPath))
+	if err != nil { // The agent may have removed the file since it was read.
+		target = s.locate(hostPath)
+	}
+	parent, err := os.Stat(filepath.Dir(target))
+	return err == nil && os.SameFile(parent, settings)
 }
 
 // insertDirectory records the mode and the owner of a directory and of those above it. Many a key relies on them.

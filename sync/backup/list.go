@@ -17,6 +17,11 @@ import (
 	"github.com/perch-gitops/perch/sync/state"
 )
 
+// NoDestinationAdvice leads to a backup that is not on this node. A new machine has no settings from Git until it runs a commit,
+// which takes the restored cluster.
+const NoDestinationAdvice = "this node has no backup.destinations, and a new machine does not have those of the fleet file yet; " +
+	"copy the file here from its store, and pass its path, as \"Get a backup to a new machine\" in docs/disaster.md describes"
+
 // Entry is a backup in the state directory or in a destination. It is a part of `perch etcd backups -o json`.
 type Entry struct {
 	Name string `json:"name"`
@@ -126,7 +131,11 @@ func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCl
 		}
 		problems = append(problems, fmt.Sprintf("%s: %v", s, err))
 	}
-	return nil, "", fmt.Errorf("cannot open %s (%s); see `perch etcd backups`", reference, strings.Join(problems, "; "))
+	advice := "see `perch etcd backups`"
+	if len(m.config().Destinations) == 0 {
+		advice = NoDestinationAdvice
+	}
+	return nil, "", fmt.Errorf("cannot open %s (%s); %s", reference, strings.Join(problems, "; "), advice)
 }
 
 // openURL uses only the configured buckets, so that their credentials go nowhere else.
@@ -135,6 +144,9 @@ func (m *Manager) openURL(ctx context.Context, url string) (io.ReadCloser, error
 		if name, isInStore := strings.CutPrefix(url, destination.String()+"/"); isInStore && destination.S3 != nil {
 			return destination.S3.Open(ctx, name)
 		}
+	}
+	if len(m.config().Destinations) == 0 {
+		return nil, errors.New(NoDestinationAdvice)
 	}
 	return nil, errors.New("it is in none of backup.destinations; add its bucket there, or download the file")
 }

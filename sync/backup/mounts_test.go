@@ -134,6 +134,29 @@ func TestManager_NeverSearchesBroadOrOwnDirectories(t *testing.T) {
 	})
 }
 
+func TestManager_NeverSavesTheSettingsFromGit(t *testing.T) {
+	dir := t.TempDir()
+	key := dir + "/state/settings/key"
+	writeFiles(t, dir, "state/settings/key", "state/settings/applied.json", "state/other", "conf/settings/key")
+	writeFile(t, dir+"/conf/app.yaml", "keyFile: "+key)
+	check(t, errors.Join(os.Symlink(key, dir+"/conf/link"), os.Symlink(dir+"/state", dir+"/alias")))
+	for name, test := range map[string]struct {
+		pod  string
+		want []string
+	}{
+		"mounts":                       {pod: formatPod("app", "app", dir+"/state", dir+"/state/settings", key, dir+"/alias", dir+"/conf/link")},
+		"a mount above them":           {formatPod("app", "app", dir), []string{"conf/app.yaml", "conf/settings/key"}},
+		"a flag":                       {formatPod("app", "app, --key="+key+", --other="+dir+"/state/other", dir+"/state"), []string{"state/other"}},
+		"a flag with a link":           {pod: formatPod("app", "app, --key="+dir+"/conf/link, --other="+dir+"/alias/settings/key", dir+"/conf/link", dir+"/alias")},
+		"a file that a flag has named": {formatPod("app", "app, --config="+dir+"/conf/app.yaml", dir+"/conf/app.yaml", dir+"/state"), []string{"conf/app.yaml"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, names := collect(t, dir, Host{}, test.pod)
+			wantNames(t, names, test.want...)
+		})
+	}
+}
+
 func TestManager_LetsNoMountDisplaceOtherFiles(t *testing.T) {
 	dir := t.TempDir()
 	writeFiles(t, dir, "kubelet.conf", "drop-ins/sub/10-pods.conf", "drop-ins/notes", "small/haproxy.cfg")

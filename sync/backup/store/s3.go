@@ -223,20 +223,21 @@ func (s S3) Create(ctx context.Context, name string, source Source) error {
 
 // Probe makes the requests of a copy with a small file, which it removes again if it may. It needs only the permission to write.
 func (s S3) Probe(ctx context.Context, name string) error {
+	// The list comes first, so that the repetitions of a test that fails here leave no files.
+	if _, err := s.List(ctx); err != nil && !errors.Is(err, ErrDenied) {
+		return err
+	}
 	b, err := s.connect()
 	if err != nil {
 		return err
 	}
 	data := []byte("perch has written this file to test its access. It is not a backup, and may be deleted.\n")
 	md5Hash, sha256Hash := md5.Sum(data), sha256.Sum256(data) //nolint:gosec // See the import.
-	if err := b.put(ctx, name, bytes.NewReader(data), Source{SizeBytes: int64(len(data)), MD5: md5Hash[:], SHA256: sha256Hash[:]}, false); err != nil {
-		return err
+	source := Source{SizeBytes: int64(len(data)), MD5: md5Hash[:], SHA256: sha256Hash[:]}
+	if err = b.put(ctx, name, bytes.NewReader(data), source, false); !errors.Is(err, ErrRefused) { // A failed upload may have arrived.
+		_ = b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}) //nolint:errcheck // A copy does not need that.
 	}
-	_ = b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}) //nolint:errcheck // A copy does not need that.
-	if _, err := s.List(ctx); err != nil && !errors.Is(err, ErrDenied) {
-		return err
-	}
-	return nil
+	return err
 }
 
 // put uploads content, which has the size and the hashes in source. If isConditional is true, it asks the store to keep an existing

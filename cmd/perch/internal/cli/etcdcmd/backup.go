@@ -93,6 +93,8 @@ func (r backupResult) printText(out io.Writer) error {
 // backupList is the output of `perch etcd backups`.
 type backupList struct {
 	Backups []backup.Entry `json:"backups"`
+
+	hasDestinations bool
 }
 
 func newBackupsCommand(o *cli.Options) *cobra.Command {
@@ -111,7 +113,7 @@ other backups and fails.`,
   perch etcd backups -o json | jq -r '.backups[0].name'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, manager, err := newManager(o, cmd, true)
+			c, manager, err := newManager(o, cmd, true)
 			if err != nil {
 				return err
 			}
@@ -119,7 +121,7 @@ other backups and fails.`,
 			if len(entries) == 0 && listErr != nil {
 				return cli.WrapFailure(listErr)
 			}
-			list := backupList{entries}
+			list := backupList{Backups: entries, hasDestinations: len(c.Backup.Destinations) > 0}
 			return cli.WrapFailure(errors.Join(o.Print(cmd.OutOrStdout(), list, list.printText), listErr))
 		},
 	})
@@ -129,6 +131,9 @@ func (l backupList) printText(out io.Writer) error {
 	w := &terminal.Writer{Out: out}
 	if len(l.Backups) == 0 {
 		w.Printf("No backups. To take one, run: perch etcd backup\n")
+		if !l.hasDestinations {
+			w.Printf("If you are looking for one to restore: %s.\n", backup.NoDestinationAdvice)
+		}
 		return w.Err
 	}
 	rows := [][]string{{"NAME", "AGE", "SIZE", "PROVEN", "LOCATION"}}

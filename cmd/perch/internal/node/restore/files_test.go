@@ -119,6 +119,25 @@ func TestRunner_WritesMountedFilesOnlyWhereTheOperatorAllows(t *testing.T) {
 	}
 }
 
+func TestRunner_LeavesTheSettingsFromGitAlone(t *testing.T) {
+	host := t.TempDir()
+	r, _ := newMachine(t, host, func(description *archive.Description, files *[]archive.File) {
+		description.Directories[host+"/state/settings/empty"] = archive.Directory{Mode: 0o777, UID: os.Getuid(), GID: os.Getgid()}
+		for _, name := range []string{"settings/applied.json", "settings/current.key", "other"} {
+			*files = append(*files, archive.File{Path: host + "/state/" + name, Mode: 0o644, UID: os.Getuid(), GID: os.Getgid(), Data: []byte("theirs")})
+		}
+	})
+	r.machine.Config.State.Dir = host + "/state"
+	r.request.AllowedPaths = []string{host}
+	check(t, errors.Join(os.MkdirAll(host+"/state/settings", 0o700), os.WriteFile(host+"/state/settings/current.key", []byte("mine"), 0o600)))
+	check(t, r.installFiles(t.Context()))
+	entries, err := os.ReadDir(host + "/state/settings")
+	check(t, err)
+	if len(entries) != 1 || !hasContent(host+"/state/settings/current.key", []byte("mine")) || !exists(host+"/state/other") {
+		t.Errorf("the settings have %v; want only the node's own file there, and the backup's file beside them", entries)
+	}
+}
+
 func TestRunner_ReplacesNothingBelowAnAllowedPath(t *testing.T) {
 	host := t.TempDir()
 	r, _ := newMachine(t, host)

@@ -23,6 +23,7 @@ import (
 	"github.com/perch-gitops/perch/sync/backup/archive"
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/manifestdir"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // This file gives a new machine the files of the node that it replaces: its certificates and keys, its kubelet's
@@ -162,10 +163,13 @@ func (r *Runner) locateFile(path string) string {
 }
 
 func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan installation, err error) {
+	// Settings come only from a commit. Those in a backup would be outdated, or would send the next backups to its forger.
+	settingsDir := filepath.Join(r.machine.Config.State.Dir, state.SettingsDir)
 	for _, file := range contents.Files {
 		file.Path = r.locateFile(file.Path)
 		isAllowed := findRoot(roots, file.Path) != ""
 		switch {
+		case backup.IsWithin(file.Path, settingsDir):
 		case filepath.Dir(file.Path) == contents.Description.ManifestDir:
 			manifest, err := render.Parse(filepath.Base(file.Path), file.Data)
 			if err != nil {
@@ -198,7 +202,7 @@ func (r *Runner) sortFiles(contents archive.Contents, roots []string) (plan inst
 	}
 	for _, dir := range listEmptyDirectories(contents) {
 		switch dir = r.locateFile(dir); {
-		case !isMissing(dir), backup.IsWithin(dir, contents.Description.ManifestDir):
+		case !isMissing(dir), backup.IsWithin(dir, contents.Description.ManifestDir), backup.IsWithin(dir, settingsDir):
 		case findRoot(roots, dir) != "":
 			plan.dirs = append(plan.dirs, dir)
 		default:

@@ -127,6 +127,10 @@ func (r *Runner) printNextSteps(steps []string) {
 	if r.isFleetPaused {
 		steps = append(steps, "The fleet is paused. If the other nodes may apply the newest commit, run `perch fleet resume`.")
 	}
+	if stored, err := state.Read(r.machine.Config.State.Dir); err == nil && stored.Confirmed == nil {
+		steps = append(steps, "If the fleet file has `agents`, this machine copies no backup until its key can decrypt their files. Add the public key "+
+			"that `perch setup` prints to .sops.yaml, and continue with \"Get a backup to a new machine\" in docs/disaster.md.")
+	}
 	if kept := listKeptDirs(*j); len(kept) > 0 {
 		steps = append(steps, "When you have verified the cluster, remove "+strings.Join(kept, " and ")+".")
 	}
