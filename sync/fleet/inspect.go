@@ -41,6 +41,8 @@ type Fleet struct {
 	Outsiders []Outsider
 	// Skipped lists the nodes that need not run a commit for it to succeed. Inspect does not set it.
 	Skipped []string
+	// Repository tells which commit the agent settings of a node belong to. It may be nil, and Inspect does not set it.
+	Repository Repository
 	// Leaders describes the elections that the agents have published. Inspect does not set it.
 	Leaders []Leader
 	// EndpointFailure is set if the node that has read the fleet gets no answer from the control-plane endpoint. Inspect does not set it.

@@ -12,8 +12,9 @@ import (
 
 // LocalFailures lists the commits that have failed on a node. The node's status forgets them once a later commit runs.
 type LocalFailures struct {
-	Refused    []Refusal       `json:"refused,omitempty"`
-	RolledBack []rule.Rollback `json:"rolledBack,omitempty"`
+	Refused    []Refusal         `json:"refused,omitempty"`
+	RolledBack []rule.Rollback   `json:"rolledBack,omitempty"`
+	Settings   []SettingsFailure `json:"settings,omitempty"`
 }
 
 // NewLocalMember returns this node as JudgeCommit would see it in a cluster, for when there is none or it is
@@ -30,6 +31,7 @@ func NewLocalMember(node status.Node, previous LocalFailures, now time.Time) (Me
 	failures := LocalFailures{
 		Refused:    updateRefusals(previous.Refused, node, block, now),
 		RolledBack: rollbacks[:min(len(rollbacks), maxRollbacks)],
+		Settings:   updateSettingsFailures(previous.Settings, node.Settings, now),
 	}
 	m := Member{Refused: failures.Refused, Node: rule.Node{
 		Name:          node.Name,
@@ -53,5 +55,7 @@ func NewLocalMember(node status.Node, previous LocalFailures, now time.Time) (Me
 		m.Outcome = lifecycle.Outcome(node.State)
 	}
 	m.Overview.HasDrift = hasDrift(node)
+	m.Settings = sanitizeSettings(node.Settings)
+	m.SettingsFailures = failures.Settings
 	return m, failures
 }

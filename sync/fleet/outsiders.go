@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // maxSingleReads is the number of Nodes up to which reading each one costs less than a list of all.
@@ -27,6 +28,18 @@ type Outsider struct {
 	Unenrolled *UnenrolledNode
 	// IsUnaffected may be set by a caller that knows that the commit to be judged renders the same manifests as Commit.
 	IsUnaffected bool
+	// Settings describes the agent settings of the commit that the node has confirmed.
+	Settings *state.SettingsStatus
+	// LacksSettings is set in a Verdict if the node has the commit's manifests, but is not known to have its agent settings.
+	LacksSettings bool
+}
+
+// confirmedCommit differs from Commit if an unenrolled agent has only seen that Commit renders the same manifests.
+func (o Outsider) confirmedCommit() string {
+	if o.Unenrolled != nil && o.Unenrolled.status.Confirmed != "" {
+		return o.Unenrolled.status.Confirmed
+	}
+	return o.Commit
 }
 
 // FindOutsiders returns the unenrolled and the listed nodes that are in no group, sorted by name. It omits a Node that is not
@@ -61,9 +74,10 @@ func FindOutsiders(ctx context.Context, c Config, f Fleet, file *nodeselect.Flee
 		if hasNode && !node.Ready {
 			continue
 		}
-		outsider := Outsider{Name: name, HasNode: hasNode, Commit: node.reportedCommit, Unenrolled: unenrolled[name]}
+		outsider := Outsider{Name: name, HasNode: hasNode, Commit: node.reportedCommit, Settings: node.Settings, Unenrolled: unenrolled[name]}
 		if outsider.Unenrolled != nil { // Only the mark is still kept up to date.
-			outsider.Commit = outsider.Unenrolled.commit
+			outsider.Commit = outsider.Unenrolled.status.Commit
+			outsider.Settings = sanitizeSettings(outsider.Unenrolled.status.Settings)
 		}
 		outsiders = append(outsiders, outsider)
 	}

@@ -73,6 +73,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	}
 	c.addPodHealth(node, labels, annotations)
 	annotations[AnnotationRefused] = c.trackRefusals(node, block)
+	annotations[AnnotationSettings] = c.trackSettings(node)
 	labels[LabelUnenrolled] = ""
 	annotations[AnnotationUnenrolled] = ""
 	labels[LabelReporter] = c.readReporterID()

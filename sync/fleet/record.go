@@ -28,6 +28,8 @@ type record struct {
 	RolledBack []rule.Rollback `json:"rolledBack,omitempty"`
 	// Refused lists the commits that this node has refused, newest first.
 	Refused []Refusal `json:"refused,omitempty"`
+	// SettingsFailures lists the agent settings that have not worked on this node, newest first.
+	SettingsFailures []SettingsFailure `json:"settingsFailures,omitempty"`
 }
 
 const recordFile = "turn.json"

@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -35,10 +36,13 @@ type unenrolledStatus struct {
 	Missed string `json:"missed,omitempty"`
 	// Commit is the newest commit whose manifests the node is known to run.
 	Commit string `json:"commit,omitempty"`
+	// Confirmed is set if the node has those manifests, and therefore its agent settings, from another commit.
+	Confirmed string                `json:"confirmed,omitempty"`
+	Settings  *state.SettingsStatus `json:"settings,omitempty"`
 }
 
 func newUnenrolledStatus(node status.Node, agentVersion string) unenrolledStatus {
-	s := unenrolledStatus{Agent: agentVersion, Commit: commitOrEmpty(node.Desired)}
+	s := unenrolledStatus{Agent: agentVersion, Commit: commitOrEmpty(node.Desired), Settings: sanitizeSettings(node.Settings)}
 	if !node.IsDesiredConfirmed() {
 		s.Commit = commitOrEmpty(node.Confirmed)
 		s.Missed = commitOrEmpty(node.Desired)
@@ -46,6 +50,9 @@ func newUnenrolledStatus(node status.Node, agentVersion string) unenrolledStatus
 	// Such a node cannot see the others, so it never passes a barrier, even if no commit behind the barrier changes it.
 	if node.IsBehindBarrier() && node.IsDesiredConfirmed() && node.Newest.Digest == node.Confirmed.Digest {
 		s.Commit = node.Newest.Commit
+	}
+	if confirmed := commitOrEmpty(node.Confirmed); confirmed != s.Commit {
+		s.Confirmed = confirmed
 	}
 	return s
 }
@@ -60,7 +67,7 @@ type UnenrolledNode struct {
 	// Namespace is that of the fleet's rollout slots.
 	Namespace string `json:"-"`
 
-	commit string
+	status unenrolledStatus
 }
 
 // EnrollCommand returns one command that enrolls all the given nodes of a fleet, or "" if there are none.
@@ -74,8 +81,8 @@ func EnrollCommand(nodes []UnenrolledNode) string {
 
 // unenrolledMark is the status that an agent has last published in this way.
 type unenrolledMark struct {
-	unenrolledStatus
-	time time.Time
+	annotation string
+	time       time.Time
 }
 
 // markIfUnenrolled marks the Node if a request has failed for lack of a grant. The next regular status removes the mark.
@@ -83,15 +90,15 @@ func (c *Cluster) markIfUnenrolled(ctx context.Context, node status.Node, reques
 	if !errors.Is(requestErr, apiclient.ErrNotEnrolled) {
 		return
 	}
-	next := newUnenrolledStatus(node, c.config.Version)
-	if c.mark.unenrolledStatus == next && time.Since(c.mark.time) < unenrolledInterval {
+	next := toJSON(newUnenrolledStatus(node, c.config.Version))
+	if c.mark.annotation == next && time.Since(c.mark.time) < unenrolledInterval {
 		return
 	}
 	c.published = nil
 	client, err := apiclient.New(c.config.AsKubelet(), c.timeouts.request)
 	if err == nil {
 		defer client.Close()
-		metadata := nodeMetadata{"labels": {LabelUnenrolled: "true"}, "annotations": {AnnotationUnenrolled: toJSON(next)}}
+		metadata := nodeMetadata{"labels": {LabelUnenrolled: "true"}, "annotations": {AnnotationUnenrolled: next}}
 		err = client.DoRequest(ctx, http.MethodPatch, apiclient.NodePath(client.Node), map[string]any{"metadata": metadata}, nil)
 	}
 	if err != nil {
@@ -99,7 +106,7 @@ func (c *Cluster) markIfUnenrolled(ctx context.Context, node status.Node, reques
 		c.config.Log.WithError(err).Debug("failed to mark the Node as not enrolled")
 		return
 	}
-	c.mark = unenrolledMark{unenrolledStatus: next, time: time.Now()}
+	c.mark = unenrolledMark{annotation: next, time: time.Now()}
 }
 
 // listUnenrolledNodes returns the marked Nodes, sorted by name.
@@ -110,7 +117,7 @@ func (c *apiClient) listUnenrolledNodes(ctx context.Context) (nodes []Unenrolled
 		var mark unenrolledStatus
 		_ = json.Unmarshal([]byte(item.Annotations[AnnotationUnenrolled]), &mark)
 		command := apiclient.EnrollCommand(item.Name, c.Namespace)
-		nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: command, Namespace: c.Namespace, commit: mark.Commit})
+		nodes = append(nodes, UnenrolledNode{Name: item.Name, Missed: mark.Missed, Command: command, Namespace: c.Namespace, status: mark})
 	}
 	slices.SortFunc(nodes, func(a, b UnenrolledNode) int { return rule.CompareNames(a.Name, b.Name) })
 	return nodes, err

@@ -12,9 +12,9 @@ func TestUnenrolledStatus_BehindABarrier(t *testing.T) {
 		stepDigest, newestDigest string
 		want                     unenrolledStatus
 	}{
-		"it has the newest commit if no commit changes the node": {"same", "same", unenrolledStatus{Commit: "newest"}},
-		"it has the step if the newest commit changes the node":  {"same", "other", unenrolledStatus{Commit: "step"}},
-		"it has the step if the newest digest is unknown":        {"same", "", unenrolledStatus{Commit: "step"}},
+		"it has the newest commit if no commit changes the node": {"same", "same", unenrolledStatus{Commit: "newest", Confirmed: "confirmed"}},
+		"it has the step if the newest commit changes the node":  {"same", "other", unenrolledStatus{Commit: "step", Confirmed: "confirmed"}},
+		"it has the step if the newest digest is unknown":        {"same", "", unenrolledStatus{Commit: "step", Confirmed: "confirmed"}},
 		"it misses a step that changes the node":                 {"other", "same", unenrolledStatus{Commit: "confirmed", Missed: "step"}},
 	} {
 		t.Run(name, func(t *testing.T) {

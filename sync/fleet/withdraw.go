@@ -32,5 +32,6 @@ func (c *Cluster) buildMetadataWithoutSlots(standing status.Summary) nodeMetadat
 		keep(LabelEtcdHost, AnnotationHosts)
 	}
 	maps.Copy(next["annotations"], statusAnnotations(standing))
+	next["annotations"][AnnotationSettings] = publishedSettings{Running: standing.Confirmed.Commit, Current: standing.Settings}.encode()
 	return next
 }

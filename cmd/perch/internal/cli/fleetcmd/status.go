@@ -175,6 +175,9 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	if s.Backups != nil {
 		printField("Backups", explain.DescribeBackups(s.Backups.BackupTimes, s.Time), terminal.NoColor)
 	}
+	for _, override := range describeOverrides(listSettings(s.Report)) {
+		printField("Settings", override, terminal.NoColor)
+	}
 	for _, warning := range s.listWarnings() {
 		printField("Warning", warning, colors.Yellow)
 	}

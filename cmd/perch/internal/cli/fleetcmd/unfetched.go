@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/agentsettings"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
 	"github.com/perch-gitops/perch/gitsrc"
 	"github.com/perch-gitops/perch/sync/clusterdir"
@@ -15,8 +16,10 @@ import (
 
 // newStatus adds what the clone in the working directory knows to the report of a fleet.
 func newStatus(ctx context.Context, f fleet.Fleet) Status {
+	c := findClone()
+	f.Repository = agentsettings.NewHistory(ctx, c.dir, findFollowedDir(f))
 	report := fleetview.NewReport(f)
-	report.Unfetched = findClone().findUnfetchedCommit(ctx, f.Members, cmp.Or(report.Newest, report.Commit))
+	report.Unfetched = c.findUnfetchedCommit(ctx, f.Members, cmp.Or(report.Newest, report.Commit))
 	return Status{report}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/agentsettings"
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/internal/wait"
@@ -46,10 +47,15 @@ That can take minutes to show, so use --soak before you promote a commit: the co
 then succeeds only once every node has run the commit for that long, without a Pod
 beginning to fail.
 
+A node counts only once it has applied the agent settings that the fleet file has for
+it. A value that its own configuration overrides is named, and counts. Settings that
+cannot work, as with a wrong key, end the wait with the cause. They fail no other commit
+that leaves the settings alone.
+
 A ready Node in no rollout group counts too if the commit's fleet file lists it, or if
-it is not enrolled. It must report the commit, or one that renders the same manifests
-for it. Without the fleet file, every ready control plane node counts. A node that keeps
-a manual edit does not run the commit.
+it is not enrolled. It must report the commit, or one with the same manifests and agent
+settings for it. Without the fleet file, every ready control plane node counts. A node
+that keeps a manual edit does not run the commit.
 
 Use --skip to succeed without a node. A listed host that has no Node, such as a
 standalone etcd host, always needs it. A failure on a skipped node still counts.
@@ -66,8 +72,8 @@ Exit codes:
      not posted, or the command was interrupted
   2  invalid usage, or the nodes follow another path
   3  the commit was rolled back
-  4  the commit was refused, is still waiting at the timeout, or lacks only hosts without
-     a Node and nodes with a manual edit
+  4  the commit was refused, has agent settings that do not work, is still waiting at the
+     timeout, or lacks only hosts without a Node and nodes with a manual edit
   5  the commit has left a node degraded, or a Pod has been failing since`,
 		Example: `  git push && perch fleet wait
 
@@ -237,6 +243,7 @@ func (w *waiter) waitForVerdict(parent context.Context) (result *WaitResult, err
 // judgeFleet returns the state of the commit in a fleet whose nodes know it as awaited.
 func (w *waiter) judgeFleet(ctx context.Context, f fleet.Fleet, awaited string) *WaitResult {
 	w.excuseOutsiders(ctx, f, awaited)
+	f.Repository = agentsettings.NewHistory(ctx, w.clone.dir, findFollowedDir(f))
 	unknown := map[string]bool{}
 	verdict := fleet.JudgeCommit(f, awaited, func(other string) bool {
 		if unknown[other] {

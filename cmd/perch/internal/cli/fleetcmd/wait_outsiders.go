@@ -98,6 +98,10 @@ func explainOutsider(o fleet.Outsider) string {
 	switch {
 	case !o.HasNode:
 		return "has no Node, so this command cannot see it; check it with `perch status` there"
+	case o.LacksSettings && o.Unenrolled != nil:
+		return "is not enrolled, and is not known to have the commit's agent settings; run `" + o.Unenrolled.Command + "`" + adviseOnStaleMark(o.Name)
+	case o.LacksSettings:
+		return "is in no rollout group, and has last published commit " + sanitize.ShortHash(o.Commit) + ", which has other agent settings; run `perch check` there"
 	case o.Unenrolled != nil && o.Commit == "" && o.Unenrolled.Missed == "": // An agent of 0.11.0 publishes only a commit that it misses.
 		return "is not enrolled, and has published no commit; upgrade perch there, or run `" + o.Unenrolled.Command + "`" + adviseOnStaleMark(o.Name)
 	case o.Unenrolled != nil:

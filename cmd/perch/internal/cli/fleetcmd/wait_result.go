@@ -35,8 +35,9 @@ type WaitResult struct {
 	// LastChange is the earlier commit that the nodes report instead, because Commit does not change their cluster.
 	LastChange string `json:"lastChange,omitempty"`
 	TimedOut   bool   `json:"timedOut"`
-	// Waiting lists the nodes that run neither the commit nor a descendant. Changing nodes come first, and the others
-	// follow in rollout order, with those in no group last. Once there are none, it lists the nodes that have yet to finish --soak.
+	// Waiting lists the nodes that run neither the commit nor a descendant, or lack its agent settings. Changing nodes come
+	// first, and the others follow in rollout order, with those in no group last. Once there are none, it lists the
+	// nodes that have yet to finish --soak.
 	Waiting []WaitingNode `json:"waiting"`
 	// Unwatched lists, with --soak, the nodes whose agents do not check their Pods between changes.
 	Unwatched []string `json:"unwatched,omitempty"`
@@ -98,6 +99,7 @@ func newWaitResult(f fleet.Fleet, verdict fleet.Verdict, isMissing func(commit s
 			changing = append(changing, WaitingNode{Node: m.Name, Running: m.Commit, Reason: "a Pod that was failing has not been ready for long enough yet"})
 		}
 	}
+	others = append(others, listAwaitedSettings(f, verdict)...)
 	for _, o := range verdict.Outsiders {
 		others = append(others, WaitingNode{Node: o.Name, Running: o.Commit, Reason: explainOutsider(o)})
 		if !o.HasNode {
@@ -170,6 +172,9 @@ func (r *WaitResult) printText(out io.Writer) error {
 }
 
 func (r *WaitResult) formatLines() []string {
+	if r.Failure != nil && r.Failure.IsSettings {
+		return r.formatSettingsFailure()
+	}
 	commit := r.describeCommit()
 	if failure := r.Failure; failure != nil && failure.Suspect != "" {
 		return []string{
@@ -228,6 +233,7 @@ func (r *WaitResult) formatLines() []string {
 	if len(r.Failing) > 0 {
 		lines = append(lines, "a Pod is failing on "+listNodes(r.Failing)+"; run `perch fleet status` for details")
 	}
+	lines = append(lines, r.formatSettingsNotes()...)
 	if names := r.listSkippable(); len(names) > 0 {
 		lines = append(lines, "to succeed without "+listNodes(names)+", add `"+formatSkipFlag(names)+"`")
 	}

@@ -81,9 +81,9 @@ func NewStatus(v fleet.Verdict) Status {
 		isRegression := v.Failure.Suspect != "" || v.Failure.IsLate
 		return Status{State: Failure, Description: describeFailure(v) + ": " + reason, isRegression: isRegression}
 	case v.Outcome == lifecycle.Confirmed && v.Ahead == v.Nodes:
-		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit" + describeUncounted(v)}
+		return Status{State: Success, Description: describeCount(v) + ", as part of a later commit" + describeExceptions(v)}
 	case v.Outcome == lifecycle.Confirmed:
-		return Status{State: Success, Description: describeCount(v) + describeUncounted(v)}
+		return Status{State: Success, Description: describeCount(v) + describeExceptions(v)}
 	}
 	return Status{State: Pending, Description: describeCount(v) + describeWait(v), hasStarted: v.Running > 0}
 }
@@ -103,7 +103,11 @@ func newSupersededStatus(v, head fleet.Verdict) Status {
 }
 
 func describeFailure(v fleet.Verdict) string {
-	return failureVerbs[v.Outcome] + " on " + sanitize.Message(v.Failure.Node, maxNodeNameBytes)
+	verb := failureVerbs[v.Outcome]
+	if v.Failure.IsSettings {
+		verb = "agent settings failed"
+	}
+	return verb + " on " + sanitize.Message(v.Failure.Node, maxNodeNameBytes)
 }
 
 func describeCount(v fleet.Verdict) string {
@@ -113,9 +117,18 @@ func describeCount(v fleet.Verdict) string {
 	return fmt.Sprintf("%d of %d nodes", v.Running, v.Nodes)
 }
 
-// describeUncounted returns a suffix that names the nodes for which a success does not hold.
-func describeUncounted(v fleet.Verdict) string {
-	return describeNodes("not counted: ", slices.Concat(v.Uncounted, v.Skipped))
+// describeExceptions returns a suffix that names the nodes for which a success does not hold, or only in part.
+func describeExceptions(v fleet.Verdict) string {
+	var broken, overridden []string
+	for _, s := range v.Settings {
+		if s.IsBroken() {
+			broken = append(broken, s.Node)
+		} else {
+			overridden = append(overridden, s.Node)
+		}
+	}
+	return describeNodes("not counted: ", slices.Concat(v.Uncounted, v.Skipped)) +
+		describeNodes("agent settings of another commit fail: ", broken) + describeNodes("agent settings overridden: ", overridden)
 }
 
 // describeNodes returns a suffix with the first of some names, or an empty string if there are none.
@@ -147,6 +160,8 @@ func describeWait(v fleet.Verdict) string {
 		return "; step " + v.Steps[0] + " comes first"
 	case len(v.Steps) > 1:
 		return fmt.Sprintf("; %d steps come first, starting with %s", len(v.Steps), v.Steps[0])
+	case len(v.Remaining) == 0 && len(v.ListAwaitedSettings()) > 0:
+		return describeNodes("agent settings not applied: ", lists.Map(v.ListAwaitedSettings(), func(s fleet.NodeSettings) string { return s.Node }))
 	case len(v.Outsiders) > 0:
 		return describeNodes("in no rollout group: ", lists.Map(v.Outsiders, func(o fleet.Outsider) string { return o.Name }))
 	}

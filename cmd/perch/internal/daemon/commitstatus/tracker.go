@@ -93,7 +93,11 @@ func (t *tracker) observe(node status.Node) (hasChanged bool) {
 	hasChanged = !reflect.DeepEqual(self, t.self)
 	t.self = self
 	// An empty list is read from the disk as nil, and must not count as a change.
-	t.state.Failures = fleet.LocalFailures{Refused: slices.Concat(failures.Refused), RolledBack: slices.Concat(failures.RolledBack)}
+	t.state.Failures = fleet.LocalFailures{
+		Refused:    slices.Concat(failures.Refused),
+		RolledBack: slices.Concat(failures.RolledBack),
+		Settings:   slices.Concat(failures.Settings),
+	}
 	hasRegressed := self.Regression != nil || (self.Blocked != nil && self.Blocked.Late)
 	if node.Newest == nil || node.Newest.Commit == t.state.Head {
 		if hasRegressed && !t.state.HasRegressed && t.state.Head != "" {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/cmd/perch/internal/agentsettings"
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/notify"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/fleet"
@@ -36,6 +37,7 @@ func (r *Reporter) updateStatuses(ctx context.Context) (time.Duration, error) {
 	}
 	o := observation{self: self, history: openHistory(r.options.GitDir, r.options.Path)}
 	o.fleet = r.readFleet(ctx, self, o.history.readFleetFile(state.Head, r.options.Path))
+	o.fleet.Repository = agentsettings.NewHistory(ctx, r.options.GitDir, r.options.Path)
 	for _, commit := range state.Open {
 		if commit.PreviousHead != "" {
 			r.tracker.addSkipped(commit.Hash, o.history.listSkipped(ctx, commit.PreviousHead, commit.Hash))
@@ -115,7 +117,7 @@ func (o observation) judgeCommit(ctx context.Context, commit string) fleet.Verdi
 	verdict := fleet.JudgeCommit(o.fleet, commit, isDescendant)
 	if verdict.Failure == nil {
 		own := fleet.JudgeCommit(fleet.Fleet{Members: []fleet.Member{o.self}, Control: o.fleet.Control}, commit, isDescendant)
-		if own.Failure != nil {
+		if own.Failure != nil && !own.Failure.IsSettings { // Only the fleet shows whether those belong to this commit.
 			return own
 		}
 	}

@@ -17,6 +17,7 @@ func (w *Watcher) updateSummary() {
 	if confirmed := w.node.Confirmed; confirmed != nil {
 		summary.Confirmed = state.Origin{Digest: confirmed.Digest, Commit: confirmed.Commit}
 	}
+	summary.Settings = w.node.Settings
 	summary.Message = sanitizeMessage(summary.Message)
 	isUnchanged := summary.Outcome == previous.Outcome && summary.Reason == previous.Reason && summary.Confirmed.Digest == previous.Confirmed.Digest
 	if isUnchanged && w.findEmitted(RolledBack) == nil {

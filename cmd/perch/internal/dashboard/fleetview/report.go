@@ -62,10 +62,14 @@ func (v *view) buildGroup(spec groupSpec) Group {
 		g.Paused = &mark
 	}
 	hasPendingNodes := false
+	awaitsSettings := false
 	for _, member := range spec.members {
-		if v.isUpdated(member) {
+		switch _, isAwaited := v.awaitedSettings[member.Name]; {
+		case isAwaited: // The group soaks nevertheless.
+			awaitsSettings = awaitsSettings || member.Ready
+		case v.isUpdated(member):
 			g.Running++
-		} else if member.Ready {
+		case member.Ready:
 			hasPendingNodes = true
 		}
 		g.Nodes = append(g.Nodes, v.buildNode(member))
@@ -73,7 +77,7 @@ func (v *view) buildGroup(spec groupSpec) Group {
 	if remaining := rule.RemainingSoak(spec.Group, v.ruleInput.Groups[spec.Name].Members, v.Time); remaining > 0 && !hasPendingNodes {
 		g.SoakEndTime = new(v.Time.Add(remaining))
 	}
-	isRolledOut := !hasPendingNodes && g.Running > 0
+	isRolledOut := !hasPendingNodes && !awaitsSettings && g.Running > 0
 	holdsSlot := slices.ContainsFunc(v.listHeldSlots(), func(s rule.Slot) bool { return s.Group == spec.Name })
 	isBusy := g.SoakEndTime != nil || holdsSlot || slices.ContainsFunc(spec.members, v.hasRegression)
 	g.Done = isRolledOut && !isBusy && !slices.ContainsFunc(spec.members, isRefusing)
@@ -105,12 +109,16 @@ func (v *view) buildNode(m fleet.Member) Node {
 		Backups:      m.Backups,
 		AgentVersion: m.AgentVersion,
 		History:      m.History,
+		Settings:     m.Settings,
 	}
 	if slot != nil {
 		n.Slot = &HeldSlot{Name: slot.Name, Commit: slot.Commit, Since: slot.Since, Maintenance: slot.Maintenance}
 	}
 	if !v.isUpdated(m) && !hasAcquiredSlot {
 		n.Reason = v.explainWait(m)
+	}
+	if settings, isAwaited := v.awaitedSettings[m.Name]; isAwaited {
+		n.Reason = settings.DescribeProblem()
 	}
 	if v.CanReadStatus(m) {
 		n.Reason = strings.ReplaceAll(n.Reason, "run `perch status` on the node", "run `perch status "+m.Name+"`")
@@ -131,6 +139,8 @@ func (v *view) computeState(n Node, refusing bool) string {
 		return StateRefused
 	case len(n.Failing) > 0:
 		return StateDegraded
+	case v.awaitedSettings[n.Name].IsAwaited:
+		return StateWaiting
 	case n.Running != "" && n.Running == v.commit:
 		return StateDone
 	case n.Blocked != nil && n.Blocked.Commit == v.commit:

@@ -37,6 +37,9 @@ func (v *view) summarize(r Report) (summary string, remarks []string) {
 	if refusals != "" {
 		parts = append(parts, refusals)
 	}
+	if count := len(v.awaitedSettings); count > 0 {
+		parts = append(parts, "agent settings not applied on "+english.Plural(count, "node", ""))
+	}
 	if names := newJudge(r).selectNames(Node.CannotFetch); len(names) > 0 {
 		parts = append(parts, english.Plural(len(names), "node", "")+" cannot fetch from Git, which may have newer commits")
 	}

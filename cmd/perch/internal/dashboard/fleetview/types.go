@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -35,7 +36,7 @@ type Report struct {
 	Subjects map[string]string `json:"subjects,omitempty"`
 	// Nodes is the number of nodes in all groups.
 	Nodes int `json:"nodes"`
-	// Running is the number of nodes that run Commit.
+	// Running is the number of nodes that run Commit, and have applied its agent settings.
 	Running int `json:"running"`
 	// Done is true if all nodes run Commit, no slot is held, and no node has a regression or refuses the latest commit in Git.
 	Done bool `json:"done"`
@@ -149,6 +150,8 @@ type Node struct {
 	Kubernetes *guard.Kubernetes `json:"kubernetes,omitempty"`
 	// Backups is nil if the node has no etcd member.
 	Backups *fleet.Backups `json:"backups,omitempty"`
+	// Settings is nil unless the fleet file has agent settings for the node.
+	Settings *state.SettingsStatus `json:"settings,omitempty"`
 	// AgentVersion is the version of perch on the node, if the agent has published it.
 	AgentVersion string `json:"agentVersion,omitempty"`
 	// Recipients lists the public keys that this node has published for itself.

@@ -101,6 +101,7 @@ func (v *view) findTrouble(j judge) Verdict {
 		j.findNodes("cannot fetch from Git", "cannot fetch from Git", j.keepsFailingToFetch),
 		j.findNodes("cannot apply the latest commit", "cannot apply the latest commit", j.needsFix),
 		j.findNodes("has held its rollout slot for too long", "have held their rollout slots for too long", j.hasOverdueSlot),
+		j.findBrokenSettings(),
 		j.findHeldNodes(),
 		j.findPause(),
 		newNodeFinding(v.Uncoordinated, "has no agent that takes part in rollouts", "have no agent that takes part in rollouts", "perch check"),

@@ -24,6 +24,8 @@ type view struct {
 	groups []groupSpec
 	// ruleInput is the fleet in the form that rule.Decide takes.
 	ruleInput *rule.Fleet
+	// awaitedSettings holds the nodes that run the target commit, but have yet to apply its agent settings.
+	awaitedSettings map[string]fleet.NodeSettings
 }
 
 // groupSpec is a group from the fleet file, as published by its nodes.
@@ -44,6 +46,7 @@ func newView(f fleet.Fleet) *view {
 		arrivals = findArrivals(f.Members)
 	}
 	v := &view{Fleet: f, commit: findTargetCommit(f.Members, arrivals)}
+	v.awaitedSettings = findAwaitedSettings(f, v.commit)
 	var blocked []rule.Node
 	nodes := make([]rule.Node, len(f.Members))
 	membersByGroup := map[string][]fleet.Member{}

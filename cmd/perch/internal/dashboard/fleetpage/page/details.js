@@ -45,8 +45,18 @@ function renderFields(group, node) {
     ['Blocked', node.condemned && renderBlock(node)],
     ['API server', node.apiServer],
     ['Agent', node.agentVersion],
+    ['Agent settings', node.settings && renderSettings(node)],
   ];
   return renderRows('fields', rows.filter(([, value]) => value));
+}
+
+// renderSettings renders the state of the agent settings from Git. It omits the reason if the panel already shows it.
+function renderSettings(node) {
+  const { state, commit, reason, overridden } = node.settings;
+  const parts = [state, ', from commit ', renderCommit(commit)];
+  if (reason && !(node.why || '').includes(reason)) parts.push(renderMessage(`: ${reason}`));
+  if (overridden?.length > 0) parts.push(`; the node's own configuration overrides ${overridden.join(', ')}`);
+  return parts;
 }
 
 function renderSlot(slot) {
