@@ -43,7 +43,7 @@ func ReadAgentSettings(ctx context.Context, tree fs.FS, fleetFile []byte, fleet 
 	settings := AgentSettings{Text: fleet.Agents, FleetFile: fleetFile, Files: map[string]AgentFile{}}
 	src := newTreeReader(ctx, tree, defaultLimits)
 	for _, name := range ListAgentFiles(fleet) {
-		content, err := src.readFile(name)
+		content, err := readAgentFile(src, name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // The name is not quoted, because it may be the credential itself.
 			settings.Files[name] = AgentFile{Problem: "names no file in the repository; the path is relative to the fleet file"}
@@ -51,13 +51,26 @@ func ReadAgentSettings(ctx context.Context, tree fs.FS, fleetFile []byte, fleet 
 			settings.Files[name] = AgentFile{Problem: err.Error()}
 		case err != nil:
 			return AgentSettings{}, fmt.Errorf("read the files of the agent settings: %w", err)
-		case len(content) > maxAgentFileBytes:
-			settings.Files[name] = AgentFile{Problem: fmt.Sprintf("%q exceeds the limit of %d bytes", name, maxAgentFileBytes)}
 		default:
 			settings.Files[name] = AgentFile{Content: content}
 		}
 	}
 	return settings, nil
+}
+
+// readAgentFile checks the size first, because a commit fails to open a file that exceeds its own limit.
+func readAgentFile(src *treeReader, name string) ([]byte, error) {
+	if _, err := src.fileType(name); err != nil {
+		return nil, err
+	}
+	info, err := fs.Stat(src.tree, name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() && info.Size() > maxAgentFileBytes {
+		return nil, inputError(fmt.Sprintf("%q exceeds the limit of %d bytes", name, maxAgentFileBytes))
+	}
+	return src.readFile(name)
 }
 
 // ListAgentFiles returns the sorted and cleaned relative paths that the agent settings name, whether or not they exist.

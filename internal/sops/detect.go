@@ -58,6 +58,22 @@ func IsAllPlaintext(name string, text []byte) bool {
 	return hasPlaintext && !hasCiphertext
 }
 
+// HasSingleValue reports whether sops has encrypted a file as a whole, and the file was not empty. Decrypt then returns the
+// original bytes instead of a document.
+func HasSingleValue(name string, text []byte) bool {
+	f, err := readFile(name, text)
+	if err != nil || f.format.name != formatBinary.name {
+		return false
+	}
+	entries := f.documents[0].entries
+	if len(entries) != 1 || entries[0].key != "data" {
+		return false
+	}
+	value, _ := entries[0].value.(string)
+	valueType, _ := ValueType(value)
+	return valueType == "str"
+}
+
 // narrowASCII removes the NUL bytes from text, so that its ASCII characters can be searched in any Unicode encoding.
 // Unlike decoding, this needs no byte order mark, and also works for a file that mixes encodings.
 func narrowASCII(text []byte) []byte { return bytes.ReplaceAll(text, []byte{0}, nil) }

@@ -58,9 +58,7 @@ func Parse(source render.AgentSettings) ([]Entry, error) {
 	text := strictyaml.FromJSON(slices.Concat([]byte(`{"agents":`), source.Text, []byte(`}`)))
 	problems := strictyaml.DecodePartial(text, &section)
 	for i, p := range problems {
-		if p.IsUnknownField && p.Suggestion == "" {
-			problems[i].Message += "; " + allowedSettingsHint
-		}
+		problems[i].Message += adviseOnField(p)
 	}
 	undecoded := problems
 	for _, p := range validate(section.Agents, source.Files) {
@@ -74,17 +72,26 @@ func Parse(source render.AgentSettings) ([]Entry, error) {
 	doc, _ := strictyaml.ParseSingle(source.FleetFile) // The fleet file has been parsed before.
 	for i, p := range problems {
 		problems[i].Line = doc.NearestLine(p.Field)
+		problems[i].Field = trimValue(p.Field)
 	}
 	problems.Sort()
 	return nil, strictyaml.FileError{File: nodeselect.File, Problems: problems}
 }
 
+// IsFor reports whether an entry that Parse has returned selects a node.
+func (e Entry) IsFor(node nodeselect.Node) bool {
+	isMatch, _ := e.Matches(node) //nolint:errcheck // Parse has checked the selectors.
+	return isMatch
+}
+
 // Select returns the settings of a node. For each of them, the last matching entry that sets it wins.
-func Select(entries []Entry, node nodeselect.Node) (selected Settings) {
+func Select(entries []Entry, node nodeselect.Node) Settings {
+	return Merge(slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !e.IsFor(node) }))
+}
+
+// Merge returns the settings of a node that all the entries select.
+func Merge(entries []Entry) (selected Settings) {
 	for _, entry := range entries {
-		if isMatch, _ := entry.Matches(node); !isMatch { //nolint:errcheck // Parse has checked the selectors.
-			continue
-		}
 		if entry.Backup.Recipients != nil {
 			selected.Backup.Recipients = entry.Backup.Recipients
 		}
