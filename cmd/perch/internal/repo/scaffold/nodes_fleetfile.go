@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
@@ -20,10 +21,15 @@ func (e *nodeEditor) editNodeEntries(context.Context) error {
 			removeListItem(f.Root, "nodes", removed)
 		}
 		rollout := edit.FindValue(f.Root, "rollout")
-		for _, list := range []struct {
+		type selectorList struct {
 			parent *kyaml.Node
 			key    string
-		}{{f.Root, "overlays"}, {rollout, "groups"}, {f.Root, "windows"}} {
+		}
+		selectorLists := []selectorList{{f.Root, "overlays"}, {rollout, "groups"}, {f.Root, "windows"}}
+		if e.hasNamedAgentSettings() {
+			selectorLists = append(selectorLists, selectorList{f.Root, "agents"})
+		}
+		for _, list := range selectorLists {
 			for _, entry := range edit.ListItems(list.parent, list.key) {
 				isUnused, err := e.editNodeNames(f, list.key, entry)
 				if err != nil {
@@ -42,6 +48,16 @@ func (e *nodeEditor) editNodeEntries(context.Context) error {
 		}
 		return e.addNodeEntry(f)
 	})
+}
+
+// hasNamedAgentSettings reports whether agent settings select nodes by name. Otherwise they need no edit, and may have anchors.
+func (e *nodeEditor) hasNamedAgentSettings() bool {
+	fleet, _ := readFleet(e.tree) //nolint:errcheck // selectNodes has read the file.
+	var entries []nodeselect.Nodes
+	if json.Unmarshal(fleet.Agents, &entries) != nil {
+		return false // The section is missing, or perch validate reports it.
+	}
+	return slices.ContainsFunc(entries, func(entry nodeselect.Nodes) bool { return len(entry.NodeNames) > 0 })
 }
 
 func removeListItem(parent *kyaml.Node, key string, item *kyaml.Node) {
