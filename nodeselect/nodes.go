@@ -49,7 +49,8 @@ func (ns Nodes) Matches(n Node) (bool, error) {
 	return false, nil
 }
 
-func (ns Nodes) describeRequirements() string {
+// DescribeRequirements returns a phrase such as "labels role=edge and a name matching edge-*".
+func (ns Nodes) DescribeRequirements() string {
 	var parts []string
 	if ns.NodeSelector != nil {
 		s := metav1.FormatLabelSelector(ns.NodeSelector)

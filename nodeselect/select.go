@@ -70,7 +70,7 @@ func (f Fleet) Select(n Node) ([]string, error) {
 	if len(paths) == 0 && !f.AllowEmpty {
 		noMatch := &NoMatchError{Node: n}
 		for _, o := range f.Overlays {
-			noMatch.Wants = append(noMatch.Wants, o.Path+" requires "+o.describeRequirements())
+			noMatch.Wants = append(noMatch.Wants, o.Path+" requires "+o.DescribeRequirements())
 		}
 		return nil, noMatch
 	}

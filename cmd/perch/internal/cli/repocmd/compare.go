@@ -75,6 +75,7 @@ func (c Comparison) printChanges(w *terminal.Writer) {
 		}
 		w.Printf("%s", terminal.NewColorizer(w.Out).ColorizeDiff(group.mergeDiffs()))
 	}
+	c.printSettings(w)
 	w.Printf("\n")
 	printFindings(w, "", c.Refusals, c.Nodes)
 	printFindings(w, "", c.Errors, c.Nodes)
@@ -89,9 +90,9 @@ func (c Comparison) groupAllChanges(keyOf func(review.PodChange) string) []chang
 	return append(groupChanges(c.Pods, keyOf), groupChanges(c.Unlisted.Pods, keyOf)...)
 }
 
-// mayChange reports whether a Pod or the fleet file changes, or a comparison was impossible.
+// mayChange reports whether a Pod, an agent setting or the fleet file changes, or a comparison was impossible.
 func (c Comparison) mayChange() bool {
-	return len(c.Pods)+len(c.FleetFile)+len(c.NotCompared) > 0 || !c.Unlisted.IsEmpty()
+	return len(c.Pods)+len(c.AgentSettings)+len(c.FleetFile)+len(c.NotCompared) > 0 || !c.Unlisted.IsEmpty()
 }
 
 // summary returns a one-line summary of the comparison.
@@ -107,9 +108,10 @@ func (c Comparison) summary() string {
 		text = "No Pod changes on the nodes that could be compared."
 	case !c.Unlisted.IsEmpty(), slices.Contains(c.FleetFile, "overlays"): // A selector may gain or lose unlisted nodes.
 		text = "No Pod changes on the listed nodes."
-	case len(c.FleetFile) > 0:
+	case len(c.FleetFile)+len(c.AgentSettings) > 0:
 		text = "No Pod changes."
 	}
+	text += c.summarizeSettings()
 	if overlays := c.Unlisted.Overlays; len(overlays) > 0 {
 		text += " Changed for unlisted nodes: " + describeOverlays(overlays) + "."
 	}

@@ -40,6 +40,9 @@ The output also lists the changes that nodes would refuse, such as an etcd downg
 them. It points out the changes that cannot be undone, the refusals that an override suppresses, the changed fields of the fleet
 file, and the expected downtime of API servers and etcd. If barriers divide the change into steps, it lists and checks them.
 
+It also shows which agent settings change on which nodes. No Pod restarts for those, so they do not affect the exit code.
+Of a credential, it shows only the name of its file, and that it has changed.
+
 If a new override lets a commit through that the nodes have refused, they are compared with the commit that they still run. The
 command searches the last 20 changes for it. If only the nodes know the refusal, as after a rehearsal, it names the last change to Pods.
 

@@ -48,6 +48,7 @@ func (c Comparison) printMarkdownDetails(text *strings.Builder, maxBytes int) {
 	c.printMarkdownFindings(text, "Cannot be undone", c.Irreversible, scale(maxCaveatsBytes))
 	c.printMarkdownFindings(text, "Overrides", c.Overridden, scale(maxCaveatsBytes))
 	c.printMarkdownTable(text, c.groupAllChanges(describeSubjects), scale)
+	c.printMarkdownSettings(text, scale(maxTableBytes))
 	c.printMarkdownFindings(text, "Warnings", c.Warnings, scale(maxWarningsBytes))
 	c.printMarkdownFindings(text, "Downtime", downtimeFindings(c.Downtimes), scale(maxWarningsBytes))
 	if len(c.Skipped) > 0 {

@@ -62,6 +62,8 @@ The command also fails if a new or changed file of a ConfigMap has an encryption
 kubeconfig, unless the fleet file sets allowPlainSecrets. Without --since, it compares such a file with the upstream branch,
 or with HEAD if there is none.
 
+It checks the agent settings of the fleet file too, and that their credentials are encrypted. It needs no key for that.
+
 Whether overlays conflict depends on which of them a node combines. If there is an inventory, the complete set of
 manifests is rendered and validated for each of its nodes, and an error that affects many nodes is reported once. The
 inventory is the nodes field of the fleet file or, with --nodes, a file such as this:

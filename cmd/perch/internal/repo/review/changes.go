@@ -22,6 +22,8 @@ type Changes struct {
 	Pods []PodChange `json:"changes"`
 	// FleetFile lists the top-level fields of the fleet file that have changed.
 	FleetFile []string `json:"fleetFile,omitempty"`
+	// AgentSettings lists the changes to the agent settings, for which no Pod restarts. ChangedNodes does not count them.
+	AgentSettings []SettingsChange `json:"agentSettings,omitempty"`
 	// Unlisted describes the overlays that no node of the inventory uses. The other fields do not count them.
 	Unlisted UnlistedChanges `json:"unlisted,omitzero"`
 }
@@ -39,7 +41,7 @@ type PodChange struct {
 
 // DescribeChanges returns the changes to the Pods of each node that could be compared.
 func (r Report) DescribeChanges() Changes {
-	c := Changes{Pods: []PodChange{}, FleetFile: r.changedFields, Unlisted: r.describeUnlistedChanges()}
+	c := Changes{Pods: []PodChange{}, FleetFile: r.changedFields, AgentSettings: r.settingChanges, Unlisted: r.describeUnlistedChanges()}
 	indexByKey := map[string]int{}
 	for _, t := range r.transitions {
 		if !t.IsNode() {

@@ -32,12 +32,14 @@ var checks = []check{
 	{run: checkRendering},
 	{run: checkOverrides},
 	{run: checkLegacyBase},
+	{run: checkAgentSettings},
 	{run: checkPods},
 	{run: checkGuards},
 	{run: checkKeys},
 	{run: checkClusterSkew},
 	{run: checkIrreversibleSteps},
 	{run: warnAboutUnusedOverlays, isAdvice: true},
+	{run: warnAboutUnusedAgentEntries, isAdvice: true},
 	{run: warnAboutUnknownNames, isAdvice: true},
 	{run: warnAboutIneffectiveEntries, isAdvice: true},
 	{run: warnAboutIneffectiveGuards},
@@ -48,6 +50,8 @@ var checks = []check{
 	{run: warnAboutStaleDigests},
 	{run: warnAboutPitfalls, isAdvice: true},
 	{run: warnAboutLostRecipients},
+	{run: warnAboutLostCredentialRecipients},
+	{run: warnAboutShorterRetentions},
 	{run: warnAboutRemovedNodes},
 	{run: warnAboutLargeFiles},
 }
@@ -136,7 +140,11 @@ func warnAboutUnknownNames(c *comparison) {
 
 // warnAboutField adds a warning about a field of the fleet file.
 func (c *comparison) warnAboutField(field, message string) {
-	c.warnings.add(Finding{File: nodeselect.File, Line: strictyaml.FindLine(c.after.fileData, field), Field: field, Message: message})
+	c.warnings.add(c.newFieldFinding(field, message))
+}
+
+func (c *comparison) newFieldFinding(field, message string) Finding {
+	return Finding{File: nodeselect.File, Line: strictyaml.FindLine(c.after.fileData, field), Field: field, Message: message}
 }
 
 // warnAboutIneffectiveGuards warns about overly broad overrides and images without a version, about flags that a guard

@@ -49,6 +49,8 @@ type Report struct {
 	suppressed []guard.Objection
 	// changedFields is the value of Changes.FleetFile.
 	changedFields []string
+	// settingChanges is the value of Changes.AgentSettings.
+	settingChanges []SettingsChange
 	// reassignedOverlays is a part of UnlistedChanges.Overlays.
 	reassignedOverlays []string
 	// hopWarnings counts the last Warnings, which do not apply if barriers divide the change.
@@ -174,8 +176,10 @@ func (c *comparison) toReport() (Report, error) {
 	if c.before != nil {
 		earlier := newComparison(nil, c.before)
 		checkRendering(earlier)
+		explainEarlierAgentSettings(earlier)
 		r.EarlierErrors = earlier.errors.list()
 		r.changedFields = listChangedFields(c.before, c.after)
+		r.settingChanges = listSettingsChanges(c.before, c.after)
 		r.reassignedOverlays = listReassignedOverlays(c.before, c.after)
 	}
 	var err error

@@ -29,6 +29,8 @@ type Fleet struct {
 	batch         *render.Batch
 	fileData      []byte
 	isFileMissing bool
+	// agents is the zero value unless Engine.Review has read the agent settings.
+	agents agentSection
 	// hasStalledKeys is true if the nodes wait for the encryption keys of this revision, and the next one reverts them.
 	hasStalledKeys bool
 }

@@ -48,11 +48,15 @@ func warnAboutLostRecipients(c *comparison) {
 			continue
 		}
 		isCompared[[2]string{old.Name, file.Name}] = true
-		if lost := listLostRecipients(old, file); len(lost) > 0 {
-			c.warnings.add(Finding{File: file.Name, Message: "loses the " + english.PluralWord(len(lost), "recipient", "") + " " + describeRecipients(lost) +
-				"; a node without another key for this Secret can neither restore nor update its files; " +
-				"unless that is intended, correct .sops.yaml, and run `sops updatekeys` on the file"})
-		}
+		c.compareRecipients(old, file, "a node without another key for this Secret can neither restore nor update its files")
+	}
+}
+
+// compareRecipients adds a warning with the given impact if a file loses a recipient.
+func (c *comparison) compareRecipients(before, after *configmap.EncryptedFile, impact string) {
+	if lost := listLostRecipients(before, after); len(lost) > 0 {
+		c.warnings.add(Finding{File: after.Name, Message: "loses the " + english.PluralWord(len(lost), "recipient", "") + " " +
+			describeRecipients(lost) + "; " + impact + "; unless that is intended, correct .sops.yaml, and run `sops updatekeys` on the file"})
 	}
 }
 

@@ -71,6 +71,9 @@ func (e *Engine) Review(ctx context.Context, before *Revision, after Revision) (
 	if err != nil {
 		return Report{}, err
 	}
+	if err := readAgentSections(ctx, old, next); err != nil {
+		return Report{}, err
+	}
 	var unblocked []Unblocked
 	if old != nil {
 		if old, unblocked, err = e.findUnblocked(ctx, old, next); err != nil {
