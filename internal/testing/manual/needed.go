@@ -37,6 +37,9 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Join the hosts as Nodes": {"sh": 1},
 		"etcd is a service":       {"sh": 1},
 	},
+	"docs/fleet-file.md": {
+		"Agent settings": {"sh": 1, "yaml": 1},
+	},
 	"docs/install.md": {
 		"apt":                       {"sh": 1},
 		"dnf":                       {"sh": 1},

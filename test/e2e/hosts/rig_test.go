@@ -227,3 +227,20 @@ func (r *rig) refuseWrongKubeletCA() {
 		r.awaitFleet()
 	})
 }
+
+// restoreTogether starts a restore on the first host, which must print the given texts, and runs the command that it prints on the others.
+func (r *rig) restoreTogether(hosts []*node.Host, restore string, want ...string) {
+	first := hosts[0]
+	log := filepath.Join(r.t.TempDir(), "restore.log")
+	start := "trap 'touch " + log + ".done' EXIT; (" + restore + ") 2>&1 | tee " + log
+	join := fmt.Sprintf(`until command=$(grep -se --join %[1]s); do [ ! -e %[1]s.done ]; sleep 1; done; eval "$command --yes"`, log)
+	r.check(cluster.ForEach(hosts, func(h *node.Host) error {
+		commands := join
+		if h == first {
+			commands = start
+		}
+		_, err := r.try(h, commands)
+		return err
+	}))
+	r.Say("%s", r.on(first, "cat "+log, want...))
+}

@@ -5,7 +5,6 @@ package hosts
 import (
 	"fmt"
 	"net"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -86,21 +85,8 @@ func (r *standaloneRig) followBlock(index int, h *node.Host) string {
 		r.backups[h], r.backups[r.ControlPlanes[0]], manual.Blocks(r.t, page, "All machines are lost", "sh")[index])
 }
 
-// restoreSnapshot starts a restore on the first host, and runs the command that it prints on the others.
 func (r *standaloneRig) restoreSnapshot() {
-	first := r.EtcdHosts[0]
-	log := filepath.Join(r.t.TempDir(), "restore.log")
-	start := "trap 'touch " + log + ".done' EXIT; (" + r.followBlock(1, first) + ") 2>&1 | tee " + log
-	join := fmt.Sprintf(`until command=$(grep -se --join %[1]s); do [ ! -e %[1]s.done ]; sleep 1; done; eval "$command --yes"`, log)
-	r.check(cluster.ForEach(r.EtcdHosts, func(h *node.Host) error {
-		commands := join
-		if h == first {
-			commands = start
-		}
-		_, err := r.try(h, commands)
-		return err
-	}))
-	r.Say("%s", r.on(first, "cat "+log, "First run `perch hold --reason restore` on each control-plane node"))
+	r.restoreTogether(r.EtcdHosts, r.followBlock(1, r.EtcdHosts[0]), "First run `perch hold --reason restore` on each control-plane node")
 }
 
 func (r *standaloneRig) restoreInPlace() {

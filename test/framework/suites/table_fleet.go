@@ -42,6 +42,11 @@ func fleetShards() []Shard {
 		hostsShard("fleet-workers", "addons", "TestWorkers_ComeAndGo", "TestStatus_ReadsNodesWithAKubeconfig"),
 		hostsShard("fleet-production", "", "TestKMS_ChangesItsKey", "TestLargeEtcd_Benchmark"),
 		hostsShard("fleet-external-backup", "minio", "TestExternalEtcd_WithStandaloneHosts", "TestExternalEtcd_AsAService"),
+		Shard{
+			Name: "fleet-settings", setup: []string{buildComponents + " minio", buildComponents + " sops"},
+			packages: []string{"e2e/hosts"}, tests: []string{"TestSettings_OnThreeNodes"},
+			full: variant{nodes: maxNodes},
+		},
 		shard("fleet-repair", "TestRepair_SurvivesOnThreeNodes", "TestOutage_RollbackKeepsTheQuorum"),
 		shard("fleet-verdict", "TestVerdict_OnThreeNodes", "TestVerdict_AsksTheCluster"),
 		shard("fleet-replace", "TestNodes_ReplacesTheFirstNode"),
