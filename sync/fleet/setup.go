@@ -15,6 +15,14 @@ const (
 type Setup struct {
 	// Recipients lists the public keys of the node's identities, as they are written in .sops.yaml.
 	Recipients []string `json:"recipients,omitempty"`
+	// RequiresSignatures is true if the node applies only signed commits or tags.
+	RequiresSignatures bool `json:"requiresSignatures,omitempty"`
+	// IsMonitored is true if the node exports metrics or sends events to a receiver.
+	IsMonitored bool `json:"monitored,omitempty"`
+	// CanBackUp is false if the configuration denies the agent access to etcd.
+	CanBackUp            bool `json:"canBackUp,omitempty"`
+	HasBackupSchedule    bool `json:"hasBackupSchedule,omitempty"`
+	HasBackupDestination bool `json:"hasBackupDestination,omitempty"`
 }
 
 // recipientPattern matches one public key without a comment. People paste recipients into .sops.yaml, where a comma, a

@@ -48,6 +48,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Downgrade perch":           {"sh": 2},
 		"Download a release":        {"sh": 1},
 		"First start":               {"sh": 1},
+		"In one commit":             {"sh": 2},
 		"Make the repository":       {"sh": 1},
 		"System extension":          {"sh": 1},
 		"Try it without any change": {"sh": 4},

@@ -71,6 +71,7 @@ func (p *provisioning) runAnsible(r *rig) {
 	r.wantAgent(newerVersion)
 
 	p.mergeSettings(r)
+	p.prepareForProduction(r)
 
 	if output, err := p.runPlaybook(r, olderVersion, ""); err == nil || !strings.Contains(output, "A later version is already installed") {
 		r.Errorf("got error %v, want a refused downgrade", err)
@@ -94,6 +95,30 @@ func (p *provisioning) mergeSettings(r *rig) {
 		r.Errorf("the agent does not serve metrics: %v", err)
 	}
 	p.wantPlaybookChanges(r, newerVersion, metrics, "changed=0")
+}
+
+// prepareForProduction does the steps of the production checklist that need a login.
+func (p *provisioning) prepareForProduction(r *rig) {
+	const (
+		textfile = "/var/lib/node_exporter/textfile_collector/perch.prom"
+		settings = `-e '{"perch_disable_automatic_reboots": true, "perch_config": {"metrics": {"textfile": "` + textfile + `"}}}'`
+		signers  = `-e '{"perch_allowed_signers": "ada@example.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHsKLqeplhpW+uObz5dvMgjz1OxfM/XXUB+VHtZ6isGN"}'`
+	)
+	for _, flags := range []string{"--check " + settings + " " + signers, settings} {
+		if _, err := p.runPlaybook(r, newerVersion, flags); err != nil {
+			r.Fatal(err)
+		}
+	}
+	r.until(time.Minute, "the agent has written its metrics", func() bool { return r.exists(textfile) })
+	if value := r.do("apt-config", "dump", "Unattended-Upgrade::Automatic-Reboot"); !strings.Contains(value, `"false"`) {
+		r.Errorf("apt has the setting %s", value)
+	}
+	p.wantPlaybookChanges(r, newerVersion, settings, "changed=0")
+
+	// No commit is signed, so the node must not begin to require signatures.
+	if _, err := p.runPlaybook(r, newerVersion, signers); err == nil || strings.Contains(r.read("/etc/perch/perch.yaml"), "allowedSigners") {
+		r.Errorf("got error %v, want a failure that leaves the configuration alone", err)
+	}
 }
 
 func (p *provisioning) rejectDamagedDownload(r *rig) {

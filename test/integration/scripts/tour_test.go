@@ -18,6 +18,7 @@ var toured = map[string]map[string]string{
 	"docs/install.md": {
 		"Make the repository":       "TestREADME_AdoptsRecordedManifests",
 		"First start":               "TestSetup_RunsAsInstallDocumentsIt",
+		"Production checklist":      "TestDocs_ProductionCommit",
 		"Check a node":              "TestSetup_RunsAsInstallDocumentsIt",
 		"Try it without any change": "TestSetup_TrialChangesNothing",
 		"Downgrade perch":           "TestPackage_DowngradesToTheLastRelease",
@@ -85,7 +86,7 @@ func commands(text string) (blocks []string) { return manual.FindBlocks(text, "s
 // Untested commands in the documentation go stale.
 func TestEveryCommandOfTheDocumentsIsRunBySomething(t *testing.T) {
 	ci, tests := manual.Read(t, ".ci/run"), ""
-	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/hosts", "e2e/kubeadm", "e2e/singlenode", "e2e/packages"} {
+	for _, folder := range []string{"integration/scripts", "integration/fleetcommands", "e2e/multinode", "e2e/hosts", "e2e/kubeadm", "e2e/singlenode", "e2e/packages", "conformance/sops"} {
 		files, _ := filepath.Glob("../../" + folder + "/*_test.go") //nolint:errcheck // the pattern is good
 		for _, file := range files {
 			tests += manual.Read(t, filepath.Join("test/integration/scripts", file))

@@ -55,6 +55,8 @@ in rollout order:
 The output also lists problems that need an operator, and the reason why each node
 is waiting, as it appears in that node's log. If a kubelet has another version than
 the control plane, it lists all kubelets by version, including those without perch.
+Until the nodes copy their backups elsewhere, are monitored and require signatures,
+one line says what is left before production. It does not affect the verdict.
 
 This command only reads Nodes and Leases. If it uses the identity of a node's agent,
 it reads the leaders' Leases, and nothing else, with that node's admin.conf.`,
@@ -177,6 +179,9 @@ func (s Status) printText(out io.Writer, colors terminal.Colorizer, width int) e
 	}
 	for _, override := range describeOverrides(listSettings(s.Report)) {
 		printField("Settings", override, terminal.NoColor)
+	}
+	if s.Production != nil {
+		printField("Production", s.Production.Summary+"; next, "+s.Production.Next, terminal.NoColor)
 	}
 	for _, warning := range s.listWarnings() {
 		printField("Warning", warning, colors.Yellow)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"filippo.io/age"
+	"golang.org/x/crypto/ssh"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
@@ -125,5 +126,45 @@ func TestStatus_ListsRecipients(t *testing.T) {
 		wantRecipients(t, []string{sharedKey}, "cp-3", "cp-4")
 		s.patch("w-1", `{"metadata": {"annotations": {"perch/kubernetes": "{\"version\": \"1.36.3\"}"}}}`)
 		wantRecipients(t, []string{sharedKey}, "cp-3", "cp-4", "w-1")
+	})
+}
+
+func TestStatus_SaysWhatIsLeftBeforeProduction(t *testing.T) {
+	s := newSetupSite(t, "cp-1")
+	wantLine := func(t *testing.T, want string) {
+		t.Helper()
+		text := s.printStatus()
+		_, line, _ := strings.Cut(text, "Production:")
+		if line, _, _ = strings.Cut(line, ";"); strings.TrimSpace(line) != want || !strings.Contains(text, "Well: ") {
+			t.Errorf("got the following, want a well fleet with the line %q:\n%s", want, text)
+		}
+	}
+	t.Run("a commit status is no monitoring", func(t *testing.T) {
+		token := filepath.Join(t.TempDir(), "token")
+		s.syncWith("cp-1", "notifications: [{url: 'https://git.example.com/a/b', format: gitea, cluster: a, bearerTokenFile: "+token+"}]")
+		wantLine(t, "still needs monitoring and signed commits")
+	})
+	for _, setting := range []string{"metrics: {listen: '9435'}", "metrics: {textfile: $DIR/perch.prom}", "notifications: [{url: 'https://example.com'}]"} {
+		t.Run(setting, func(t *testing.T) {
+			s.syncWith("cp-1", setting)
+			wantLine(t, "still needs signed commits")
+		})
+	}
+	t.Run("the line disappears", func(t *testing.T) {
+		dir := t.TempDir()
+		signer, key := gittest.NewKey(t)
+		signers := "ada@example.com " + string(ssh.MarshalAuthorizedKey(signer.PublicKey()))
+		for name, text := range map[string]string{"key": gittest.EncodePEM(t, key), "signers": signers} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.repo.Git("-c", "gpg.format=ssh", "-c", "user.signingKey="+dir+"/key", "commit", "-S", "--allow-empty", "-m", "Sign")
+		s.syncWith("cp-1", "metrics: {listen: '9435'}",
+			"source: {url: "+s.repo.Dir+", verify: {mode: required, allowedSigners: "+dir+"/signers}}")
+		wantLine(t, "")
+		if production := s.readReport().Production; production != nil {
+			t.Errorf("got %+v in JSON", production)
+		}
 	})
 }

@@ -24,6 +24,9 @@ func aFleet(change func(*fleet.Fleet)) fleet.Fleet {
 	f := fleet.Fleet{Time: golden.Now, Members: []fleet.Member{node("w-1", "workers", 1), node("w-2", "workers", 1), node("cp-1", "control-plane", 0), node("cp-2", "control-plane", 0), node("cp-3", "control-plane", 0)},
 		Slots: []rule.Slot{{Name: "control-plane-0", Group: "control-plane", Holder: "cp-2", Commit: golden.NewRevision.Commit, Since: golden.TimeAgo(3 * time.Minute), ResourceVersion: "7"}}}
 	f.Identity = fleet.Identity{Context: "production", Server: "https://192.0.2.10:6443", Paths: []string{"."}}
+	for i := range f.Members {
+		f.Members[i].Overview.Setup = &fleet.Setup{RequiresSignatures: true, IsMonitored: true}
+	}
 	first := &f.Members[2]
 	first.Commit, first.RunningSince, first.Since, first.WaitingFor = golden.NewRevision.Commit, golden.TimeAgo(5*time.Minute), golden.TimeAgo(5*time.Minute), ""
 	f.Members[3].WaitingFor, f.Members[3].Outcome, f.Members[3].Since = "", "Changing", golden.TimeAgo(2*time.Minute)
@@ -39,6 +42,8 @@ var fleets = map[string]fleet.Fleet{
 		for i := range f.Members {
 			m := &f.Members[i]
 			m.Commit, m.WaitingFor, m.Outcome, m.Since = golden.NewRevision.Commit, "", "Confirmed", golden.TimeAgo(time.Hour)
+			m.Overview.Setup = &fleet.Setup{Recipients: []string{"age1" + m.Name}, CanBackUp: true, HasBackupSchedule: true}
+			m.HasControlPlaneRole = m.IsControlPlane
 		}
 	}),
 	"refused": aFleet(func(f *fleet.Fleet) {

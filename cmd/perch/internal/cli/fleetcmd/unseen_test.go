@@ -47,7 +47,10 @@ func serveCluster(t *testing.T, cluster *fakes.Cluster) string {
 // syncAgent runs one sync of a new agent.
 func syncAgent(t *testing.T, name, repository, kubeconfig string, settings ...string) {
 	t.Helper()
-	required := []string{"node: {name: " + name + "}", "source: {url: " + repository + "}", "kubernetes: {kubeconfig: " + kubeconfig + "}"}
+	required := []string{"node: {name: " + name + "}", "kubernetes: {kubeconfig: " + kubeconfig + "}"}
+	if !slices.ContainsFunc(settings, func(section string) bool { return strings.HasPrefix(section, "source:") }) {
+		required = append(required, "source: {url: "+repository+"}")
+	}
 	c, err := config.Load(agenttest.WriteConfig(t, t.TempDir(), slices.Concat(required, settings)...))
 	if err != nil {
 		t.Fatal(err)

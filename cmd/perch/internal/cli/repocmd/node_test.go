@@ -62,7 +62,7 @@ nodes:`
 			wantInOutput: "perch etcd remove-member cp-3",
 		},
 		"add cp-3 --ip 192.0.2.23 --replaces cp-3": {golden: "1.37", has: []string{"nodeNames: [cp-3]", "ip: 192.0.2.23"}, lacks: []string{"192.0.2.13"}},
-		"remove cp-3": {golden: "1.37", lacks: []string{"cp-3", "192.0.2.13", "nodeSelector"}, wantInOutput: "base/haproxy.cfg has the address"},
+		"remove cp-3": {golden: "1.37", lacks: []string{"cp-3", "192.0.2.13", "nodeSelector: {}"}, wantInOutput: "base/haproxy.cfg has the address"},
 		"remove cp-1": {golden: "1.37", has: []string{"cp-1=https://192.0.2.11:2380,cp-2="}, lacks: []string{"name: cp-1", "192.0.2.11:2379"}},
 	} {
 		t.Run(arguments, func(t *testing.T) {

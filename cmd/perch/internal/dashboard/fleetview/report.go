@@ -36,6 +36,7 @@ func NewReport(f fleet.Fleet) Report {
 	r.Warnings = mergeWarnings(f.Members)
 	r.UpgradeWarnings = mergeUpgradeWarnings(f.Members)
 	r.Backups = mergeBackups(f.Members)
+	r.Production = checkProduction(f)
 	r.Recipients = collectRecipients(f)
 	r.Blocked = v.listBlockedCommits()
 	r.Newest = v.findCommitBehindBarrier()

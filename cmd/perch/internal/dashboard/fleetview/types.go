@@ -52,6 +52,8 @@ type Report struct {
 	UpgradeWarnings []string `json:"upgradeWarnings,omitempty"`
 	// Backups holds the newest backups of any node, and the warnings of all nodes about them and about etcd.
 	Backups *fleet.Backups `json:"backups,omitempty"`
+	// Production is nil if the fleet lacks nothing for production.
+	Production *Production `json:"production,omitempty"`
 	// Recipients holds the public keys of the control plane, for .sops.yaml.
 	Recipients Recipients `json:"recipients"`
 	// Paused is set if an operator has paused all groups.

@@ -14,8 +14,29 @@ import (
 const emptyFleetFile = `# The fleet file assigns overlays to nodes, and defines the variables that manifests use as ${node.KEY}.
 apiVersion: ` + nodeselect.APIVersion + `
 kind: ` + nodeselect.Kind + `
-overlays: []
+
+` + agentsExample + `
+overlays:
 nodes: []
+`
+
+// agentsExample stands before the lists, so that whatever is appended to the file continues the last of them.
+const agentsExample = `# Before production, uncomment these settings and fill them in; see "Production checklist" in perch's manual.
+# Encrypt the files in secrets/ with SOPS, for the nodes' keys and for one key that you keep off the nodes.
+#
+# agents:
+# - nodeSelector: {matchLabels: {node-role.kubernetes.io/control-plane: ""}}
+#   backup:
+#     recipients: [age1...] # the key that you keep off the nodes, which opens the backups if all nodes are lost
+#     destinations:
+#     - s3:
+#         url: https://s3.example.com/BUCKET
+#         accessKeyIDFile: secrets/s3-id.sops.txt
+#         secretAccessKeyFile: secrets/s3-key.sops.txt
+#       retention: {count: 30}
+#   metrics: {listen: "127.0.0.1:9435"}
+#   notifications:
+#   - {urlFile: secrets/slack-url.sops.txt, format: slack}
 `
 
 // fleetEditor edits a valid fleet file. It preserves the rest of the file, including comments.

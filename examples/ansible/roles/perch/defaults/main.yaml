@@ -4,3 +4,5 @@ perch_repository_url: ""
 perch_files: {}
 perch_config: {}
 perch_setup_args: []
+perch_allowed_signers: ""
+perch_disable_automatic_reboots: false

@@ -17,6 +17,12 @@ argument_specs:
       perch_config:
         description: Settings to merge into the agent configuration. A list replaces the existing one.
         type: dict
+      perch_allowed_signers:
+        description: The SSH keys that may sign commits, in the format of an allowed signers file. If it is set, the nodes require signatures.
+        type: str
+      perch_disable_automatic_reboots:
+        description: Whether to keep unattended-upgrades and dnf-automatic from rebooting the node.
+        type: bool
       perch_release_url:
         description: The URL of a directory that holds the files of the release.
         type: str

@@ -11,7 +11,7 @@
     # Before the first `perch setup`, the file lacks the URL and the settings with which perch reaches this node's kubelet.
     - name: Check the new agent configuration
       ansible.builtin.command:
-        argv: "{{ ['perch', 'config', 'check', '--config', '/dev/stdin'] + ([] if perch_current_config.source.url is defined else ['--offline']) }}"
+        argv: "{{ ['perch', 'config', 'check', '--config', '/dev/stdin'] + ([] if perch_can_check_host else ['--offline']) }}"
         stdin: "{{ perch_merged_config | combine({'source': {'url': perch_url}}, recursive=true) | to_nice_yaml(indent=2) }}"
       check_mode: false
       changed_when: false

@@ -39,6 +39,9 @@
       diff: false
       no_log: true
 
+    - name: Prepare the node for production
+      ansible.builtin.import_tasks: production.yaml
+
     - name: Merge the settings into the agent configuration
       ansible.builtin.include_tasks: config.yaml
       when: perch_config | length > 0
@@ -46,10 +49,15 @@
     # The command fails, and leaves the agent stopped, if the first sync would restart a Pod.
     - name: Run perch setup
       ansible.builtin.command:
-        argv: "{{ ['perch', 'setup', '--output=json', '--url', perch_url] + perch_setup_args + (['--dry-run'] if ansible_check_mode else []) }}"
+        argv: "{{ ['perch', 'setup', '--output=json', '--url', perch_url] + perch_signers_args + perch_setup_args + (['--dry-run'] if ansible_check_mode else []) }}"
       check_mode: false
       register: perch_setup
       changed_when: perch_setup.stdout != '' and (perch_setup.stdout | from_json).actions | length > 0
+
+    - name: Show the warnings of the checks
+      ansible.builtin.debug:
+        msg: "{{ perch_warnings }}"
+      when: perch_warnings | length > 0
 
     - name: Show how to enroll the node
       ansible.builtin.debug:
