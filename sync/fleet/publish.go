@@ -80,6 +80,7 @@ func (c *Cluster) buildMetadata(node status.Node, block *rule.Block) nodeMetadat
 	if node.Place != nil {
 		group := node.Place.Group
 		place := Place{Index: node.Place.Index, MaxUnavailable: group.Unavailable(), Pause: group.Pause}
+		place.IsReturn = node.IsDesiredReturn()
 		if soak := group.Soak.Duration; soak > 0 {
 			place.Soak = soak.String()
 		}

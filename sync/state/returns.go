@@ -4,7 +4,8 @@ import "slices"
 
 // This file recognizes a return: an update to the revision that the node ran, confirmed, just before the current one, as
 // after a `git revert`. A return is an ordinary update, and skips no refusal. It only comes with evidence that other
-// commits lack, namely that its revision has recently worked on this node.
+// commits lack, namely that its revision has recently worked on this node. That evidence stands in for the verdict of a
+// rehearsal, and for the soak time of earlier groups.
 
 // IsReturn reports whether an update to a revision would be a return.
 func (s State) IsReturn(digest string) bool {

@@ -150,12 +150,47 @@ func checkGroupSoaked(w Request, f *Fleet, group nodeselect.Group) error {
 	if maxUnavailable := group.Most(len(members)); len(unready) > maxUnavailable {
 		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting for earlier group %q: %s not ready, but maxUnavailable is %d", w.Commit, group.Name, formatNamesWithVerb(unready), maxUnavailable)
 	}
-	if remaining := RemainingSoak(group, members, f.Now); remaining > 0 {
-		return &RetryAfterError{IsSoaking: true, After: remaining, Reason: fmt.Sprintf("commit %.12s is waiting for group %q to soak: its most recently updated node, %s, has been running it since %s, and the soak time is %s; "+
-			"to end the soak, push `soak: 0s` for that group, and restore the value when all nodes have finished",
-			w.Commit, group.Name, newest.Name, newest.RunningSince.UTC().Format(time.RFC3339), group.Soak.Duration)}
+	return checkSoakTime(w, f, group, newest)
+}
+
+// checkSoakTime waits until the most recently updated node of a group has run the commit for the soak time.
+//
+// A return needs no such trial, because the requesting node has run that revision itself. It still waits while the group shows
+// any trouble with the commit, even trouble that maxUnavailable or the node's own regression would excuse after a soak.
+func checkSoakTime(w Request, f *Fleet, group nodeselect.Group, newest *Node) error {
+	members := f.Groups[group.Name].Members
+	remaining := RemainingSoak(group, members, f.Now)
+	if remaining <= 0 {
+		return nil
+	}
+	const advice = "to end the soak, push `soak: 0s` for that group, and restore the value when all nodes have finished"
+	if !w.IsReturn {
+		reason := fmt.Sprintf("commit %.12s is waiting for group %q to soak: its most recently updated node, %s, "+
+			"has been running it since %s, and the soak time is %s; %s",
+			w.Commit, group.Name, newest.Name, newest.RunningSince.UTC().Format(time.RFC3339), group.Soak.Duration, advice)
+		return &RetryAfterError{IsSoaking: true, After: remaining, Reason: reason}
+	}
+	for _, node := range members {
+		if trouble := describeTrouble(node, w.Commit, f.Control); trouble != "" {
+			// IsSoaking stays false, so that the group is read again.
+			return newRetryAfterError(min(remaining, groupRetryInterval), "commit %.12s is waiting for group %q to soak: "+
+				"a return to the previous revision skips the soak time, but not while node %s %s; %s",
+				w.Commit, group.Name, node.Name, trouble, advice)
+		}
 	}
 	return nil
+}
+
+// describeTrouble returns what speaks against a commit on a node, or an empty string. A node that is down without having run
+// the commit says nothing about it.
+func describeTrouble(node Node, commit string, control Control) string {
+	switch {
+	case control.holdsBack(node, commit):
+		return "has a failing Pod"
+	case !node.Ready && node.Commit == commit:
+		return "is not ready"
+	}
+	return ""
 }
 
 // RemainingSoak returns the remaining soak time of a group whose nodes all run a commit.

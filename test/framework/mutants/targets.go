@@ -119,7 +119,7 @@ var targets = []target{
 	}},
 	{dir: "sync/fleet/rule", conditions: []string{
 		"needsPart", "findUnavailable", "isPastWorkerFailure", "IsWorker", "CountsAtBarriers", "checkNodeUpdated", "checkBlocked", "checkExclusiveChanges", "isHeldBackBy",
-		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart",
+		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart", "checkSoakTime", "describeTrouble",
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
 	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun", "HasConfirmingPeer", "listWrites", "selectSlot"}},

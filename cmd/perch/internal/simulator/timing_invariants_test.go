@@ -109,9 +109,28 @@ func (n *simNode) soaks(inProgress state.Transaction) {
 	if theirs := stored.InProgress; theirs != nil && theirs.From.Digest != theirs.To.Digest && theirs.To.Commit == inProgress.To.Commit && !theirs.Started.Before(canary.unlockedAt()) && !gone {
 		n.world.fault("order: node %s begins commit %s, which %s has begun and does not run yet", n.name, inProgress.To.ShortCommit(), canary.name)
 	}
+	if n.isReturning(inProgress) {
+		return
+	}
 	for _, r := range stored.Records {
 		if r.Commit == inProgress.To.Commit && r.Outcome == lifecycle.Confirmed && inProgress.Started.Sub(r.Ended) < 10*time.Minute-time.Second && !gone {
 			n.world.fault("soaks: node %s begins commit %s, which has run on %s for %s", n.name, inProgress.To.ShortCommit(), canary.name, inProgress.Started.Sub(r.Ended))
 		}
 	}
+}
+
+// isReturning reports whether a change leads to the revision from which the node has reached its current one. It reads the
+// history, so that it does not depend on the facts by which the agent decides.
+func (n *simNode) isReturning(change state.Transaction) bool {
+	stored, err := n.stores()
+	if err != nil || stored.Confirmed == nil {
+		return false
+	}
+	for _, r := range slices.Backward(stored.Records) {
+		isReached := r.Outcome == lifecycle.Confirmed || r.Outcome == lifecycle.Adopted
+		if isReached && r.Digest == stored.Confirmed.Digest && r.From != r.Digest {
+			return r.From == change.To.Digest
+		}
+	}
+	return false
 }

@@ -55,7 +55,7 @@ func (v *view) summarize(r Report) (summary string, remarks []string) {
 		if g.Paused != nil || g.PausedInFleetFile {
 			pausedGroups = append(pausedGroups, g.Name)
 		}
-		if g.SoakEndTime != nil && r.Running < r.Nodes {
+		if g.SoakEndTime != nil && v.isSoakAwaited() {
 			parts = append(parts, fmt.Sprintf("group %s is soaking for another %s", g.Name, duration.HumanDuration(g.SoakEndTime.Sub(r.Time))))
 		}
 	}

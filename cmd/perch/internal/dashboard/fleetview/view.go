@@ -135,6 +135,14 @@ func (v *view) findCommitBehindBarrier() string {
 // isUpdated reports whether a member runs the target commit of the fleet.
 func (v *view) isUpdated(m fleet.Member) bool { return m.Commit != "" && m.Commit == v.commit }
 
+// isSoakAwaited reports whether a member that lacks the target commit is subject to the soak time.
+func (v *view) isSoakAwaited() bool {
+	return slices.ContainsFunc(v.Members, func(m fleet.Member) bool {
+		isReturning := m.DesiredCommit == v.commit && m.Place.IsReturn
+		return !v.isUpdated(m) && !isReturning
+	})
+}
+
 // buildSlotRequest returns the slot request that the member's agent would make.
 func (v *view) buildSlotRequest(m fleet.Member) rule.Request {
 	request := rule.Request{
@@ -143,6 +151,7 @@ func (v *view) buildSlotRequest(m fleet.Member) rule.Request {
 		Place:         nodeselect.Place{Group: parseGroup(m), Index: m.Place.Index},
 		IsRetry:       hasBlockedTarget(m),
 		HasRegression: m.Regression != nil,
+		IsReturn:      m.Place.IsReturn,
 	}
 	if !m.IsWorker() { // Only the node knows the history. If it waits for a slot, it has not been refused.
 		request.HasRun = func(commit string) bool { return commit == m.Commit || m.WaitingFor == lifecycle.CheckSlot }
