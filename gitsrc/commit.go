@@ -53,7 +53,7 @@ type Commit struct {
 func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commit {
 	return &Commit{
 		Hash:       o.Hash.String(),
-		Author:     sanitize.Text(o.Author.Name+" <"+o.Author.Email+">", maxAuthorBytes),
+		Author:     formatAuthor(o.Author),
 		Subject:    parseSubject(o.Message),
 		Time:       o.Committer.When,
 		Urgent:     isUrgent(o.Message),
@@ -62,6 +62,10 @@ func newCommit(follows string, o *object.Commit, c *cache, limits Limits) *Commi
 		cache:      c,
 		limits:     limits,
 	}
+}
+
+func formatAuthor(author object.Signature) string {
+	return sanitize.Text(author.Name+" <"+author.Email+">", maxAuthorBytes)
 }
 
 func parseSubject(message string) string {

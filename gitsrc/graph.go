@@ -31,8 +31,8 @@ type GraphCommit struct {
 	Parents []string
 	// Tree is the hash of the root directory.
 	Tree string
-	// Subject is the same as Commit.Subject.
-	Subject string
+	// Subject and Author are the same as in a Commit.
+	Subject, Author string
 	// BarrierLines counts the lines after the subject that consist of "Barrier: true". A squashed commit may have several.
 	BarrierLines int
 	// HasBarrierTrailer is true if Git regards one of those lines as a trailer.
@@ -142,6 +142,10 @@ func (c *cache) readCommitIfPresent(hash plumbing.Hash) (*datedCommit, error) {
 		switch key, value, _ := strings.Cut(line, " "); {
 		case key == "tree" && commit.Tree == "":
 			commit.Tree = strings.Clone(value)
+		case key == "author" && commit.Author == "":
+			var author object.Signature
+			author.Decode([]byte(value))
+			commit.Author = formatAuthor(author)
 		case key == "committer":
 			var committer object.Signature
 			committer.Decode([]byte(value))

@@ -203,7 +203,8 @@ func (p *podWatch) adviseOnRegression(update state.Update) string {
 	if p.fleet.isEnabled() {
 		retry += " --fleet --reason …"
 	}
-	advice := fmt.Sprintf("push a fix or `git revert %.12s`, or run `%s` if that commit is not the cause", update.Commit, retry)
+	revert := p.store.State().FindCauses(update).FormatRevert(update.Commit)
+	advice := fmt.Sprintf("push a fix or %s, or run `%s` if that commit is not the cause", revert, retry)
 	if newest := p.store.LastSync().Newest; newest != nil && newest.Barrier != "" {
 		advice += fmt.Sprintf("; a fix waits behind the barrier %.12s unless that is reverted too: %s", newest.Barrier, route.AdviseCancellation(newest.Barrier))
 	}

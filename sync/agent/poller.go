@@ -58,6 +58,7 @@ type Poller struct {
 	cache     renderCache
 	ancestors ancestorCache
 	graphs    graphCache
+	causes    causeCache
 	// head is the commit of the last fetch, or nil if that has failed.
 	head     *gitsrc.Commit
 	ancestry ancestryCache
@@ -289,11 +290,7 @@ func (p *Poller) fetch(ctx context.Context) (*gitsrc.Commit, fetchResult, error)
 
 // renderCommit renders a commit for this node. The revision identifies the commit even after an error.
 func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state.Revision, error) {
-	renderer := p.Render
-	if renderer == nil {
-		renderer = render.OverlaysWithVariables
-	}
-	manifests, renderErr := p.fleetFile.renderManifests(ctx, clusterdir.Open(commit.FS(), p.Path), p.Node, renderer)
+	manifests, renderErr := p.fleetFile.renderManifests(ctx, clusterdir.Open(commit.FS(), p.Path), p.Node, p.selectRenderer())
 	if errors.As(renderErr, new(*missingFleetFileError)) {
 		renderErr = fmt.Errorf("%w; if it is elsewhere, set source.path in the agent configuration to its directory", renderErr)
 	} else if renderErr != nil && p.Path != clusterdir.Root {
@@ -326,6 +323,13 @@ func (p *Poller) renderCommit(ctx context.Context, commit *gitsrc.Commit) (state
 		return revision, &renderError{commit: commit.String(), cause: err}
 	}
 	return revision, nil
+}
+
+func (p *Poller) selectRenderer() Renderer {
+	if p.Render == nil {
+		return render.OverlaysWithVariables
+	}
+	return p.Render
 }
 
 // renderErrorHint returns the advice that is appended to a render error.

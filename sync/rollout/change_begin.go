@@ -75,7 +75,7 @@ func (r *Rollout) beginChange(ctx context.Context, p *plan) (*ledger.Change, err
 
 		UsedOverrides:  p.listUsedOverrides(),
 		Untested:       r.rehearsals.listUntested(p),
-		Earlier:        p.next.Earlier.Since(stored.Confirmed),
+		Causes:         p.next.Causes.Since(stored.Confirmed),
 		WaitingDigest:  r.findWaitingDigest(p),
 		KubeletView:    view,
 		LeaderFiles:    p.leaderFiles,
@@ -249,6 +249,7 @@ func (r *Rollout) confirmWithoutChange(p *plan) error {
 			Started: state.Now(),
 			Ended:   state.Now(),
 			Outcome: lifecycle.Adopted,
+			Causes:  next.Causes.Since(confirmed),
 			Trigger: p.findTrigger(r.store),
 		}
 		if next.Source == state.SourceOperator {

@@ -216,7 +216,7 @@ func newRecord(t *ledger.Change, outcome lifecycle.Outcome) state.Record {
 	}
 	record.Overrides = t.UsedOverrides
 	record.Untested = t.Untested
-	record.Earlier = t.Earlier
+	record.Causes = t.Causes
 	record.Restarts = t.Starts
 	if t.Rollback != nil {
 		record.Reason = t.Rollback.Describe()

@@ -47,6 +47,7 @@ func (r *Rollout) BeginLateRollback(late LateRollback) error {
 	stored := r.store.State()
 	update := stored.CurrentUpdate()
 	t.Started = state.Now()
+	t.Causes = state.FindCauses(stored.Records, t.To)
 	t.Attempt = max(stored.Attempt, scan.HighestAttempt())
 	t.Overrides = r.store.Ownership().Overrides
 	if late.WaitingDigest != t.From.Digest && late.WaitingDigest != t.To.Digest {

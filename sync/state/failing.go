@@ -71,6 +71,8 @@ type Regression struct {
 	// have confirmed later ones since.
 	Commit   string `json:"commit"`
 	Previous string `json:"previous,omitempty"`
+	// Causes is that of the change to Commit.
+	Causes Causes `json:"causes,omitzero"`
 	// Pod is the first Pod that began to fail.
 	Pod        string    `json:"pod"`
 	Reason     string    `json:"reason"`
@@ -139,6 +141,7 @@ func (s State) FindRegression(failing []FailingPod) (regression *Regression) {
 				Digest:     s.Confirmed.Digest,
 				Commit:     update.Commit,
 				Previous:   update.Previous,
+				Causes:     s.FindCauses(*update),
 				Pod:        pod.Pod,
 				Reason:     pod.Reason,
 				ReportedAt: pod.ReportedAt,

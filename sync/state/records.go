@@ -31,8 +31,8 @@ type Record struct {
 	Overrides []nodeselect.Override `json:"overrides,omitempty"`
 	// Untested lists the Pods that were changed although their rehearsal had no verdict.
 	Untested []UntestedPod `json:"untested,omitempty"`
-	// Earlier lists the commits that arrived together with Commit.
-	Earlier EarlierCommits `json:"earlier,omitzero"`
+	// Causes names the commits that have changed the Pods, unless that was only Commit.
+	Causes Causes `json:"causes,omitzero"`
 	Trigger
 }
 

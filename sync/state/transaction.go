@@ -55,8 +55,8 @@ type Transaction struct {
 	UsedOverrides []nodeselect.Override `json:"usedOverrides,omitempty"`
 	// Untested is the value of Record.Untested. It is never modified.
 	Untested []UntestedPod `json:"untested,omitempty"`
-	// Earlier is the value of Record.Earlier.
-	Earlier EarlierCommits `json:"earlier,omitzero"`
+	// Causes is the value of Record.Causes.
+	Causes Causes `json:"causes,omitzero"`
 	Inherited
 	// KubeletView is what the kubelet got from this node's API server before the change, and must still get afterward.
 	KubeletView *kubeapi.KubeletView `json:"kubeletView,omitempty"`

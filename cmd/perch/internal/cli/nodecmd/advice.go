@@ -297,7 +297,7 @@ func (v statusView) suggestRevert() string {
 	if v.Regression == nil || v.InProgress != nil || !isStuck {
 		return ""
 	}
-	advice := "run `git revert " + sanitize.ShortHash(v.Regression.Commit) + "` and push; " +
+	advice := "run " + v.Regression.Causes.FormatRevert(v.Regression.Commit) + " and push; " +
 		cmp.Or(v.Regression.NoRollback, "perch rolls back a confirmed revision only for an API server")
 	if v.IsBehindBarrier() || v.isWaitingFor(lifecycle.CheckBarrier) {
 		advice += ". Newer commits wait behind a barrier, so revert that too, or add the trailer Cancel-Barrier"

@@ -34,7 +34,9 @@ func NewHistoryCommand(o *cli.Options) *cobra.Command {
 		Short: "Show the revision history of a node",
 		Long: `List the changes on this node, newest first, with their commit, author, subject,
 kind, outcome, duration and API server downtime, and the overrides that they used.
-If a change applied several commits at once, the earlier ones are listed below it.
+If a change applied several commits at once, those that changed this node's Pods are
+listed below it, and the newest of them supplies the author and the subject. Where the
+node cannot tell, it prints the range of commits.
 An asterisk marks the confirmed revision. "perch rollback" can restore any
 revision that is still retained.
 
@@ -98,7 +100,7 @@ func printHistory(history state.History, width int, out io.Writer) error {
 			continue
 		}
 		e := entries[i-1]
-		for _, detail := range append([]string{sanitize.OneLine(e.Trigger.Describe()), e.formatReason()}, e.formatEarlierCommits()...) {
+		for _, detail := range append([]string{sanitize.OneLine(e.Trigger.Describe()), e.formatReason()}, e.Causes.Describe()...) {
 			if detail != "" {
 				w.Printf("%s\n", truncateMiddle("     "+detail, width))
 			}
@@ -130,6 +132,7 @@ func printUsedOverride(w *terminal.Writer, override nodeselect.Override, width i
 }
 
 func (e historyEntry) formatRow() []string {
+	author, subject := e.findCredit()
 	return []string{
 		e.formatMarker(),
 		e.Short(),
@@ -139,8 +142,8 @@ func (e historyEntry) formatRow() []string {
 		cmp.Or(cli.DisplayName(e.Outcome), "-"),
 		e.formatDuration(),
 		e.formatDowntime(),
-		e.formatAuthor(),
-		e.Subject,
+		cmp.Or(author, "-"),
+		subject,
 	}
 }
 
@@ -152,21 +155,16 @@ func (e historyEntry) formatReason() string {
 	return sanitize.OneLine(e.Reason)
 }
 
-// formatEarlierCommits returns a line for each commit that arrived together with that of the change.
-func (e historyEntry) formatEarlierCommits() (lines []string) {
-	for _, c := range e.Earlier.Commits {
-		lines = append(lines, sanitize.OneLine("includes "+sanitize.ShortHash(c.Commit)+": "+c.Subject))
+// findCredit returns the author's name and the subject of the newest commit that has changed the Pods. If the node knows of no
+// such commit, it credits nobody, and returns the range instead of a subject.
+func (e historyEntry) findCredit() (author, subject string) {
+	if e.Causes.IsZero() {
+		return state.TrimEmail(e.Author), e.Subject
 	}
-	if e.Earlier.IsTruncated {
-		lines = append(lines, sanitize.OneLine("includes more commits: git log "+sanitize.ShortHash(e.Earlier.Base)+".."+e.ShortCommit()))
+	if cause := e.Causes.FindNewest(); cause != nil {
+		return state.TrimEmail(cause.Author), cause.Subject
 	}
-	return lines
-}
-
-// formatAuthor returns the author's name without the email address.
-func (e historyEntry) formatAuthor() string {
-	name, _, _ := strings.Cut(e.Author, " <")
-	return cmp.Or(name, "-")
+	return "", "commits " + e.Causes.FormatRange()
 }
 
 // formatMarker returns "*" for the confirmed revision and "x" for a revision that is not on disk.

@@ -33,12 +33,37 @@ func TestPrintHistory_NamesUntestedPods(t *testing.T) {
 	}
 }
 
-func TestPrintHistory_ListsEarlierCommits(t *testing.T) {
-	earlier := state.EarlierCommits{Base: "aaa", Commits: []state.CommitSummary{{Commit: "bbb", Subject: "Keep\nEvents"}}, IsTruncated: true}
-	record := state.Record{Origin: state.Origin{Commit: "ccc"}, Earlier: earlier}
-	var text strings.Builder
-	err := printHistory(state.History{Revisions: []state.HistoryEntry{{Record: record}}}, 0, &text)
-	if want := "includes bbb: Keep Events\n     includes more commits: git log aaa..ccc\n"; err != nil || !strings.Contains(text.String(), want) {
-		t.Errorf("got %v, want %q in:\n%s", err, want, &text)
+func TestPrintHistory_CreditsTheCommitThatChangedThePods(t *testing.T) {
+	flag := state.Cause{Commit: "bbb", Subject: "Keep Events", Author: "Ann <ann@example.com>"}
+	guess := state.Cause{Commit: "ddd", Subject: "Two\nlines", Author: "Bob <bob@example.com>", IsUncertain: true}
+	for name, test := range map[string]struct {
+		causes state.Causes
+		want   string
+	}{
+		"the commit itself": {want: " Eve Edit the README |"},
+		"an earlier commit": {
+			state.Causes{Commits: []state.Cause{flag}},
+			" Ann Keep Events | changed by bbb (Ann): Keep Events | |",
+		},
+		"a certain cause among others": {
+			state.Causes{Base: "aaa", Head: "ccc", Commits: []state.Cause{guess, flag}, IsIncomplete: true},
+			" Ann Keep Events | possibly changed by ddd (Bob): Two lines | changed by bbb (Ann): Keep Events | " +
+				"to list all commits of this change, run: git log aaa..ccc |",
+		},
+		"no certain cause": {
+			state.Causes{Base: "aaa", Head: "ccc", Commits: []state.Cause{guess}, IsIncomplete: true},
+			" - commits aaa..ccc | possibly",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			origin := state.Origin{Commit: "ccc", Subject: "Edit the README", Author: "Eve <eve@example.com>"}
+			history := state.History{Revisions: []state.HistoryEntry{{Record: state.Record{Origin: origin, Causes: test.causes}}}}
+			var text strings.Builder
+			err := printHistory(history, 0, &text)
+			got := strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\n", " | ")), " ")
+			if err != nil || !strings.Contains(got, test.want) || strings.Contains(got, "Eve ") != test.causes.IsZero() {
+				t.Errorf("got %v, want %q in:\n%s", err, test.want, &text)
+			}
+		})
 	}
 }

@@ -130,7 +130,7 @@ func toClusterEvents(events []notify.Event) []fleet.Event {
 func formatEventMessage(event notify.Event) string {
 	var parts []string
 	if revision := event.Revision; revision != nil && revision.Commit != "" {
-		parts = append(parts, strings.TrimSpace("commit "+sanitize.ShortHash(revision.Commit)+" "+revision.Subject))
+		parts = append(parts, describeEventRevision(*revision))
 	}
 	for _, part := range []string{event.Reason, event.Message} {
 		if part != "" {
@@ -138,4 +138,20 @@ func formatEventMessage(event notify.Event) string {
 		}
 	}
 	return cmp.Or(strings.Join(parts, ": "), string(event.Kind))
+}
+
+// describeEventRevision names the commit that has changed the Pods. It omits authors, because many users can read Events.
+func describeEventRevision(revision notify.Revision) string {
+	text := "commit " + sanitize.ShortHash(revision.Commit)
+	causes := revision.Causes
+	if causes.IsZero() {
+		return strings.TrimSpace(text + " " + revision.Subject)
+	}
+	if cause := causes.FindNewest(); cause != nil {
+		text += ", changed by " + sanitize.ShortHash(cause.Commit) + " " + cause.Subject
+	}
+	if causes.IsIncomplete || len(causes.Commits) > 1 {
+		text += " (see git log " + causes.FormatRange() + ")"
+	}
+	return text
 }

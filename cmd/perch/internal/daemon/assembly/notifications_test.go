@@ -147,3 +147,17 @@ func TestWhatAStoppingAgentComesToIsTold(t *testing.T) {
 		t.Error("nobody was told")
 	}
 }
+
+func TestFormatEventMessage_NamesCausesWithoutTheirAuthors(t *testing.T) {
+	flag := state.Cause{Commit: "bbb", Subject: "Keep Events", Author: "Ann"}
+	for want, causes := range map[string]state.Causes{
+		"commit ccc Edit the README":             {},
+		"commit ccc, changed by bbb Keep Events": {Commits: []state.Cause{flag}},
+		"commit ccc (see git log aaa..ccc)":      {Base: "aaa", Head: "ccc", IsIncomplete: true},
+	} {
+		revision := &notices.Revision{Commit: "ccc", Subject: "Edit the README", Causes: causes}
+		if got := formatEventMessage(notices.Event{Revision: revision}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -27,7 +27,7 @@ func TestPayloads(t *testing.T) {
 	server := receive(t)
 	s := serve(t, t.TempDir(), Config{URL: server.URL + "/hook", SecretFile: file(t, "secret", "s3cret\n", 0o600), BearerTokenFile: file(t, "token", "t0ken", 0o600)},
 		Config{URL: server.URL + "/none", Events: []Kind{Confirmed}})
-	e := newEvent("cp-1", RolledBack, start, "", "it is unhealthy", &Revision{"d", "c", "subject", "author"}, &Revision{Digest: "d0", Commit: "c0"})
+	e := newEvent("cp-1", RolledBack, start, "", "it is unhealthy", &Revision{Digest: "d", Commit: "c", Subject: "subject", Author: "author"}, &Revision{Digest: "d0", Commit: "c0"})
 	e.Time = time.Now().UTC().Truncate(time.Second)
 	s.Publish(Memory{}, []Event{e})
 	eventually(t, "a notification", func() bool { return len(server.got()) == 1 && s.result(Delivered) == 1 })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // Kind is the type of an event. The values are stable because receivers depend on them.
@@ -65,6 +66,8 @@ type Revision struct {
 	Commit  string `json:"commit,omitempty"`
 	Subject string `json:"subject,omitempty"`
 	Author  string `json:"author,omitempty"`
+	// Causes names the commits that have changed the node's Pods, unless that was only Commit. Event.Confirmed has none.
+	Causes state.Causes `json:"causes,omitzero"`
 }
 
 // newEvent returns an event with sanitized, truncated text and a deterministic ID.
@@ -90,10 +93,16 @@ func newEvent(node string, kind Kind, at time.Time, reason, message string, revi
 }
 
 func (r *Revision) sanitizedCopy() *Revision {
-	if r == nil || *r == (Revision{}) {
+	if r == nil || r.Digest+r.Commit+r.Subject+r.Author == "" {
 		return nil
 	}
-	return &Revision{sanitize.Text(r.Digest, maxFieldBytes), sanitize.Text(r.Commit, maxFieldBytes), sanitize.Text(r.Subject, maxFieldBytes), sanitize.Text(r.Author, maxFieldBytes)}
+	return &Revision{
+		Digest:  sanitize.Text(r.Digest, maxFieldBytes),
+		Commit:  sanitize.Text(r.Commit, maxFieldBytes),
+		Subject: sanitize.Text(r.Subject, maxFieldBytes),
+		Author:  sanitize.Text(r.Author, maxFieldBytes),
+		Causes:  r.Causes, // They are stored in sanitized form.
+	}
 }
 
 // sanitizeMessage truncates a message and removes characters that hide or reorder text. It preserves line breaks.

@@ -107,7 +107,13 @@ func formatSlackText(cluster, node string, e Event) string {
 		fmt.Fprintf(&b, " (%s)", escapeMentions(e.Reason))
 	}
 	if r := e.Revision; r != nil && r.Commit != "" {
-		fmt.Fprintf(&b, "\ncommit %s %s", sanitize.ShortHash(r.Commit), escapeMentions(r.Subject))
+		fmt.Fprintf(&b, "\ncommit %s", sanitize.ShortHash(r.Commit))
+		if r.Causes.IsZero() { // Otherwise the subject may have nothing to do with the change.
+			fmt.Fprintf(&b, " %s", escapeMentions(r.Subject))
+		}
+		for _, line := range r.Causes.Describe() {
+			fmt.Fprintf(&b, "\n%s", escapeMentions(line))
+		}
 	}
 	if e.Message != "" {
 		// The host may have no Node, or the API may be down.

@@ -111,7 +111,17 @@ func (w *Watcher) Next(node status.Node) []Event {
 }
 
 func (w *Watcher) emit(kind Kind, at time.Time, reason, message string, revision *Revision) {
-	w.events = append(w.events, newEvent(w.node.Name, kind, at, reason, message, revision, newRevision(w.node.Confirmed)))
+	w.events = append(w.events, newEvent(w.node.Name, kind, at, reason, message, w.addCauses(revision), newRevision(w.node.Confirmed)))
+}
+
+// addCauses returns a copy of a revision, which may be nil, with the causes of the last change to it.
+func (w *Watcher) addCauses(revision *Revision) *Revision {
+	if revision == nil {
+		return nil
+	}
+	result := *revision
+	result.Causes = w.node.FindCauses(state.Origin{Digest: revision.Digest, Commit: revision.Commit})
+	return &result
 }
 
 func (w *Watcher) syncTime() time.Time { return w.node.LastSync.Time }
@@ -139,7 +149,7 @@ func (w *Watcher) emitRollbacks() {
 		if slices.Contains(w.memory.RolledBack, rejectionKey(r)) {
 			continue
 		}
-		revision := &Revision{r.Digest, r.Commit, r.Subject, r.Author}
+		revision := &Revision{Digest: r.Digest, Commit: r.Commit, Subject: r.Subject, Author: r.Author}
 		if r.Rehearsed {
 			w.emit(Refused, r.Time, state.ReasonRehearsal, r.Reason+"; `perch status` on the node prints the override", revision)
 			w.rememberRefusal(reportedRefusal{state.ReasonRehearsal, r.Commit, w.syncTime()})
@@ -187,7 +197,7 @@ func (w *Watcher) findMissedConfirmations(reported string, since *state.Tick) (m
 	for i, event := range confirmations {
 		isCurrent := i == len(confirmations)-1 && event.Revision.Digest == w.memory.Confirmed
 		if revision := newRevision(&event.Revision); !isCurrent || w.findEmitted(Confirmed) == nil {
-			missed = append(missed, newEvent(w.node.Name, Confirmed, event.Ended, "", w.healthCheckNotice(), revision, revision))
+			missed = append(missed, newEvent(w.node.Name, Confirmed, event.Ended, "", w.healthCheckNotice(), w.addCauses(revision), revision))
 		}
 	}
 	return missed
@@ -346,5 +356,5 @@ func newRevision(o *state.Origin) *Revision {
 	if o == nil {
 		return nil
 	}
-	return &Revision{o.Digest, o.Commit, o.Subject, o.Author}
+	return &Revision{Digest: o.Digest, Commit: o.Commit, Subject: o.Subject, Author: o.Author}
 }

@@ -1,0 +1,109 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/perch-gitops/perch/internal/lists"
+	"github.com/perch-gitops/perch/internal/sanitize"
+)
+
+// Causes names the commits that have changed a node's Pods when it applied several at once. It is zero if the commit of the
+// revision is the only one. It is for display only, and is never modified.
+type Causes struct {
+	// Base is the commit that the node ran before, and Head is the one that it applied. They may be empty unless IsIncomplete is set.
+	Base string `json:"base,omitempty"`
+	Head string `json:"head,omitempty"`
+	// Commits lists the causes, newest first.
+	Commits []Cause `json:"commits,omitempty"`
+	// IsIncomplete is true if only the range from Base to Head is certain to contain all causes.
+	IsIncomplete bool `json:"incomplete,omitempty"`
+}
+
+// Cause is a commit that has changed a node's Pods.
+type Cause struct {
+	Commit  string `json:"commit"`
+	Subject string `json:"subject"`
+	Author  string `json:"author,omitempty"`
+	// IsUncertain is true if the node could not compare the commit with its parent.
+	IsUncertain bool `json:"uncertain,omitempty"`
+}
+
+// IsZero reports whether the commit of the revision is the only cause.
+func (c Causes) IsZero() bool { return len(c.Commits) == 0 && !c.IsIncomplete }
+
+// Since returns the causes if they lead from a confirmed revision, which may be nil. The node may have moved since they were found.
+func (c Causes) Since(confirmed *Origin) Causes {
+	if confirmed == nil || confirmed.Commit != c.Base {
+		return Causes{}
+	}
+	return c
+}
+
+// FindNewest returns the newest commit that is certain to be a cause, or nil.
+func (c Causes) FindNewest() *Cause {
+	if i := slices.IndexFunc(c.Commits, func(cause Cause) bool { return !cause.IsUncertain }); i >= 0 {
+		return &c.Commits[i]
+	}
+	return nil
+}
+
+// FormatRange returns the range of commits as an argument for `git log`.
+func (c Causes) FormatRange() string {
+	return sanitize.ShortHash(c.Base) + ".." + sanitize.ShortHash(c.Head)
+}
+
+// Describe returns a line for each cause, and one for the range if the causes are incomplete.
+func (c Causes) Describe() (lines []string) {
+	for _, cause := range c.Commits {
+		verb := "changed by"
+		if cause.IsUncertain {
+			verb = "possibly changed by"
+		}
+		line := fmt.Sprintf("%s %s (%s): %s", verb, sanitize.ShortHash(cause.Commit), TrimEmail(cause.Author), cause.Subject)
+		lines = append(lines, sanitize.OneLine(line))
+	}
+	if c.IsIncomplete {
+		lines = append(lines, sanitize.OneLine("to list all commits of this change, run: git log "+c.FormatRange()))
+	}
+	return lines
+}
+
+// FormatRevert returns the command, in backquotes, that undoes the change to a commit.
+func (c Causes) FormatRevert(commit string) string {
+	switch {
+	case c.IsZero():
+		return "`git revert " + sanitize.ShortHash(commit) + "`"
+	case c.IsIncomplete: // The range may include the work of other teams, so it must not be reverted as a whole.
+		return "`git revert` with the culprit from `git log " + c.FormatRange() + "`"
+	}
+	hashes := lists.Map(c.Commits, func(cause Cause) string { return sanitize.ShortHash(cause.Commit) })
+	return "`git revert " + strings.Join(hashes, " ") + "`"
+}
+
+// TrimEmail returns the name of a commit's author.
+func TrimEmail(author string) string {
+	name, _, _ := strings.Cut(author, " <")
+	return name
+}
+
+// FindCauses returns the causes of an update.
+func (s State) FindCauses(update Update) Causes {
+	return FindCauses(s.Records, Origin{Digest: update.Digest, Commit: update.Commit})
+}
+
+// FindCauses returns the causes of the last change to a revision in a history. The commit of the revision may be a later one
+// that has changed nothing.
+func FindCauses(records []Record, revision Origin) Causes {
+	for _, record := range slices.Backward(records) {
+		if record.Digest != revision.Digest || record.Kind.IsRestore() {
+			continue
+		}
+		if record.Causes.IsZero() && record.Commit != "" && record.Commit != revision.Commit {
+			return Causes{Commits: []Cause{{Commit: record.Commit, Subject: record.Subject, Author: record.Author}}}
+		}
+		return record.Causes
+	}
+	return Causes{}
+}

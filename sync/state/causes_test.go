@@ -1,0 +1,43 @@
+package state_test
+
+import (
+	"testing"
+
+	"github.com/perch-gitops/perch/sync/state"
+)
+
+func TestCauses_FormatRevert(t *testing.T) {
+	commits := []state.Cause{{Commit: "new"}, {Commit: "old"}}
+	for want, causes := range map[string]state.Causes{
+		"`git revert head`":    {},
+		"`git revert new old`": {Base: "base", Head: "head", Commits: commits},
+		"`git revert` with the culprit from `git log base..head`": {Base: "base", Head: "head", Commits: commits, IsIncomplete: true},
+	} {
+		if got := causes.FormatRevert("head"); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestCauses_Since(t *testing.T) {
+	causes := state.Causes{Base: "base", IsIncomplete: true}
+	if causes.Since(&state.Origin{Commit: "base"}).IsZero() {
+		t.Error("the causes were dropped although the node runs their base")
+	}
+	if !causes.Since(&state.Origin{Commit: "other"}).IsZero() || !causes.Since(nil).IsZero() {
+		t.Error("the causes were kept although the node does not run their base")
+	}
+}
+
+func TestState_FindRegressionNamesTheCauses(t *testing.T) {
+	origin := state.Origin{Digest: "d", Commit: "readme"}
+	stored := state.State{Confirmed: &origin, LastUpdate: &state.Update{Tick: 1, Digest: "d", Commit: "readme"}}
+	stored.Records = []state.Record{
+		{Origin: origin, Kind: state.KindUpdate, Causes: state.Causes{Commits: []state.Cause{{Commit: "flag"}}}},
+		{Origin: origin, Kind: state.KindDriftRepair},
+	}
+	regression := stored.FindRegression([]state.FailingPod{{Update: 1}})
+	if got, want := regression.Causes.FormatRevert(regression.Commit), "`git revert flag`"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
