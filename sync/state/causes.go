@@ -7,6 +7,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/internal/sanitize"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Causes names the commits that have changed a node's Pods when it applied several at once. It is zero if the commit of the
@@ -70,17 +71,16 @@ func (c Causes) Describe() (lines []string) {
 	return lines
 }
 
-// FormatRevert returns the command, in backquotes, that undoes the change to a commit.
-func (c Causes) FormatRevert(commit string) string {
-	switch {
-	case c.IsZero():
-		return "`git revert " + sanitize.ShortHash(commit) + "`"
-	case c.IsIncomplete: // The range may include the work of other teams, so it must not be reverted as a whole.
-		return "`git revert` with the culprit from `git log " + c.FormatRange() + "`"
+// Culprits returns the causes without subjects and authors.
+func (c Causes) Culprits() lifecycle.Culprits {
+	if c.IsIncomplete {
+		return lifecycle.Culprits{Range: c.FormatRange()}
 	}
-	hashes := lists.Map(c.Commits, func(cause Cause) string { return sanitize.ShortHash(cause.Commit) })
-	return "`git revert " + strings.Join(hashes, " ") + "`"
+	return lifecycle.Culprits{Commits: lists.Map(c.Commits, func(cause Cause) string { return sanitize.ShortHash(cause.Commit) })}
 }
+
+// FormatRevert returns the command, in backquotes, that undoes the change to a commit.
+func (c Causes) FormatRevert(commit string) string { return c.Culprits().FormatRevert(commit) }
 
 // TrimEmail returns the name of a commit's author.
 func TrimEmail(author string) string {

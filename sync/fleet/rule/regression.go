@@ -3,6 +3,8 @@ package rule
 import (
 	"fmt"
 	"slices"
+
+	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Regression records that a Pod began to fail after a node had confirmed a revision. The Commit of its Block is the newest
@@ -12,6 +14,8 @@ type Regression struct {
 	// Origin is the commit after which the Pod began to fail, and Previous is the one that the node ran before.
 	Origin   string `json:"origin"`
 	Previous string `json:"previous,omitempty"`
+	// Culprits is that of the change to Origin.
+	Culprits lifecycle.Culprits `json:"culprits,omitzero"`
 	// IsBlocking is true if the node's group has reached maxUnavailable, so that no node of any group may start the commit.
 	IsBlocking bool `json:"blocking,omitempty"`
 	// IsPending is true if the commit may have fixed the Pod, which has neither failed again nor recovered yet.
@@ -72,7 +76,7 @@ func (w Request) newRegressionError(node Node) error {
 		return newRetryAfterError(groupRetryInterval, "commit %.12s is waiting until node %s shows whether it has fixed the Pod that began to fail after commit %.12s",
 			w.Commit, node.Name, r.Origin)
 	}
-	advice := fmt.Sprintf("push a fix or revert commit %.12s or, if it is not the cause, run %s", r.Origin, retryCommand(w.Commit))
+	advice := fmt.Sprintf("push a fix or %s or, if that is not the cause, run %s", r.Culprits.FormatRevert(r.Origin), retryCommand(w.Commit))
 	if len(w.LaterCommits) > 0 {
 		advice += "; a fix behind a barrier needs the trailer Cancel-Barrier, or a revert of the barrier"
 	}

@@ -40,7 +40,7 @@ func TestDecide_HoldsBackOnlyASuspectRevision(t *testing.T) {
 		"the suspect commit waits": {func(*scene) {}, "held back by node a"},
 		"so does a later commit with the same revision": {func(s *scene) {
 			s.nodes[0].Regression.Origin = "earlier"
-		}, "revert commit earlier"},
+		}, "git revert earlier"},
 		"a step names the way past its barrier":                  {func(s *scene) { s.request.LaterCommits = []string{"fix"} }, "Cancel-Barrier"},
 		"a commit waits until the failing node has evaluated it": {requestFix, "waiting to be evaluated by node a"},
 		"and goes ahead if it renders another revision there": {func(s *scene) {

@@ -179,7 +179,8 @@ func (r *WaitResult) formatLines() []string {
 	if failure := r.Failure; failure != nil && failure.Suspect != "" {
 		return []string{
 			commit + " is suspect on node " + failure.Node + ": " + failure.Reason,
-			fmt.Sprintf("push a fix or `git revert %.12s`, or run `perch retry --fleet --reason …` if that commit is not the cause", failure.Suspect),
+			fmt.Sprintf("push a fix or %s, or run `perch retry --fleet --reason …` if that commit is not the cause",
+				failure.Culprits.FormatRevert(failure.Suspect)),
 		}
 	}
 	if failure := r.Failure; failure != nil {
