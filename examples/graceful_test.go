@@ -9,6 +9,7 @@ import (
 func TestExamples_MatchWhatInitWrites(t *testing.T) {
 	const generated = "../cmd/perch/internal/repo/scaffold/testdata/golden/1.37/"
 	for example, file := range map[string]string{
+		"fast-restarts/kustomization.yaml": "components/fast-restarts/kustomization.yaml",
 		"graceful/kustomization.yaml":      "components/graceful/kustomization.yaml",
 		"release-lease/kustomization.yaml": "components/release-lease/kustomization.yaml",
 		"fleet/renovate.json":              "renovate.json",

@@ -122,7 +122,9 @@ func (r renderer) build(ctx context.Context, src *treeReader, overlay string) (b
 		return builtOverlay{walker: w}, err
 	} else if err != nil {
 		at := cmp.Or(w.locateLeadingTab(err), w.locateFailedOperation(err))
-		for _, explain := range []func(error) (location, string){w.explainUnmatchedPatch, w.explainConfigError, w.explainNonStringKey, w.explainFailedResource} {
+		for _, explain := range []func(error) (location, string){
+			w.explainUnmatchedPatch, w.explainMovedContainer, w.explainConfigError, w.explainNonStringKey, w.explainFailedResource,
+		} {
 			if explainedAt, message := explain(err); message != "" {
 				at = explainedAt
 				err = errors.New(message)

@@ -72,8 +72,8 @@ await_verdict 0
 expect_no_change "$original"
 
 step 'A good commit goes to one node at a time'
-run "sed -i 's/^    - kube-apiserver$/&\\n    - --shutdown-watch-termination-grace-period=2s/' base/kube-apiserver.yaml"
-run "git commit -qam 'Shorten API server shutdown' && git push -q \"\$url\" main"
+run "echo 'components: [../components/fast-restarts]' >> base/kustomization.yaml"
+run "git commit -qam 'Restart faster' && git push -q \"\$url\" main"
 await_verdict 0
 show_restarts
 show_status

@@ -44,6 +44,12 @@ var ShutdownFlags = []ShutdownFlag{
 	{watchGraceFlag, "2s", "Close watches gradually, instead of holding them until the kubelet kills the server."},
 }
 
+// ListShutdownFlags returns the recommended flags for a number of API servers. The only server gets no delay, because clients
+// have nowhere to move, and the delay would postpone its successor.
+func ListShutdownFlags(servers int) []ShutdownFlag {
+	return slices.DeleteFunc(slices.Clone(ShutdownFlags), func(f ShutdownFlag) bool { return servers < 2 && f.Name == shutdownDelayFlag })
+}
+
 // SettingProblem is a setting that exposes the restart of a component to clients.
 type SettingProblem struct {
 	// Pod is the affected Pod, as namespace/name.
@@ -89,7 +95,7 @@ func checkShutdownFlags(server Component) *SettingProblem {
 	}
 	return &SettingProblem{
 		Message: "requests can fail or stall while the API server shuts down",
-		Fix:     "add " + strings.Join(missing, " ") + ", or enable the graceful component",
+		Fix:     "add " + strings.Join(missing, " ") + ", as the component fast-restarts does",
 	}
 }
 

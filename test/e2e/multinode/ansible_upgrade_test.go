@@ -90,18 +90,42 @@ func TestPlaybook_UpgradesWithoutPerch(t *testing.T) {
 	})
 }
 
-// gracefulKubeadmSettings gives kubeadm the flags of the graceful component. The nodes have no images for new add-ons.
-const gracefulKubeadmSettings = `kind: ClusterConfiguration
+// TestPlaybook_UpgradesWithOnlyFastRestarts measures a whole upgrade with the settings of the README's first push. Each API
+// server uses only its own etcd member, so requests may fail.
+func TestPlaybook_UpgradesWithOnlyFastRestarts(t *testing.T) {
+	ctx := limit(t, 45*time.Minute)
+	w := startKubeadmClusterUsing(ctx, t, cluster.Options{HAProxy: readExampleBalancer(t)}, false)
+	w.adoptKubeadmCluster(ctx)
+	a := w.newAnsible(ctx)
+	var took time.Duration
+	w.run("steps", func(*testing.T) {
+		a.observeClients(ctx, func() {
+			started := time.Now()
+			a.mergeUpgradeSteps(ctx, a.prepareUpgrade(ctx))
+			took = time.Since(started)
+		})
+	})
+	w.run("finish", func(*testing.T) {
+		finishTime, _ := a.finishUpgrade(ctx)
+		w.Say("the whole upgrade took %.0f s", (took + finishTime).Seconds())
+	})
+}
+
+// fastKubeadmSettings gives kubeadm the flags of the component for fast restarts. The nodes have no images for new add-ons.
+const fastKubeadmSettings = `kind: ClusterConfiguration
 proxy: {disabled: true}
 dns: {disabled: true}
 apiServer:
   extraArgs:
   - {name: shutdown-delay-duration, value: 3s}
   - {name: shutdown-watch-termination-grace-period, value: 2s}
-  - {name: etcd-servers, value: "https://%s:2379,https://%s:2379,https://%s:2379"}
 `
 
-// writeProbePatches gives kubeadm the startup probes of the graceful component.
+// allMembersSetting continues fastKubeadmSettings with the list of the graceful component.
+const allMembersSetting = `  - {name: etcd-servers, value: "https://%s:2379,https://%s:2379,https://%s:2379"}
+`
+
+// writeProbePatches gives kubeadm the startup probes of the component for fast restarts.
 func writeProbePatches(dir string) error {
 	const patch = "spec: {containers: [{name: %s, startupProbe: {initialDelaySeconds: 1, periodSeconds: 1, failureThreshold: 250}}]}"
 	err := os.MkdirAll(dir, 0o700)
@@ -114,14 +138,25 @@ func writeProbePatches(dir string) error {
 // startKubeadmCluster returns three nodes as the previous kubeadm makes them, with an etcd that is recent enough for 3.7.
 func startKubeadmCluster(ctx context.Context, t *testing.T) *world {
 	t.Helper()
+	return startKubeadmClusterWith(ctx, t, cluster.Options{HAProxy: readExampleBalancer(t)})
+}
+
+func readExampleBalancer(t *testing.T) string {
+	t.Helper()
 	balancer, err := os.ReadFile("../../../examples/configmaps/load-balancer/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startKubeadmClusterWith(ctx, t, cluster.Options{HAProxy: string(balancer)})
+	return string(balancer)
 }
 
 func startKubeadmClusterWith(ctx context.Context, t *testing.T, options cluster.Options) *world {
+	t.Helper()
+	return startKubeadmClusterUsing(ctx, t, options, true)
+}
+
+// startKubeadmClusterUsing lets each API server use all etcd members if usesAllMembers is true, and otherwise its own.
+func startKubeadmClusterUsing(ctx context.Context, t *testing.T, options cluster.Options, usesAllMembers bool) *world {
 	t.Helper()
 	options.Kubeadm = true
 	options.HasPodNetwork = true // Otherwise kubeadm waits a minute for the Job of each preflight check.
@@ -130,7 +165,10 @@ func startKubeadmClusterWith(ctx context.Context, t *testing.T, options cluster.
 	if options.InUse {
 		w.onAllNodes((*cluster.Member).StartLoadBalancer)
 	}
-	settings := fmt.Sprintf(gracefulKubeadmSettings, w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
+	settings := fastKubeadmSettings
+	if usesAllMembers {
+		settings += fmt.Sprintf(allMembersSetting, w.Nodes[0].IP, w.Nodes[1].IP, w.Nodes[2].IP)
+	}
 	w.onAllNodes(func(m *cluster.Member) error {
 		if err := writeProbePatches(m.KubeadmPatchesDir()); err != nil {
 			return err

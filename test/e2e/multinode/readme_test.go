@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +22,9 @@ import (
 )
 
 const exampleURL = "https://git.example.com/fleet.git"
+
+// etcdContainerPattern matches the lines of etcd in the result of describeContainers.
+var etcdContainerPattern = regexp.MustCompile(`(?m)^etcd-.*$`)
 
 // adoption is a kubeadm cluster without perch, a Git server with an empty repository, and an operator's laptop.
 type adoption struct {
@@ -42,7 +46,7 @@ func TestREADME_AdoptsThreeNodes(t *testing.T) {
 		t.Fatalf("the README has %d commands for each node, want one", lines)
 	}
 	ctx := limit(t, 18*time.Minute)
-	a := newAdoption(ctx, t)
+	a := newAdoptionWith(ctx, t, cluster.Options{KubeadmProbes: true})
 	a.run("adopts without a restart", func(t *testing.T) { a.adopt(ctx, t, createRepository, setUpNode) })
 	a.run("rolls out to one node at a time", func(t *testing.T) { a.rollOut(ctx, t, pushChange) })
 	a.run("refuses a misspelled flag", func(t *testing.T) { a.refuseMistake(ctx, t) })
@@ -69,6 +73,8 @@ func (a *adoption) adopt(ctx context.Context, t *testing.T, createRepository, se
 func (a *adoption) readHead() string { return strings.TrimSpace(a.repository.Git("rev-parse", "main")) }
 
 func (a *adoption) rollOut(ctx context.Context, t *testing.T, pushChange string) {
+	listMembers := func() []string { return etcdContainerPattern.FindAllString(a.describeContainers(ctx), -1) }
+	members := listMembers()
 	observers := a.Observe()
 	fewestBackends := a.watchBackends()
 	a.runOnLaptop(ctx, "fleet", pushChange)
@@ -82,7 +88,14 @@ func (a *adoption) rollOut(ctx context.Context, t *testing.T, pushChange string)
 		if count := strings.Count(a.readAgentLog(m), "acquired rollout slot"); count != 1 {
 			t.Errorf("%s acquired a rollout slot %d times, want once", m.Name, count)
 		}
-		a.runOnNode(ctx, m, "cat /etc/kubernetes/manifests/kube-apiserver.yaml", "--shutdown-watch-termination-grace-period=2s")
+		a.runOnNode(ctx, m, "cat /etc/kubernetes/manifests/kube-apiserver.yaml", "--shutdown-watch-termination-grace-period=2s",
+			"--shutdown-delay-duration=3s", "--etcd-servers=https://127.0.0.1:2379")
+		for _, component := range cluster.Components[1:] {
+			a.runOnNode(ctx, m, "cat /etc/kubernetes/manifests/"+component+".yaml", "failureThreshold: 250")
+		}
+	}
+	if after := listMembers(); len(after) != len(a.Nodes) || !slices.Equal(after, members) {
+		t.Errorf("etcd ran in the containers %q, and now runs in %q", members, after)
 	}
 	a.runOnNode(ctx, a.Nodes[1], "perch check", "PASS  agent", ", 0 failed")
 }

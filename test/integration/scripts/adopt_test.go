@@ -35,12 +35,12 @@ func TestREADME_AdoptsRecordedManifests(t *testing.T) {
 	const down = "kube-apiserver is down for up to 30 s plus its startup time"
 	says(t, run("fleet", "perch validate .\n"), down+"; --shutdown-watch-termination-grace-period=2s would reduce")
 	if out := run("fleet", pushChange+"perch validate .\n"); strings.Contains(out, "is down") {
-		t.Errorf("with the flag perch validate printed\n%s", out)
+		t.Errorf("with the component perch validate printed\n%s", out)
 	}
 	_, table, _ := strings.Cut(manual.Section(t, "README.md", "Adopt a kubeadm cluster"), "\n| Pod |")
 	says(t, run("fleet", "perch diff HEAD~ HEAD . -o markdown || test $? = 6\n"), "| Pod |"+strings.TrimRight(table, "\n")+"\n")
 	for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
-		if out := run(node, "perch plan || test $? = 6\n"); !strings.Contains(out, "\nDowntime: "+down+".\n") || !strings.Contains(out, "Pods to restart: 1, to start: 0, to stop: 0") {
+		if out := run(node, "perch plan || test $? = 6\n"); !strings.Contains(out, "\nDowntime: "+down+".\n") || !strings.Contains(out, "Pods to restart: 3, to start: 0, to stop: 0") {
 			t.Errorf("on %s perch plan printed\n%s", node, out)
 		}
 	}

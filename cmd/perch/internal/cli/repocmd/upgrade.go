@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/upgrade"
 	"github.com/perch-gitops/perch/internal/controlplane"
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/clusterdir"
 )
 
@@ -23,6 +24,7 @@ type upgradeFlags struct {
 	via             []string
 	images          map[string]string
 	noEmulation     bool
+	noFastRestarts  bool
 	apiServersFirst bool
 	record          bool
 	dryRun          bool
@@ -45,6 +47,10 @@ etcd is upgraded first, and both etcd and Kubernetes move one minor version at a
 two steps. The first runs the new binaries with --emulated-version, and git revert undoes it. The second removes that
 flag, and is final. In a kubeadm cluster, run the printed kubeadm commands before the next minor version, because kubeadm
 cannot catch up over three.
+
+The first of those steps replaces the Pods, so it also lists components/fast-restarts in base/kustomization.yaml, and
+writes that component if it is missing. It adds shutdown flags to the API server and runs the startup probes every second.
+Flags that the repository sets are kept. A step that changes only images stays an update in place.
 
 After a plain kubeadm upgrade, --record sets the images to the versions that the nodes already run, in a single commit.
 If their registry has changed too, "perch status" adds --image to the command that it prints.
@@ -82,6 +88,7 @@ changes nothing, explains why, and exits with code 4.`,
 	cmd.Flags().StringVar(&flags.etcd, "etcd", "", "etcd `version` to upgrade to, such as 3.7.3 (default: etcd is not changed)")
 	cmd.Flags().StringSliceVar(&flags.via, "via", nil, "Kubernetes or etcd `version` to use for a minor version on the way; may be repeated")
 	cmd.Flags().BoolVar(&flags.noEmulation, "no-emulation", false, "make each minor upgrade of Kubernetes final at once")
+	cmd.Flags().BoolVar(&flags.noFastRestarts, "no-fast-restarts", false, "do not enable components/fast-restarts in a step that replaces its Pods")
 	cmd.Flags().BoolVar(&flags.apiServersFirst, "api-servers-first", false,
 		"upgrade the API servers in steps of their own (default: if a controller manager or scheduler may use a load balancer)")
 	cmd.Flags().BoolVar(&flags.record, "record", false, "record the versions that another tool has installed on all nodes, in one step")
@@ -100,6 +107,7 @@ func (f upgradeFlags) toOptions() (o upgrade.Options, err error) {
 		return o, errors.New("--record makes a single step, so it cannot be combined with --via or --api-servers-first")
 	}
 	o.NoEmulation = f.noEmulation
+	o.NoFastRestarts = f.noFastRestarts
 	o.Record = f.record
 	if o.Kubernetes, err = parseReleaseFlag("to", f.to, upgrade.KubernetesMajor); err != nil {
 		return o, err
@@ -203,7 +211,13 @@ func runUpgrade(ctx context.Context, dir string, options upgrade.Options, flags 
 		for _, edit := range plan.Edits {
 			files = append(files, edit.File)
 		}
+		for _, file := range plan.NewInputs {
+			files = lists.AppendUnique(files, file)
+		}
 		result.Commit = formatCommitCommand(dir, plan.Steps[0].Subject, !plan.Steps[0].IsRecord, files)
+		if len(plan.NewInputs) > 0 {
+			result.Commit = formatGitCommand(dir, []string{"add"}, plan.NewInputs...) + " && " + result.Commit
+		}
 	}
 	return result, nil
 }

@@ -163,8 +163,12 @@ func TestUpgrade_WorksInGeneratedRepositories(t *testing.T) {
 			if steps := r.step("--to v1.38.1").Steps; len(steps) != 2 || steps[1].Problem != "" {
 				t.Fatalf("got steps %+v, want two without a problem", steps)
 			}
-			if stat := r.Git("diff", "--shortstat", "HEAD~"); !strings.HasSuffix(stat, "6 insertions(+), 3 deletions(-)") {
-				t.Errorf("want three tags and three flags:\n%s", r.Git("diff", "HEAD~"))
+			want := "6 insertions(+), 3 deletions(-)"
+			if strings.HasPrefix(dir, testdata) {
+				want = "8 insertions(+), 3 deletions(-)"
+			}
+			if stat := r.Git("diff", "--shortstat", "HEAD~"); !strings.HasSuffix(stat, want) {
+				t.Errorf("want three tags, three flags, and fast restarts in the base that perch init wrote:\n%s", r.Git("diff", "HEAD~"))
 			}
 		})
 	}

@@ -108,6 +108,8 @@ func formatComponent(server apiServer) []byte {
 		"patches:",
 		fmt.Sprintf("- target: {kind: Pod, name: %q}", server.manifest.Name),
 		"  patch: |",
+		// kustomize gives the first position to a container that a strategic merge patch adds.
+		fmt.Sprintf("    - {op: test, path: %s/name, value: %q}", container, server.Container.Name),
 		formatAppend(container+words, configFlag, false),
 		formatAppend(container+"/volumeMounts", fmt.Sprintf("{name: %s, mountPath: %s}", volumeName, mountPath), len(server.Container.VolumeMounts) == 0),
 		formatAppend("/spec/volumes", fmt.Sprintf("{name: %[1]s, secret: {secretName: %[1]s}}", volumeName), len(pod.Spec.Volumes) == 0),

@@ -180,12 +180,7 @@ func (s *patchScope) describeMismatch(target types.Selector, rendered render.Man
 			return ""
 		}
 	}
-	selectsRenderedPod := slices.ContainsFunc(rendered, func(m render.Manifest) bool {
-		pod := newScopeObject("v1", "Pod", m.Namespace, m.Name)
-		pod.labels = m.Pod.Labels
-		pod.annotations = m.Pod.Annotations
-		return countMetConditions(conditions, pod) == len(conditions)
-	})
+	selectsRenderedPod := slices.ContainsFunc(rendered, func(m render.Manifest) bool { return selectsPod(conditions, m) })
 	switch {
 	case selectsRenderedPod && s.isInexact, len(conditions) == 0:
 		return ""
@@ -194,6 +189,14 @@ func (s *patchScope) describeMismatch(target types.Selector, rendered render.Man
 			"of its own kustomization, before that sets their namespace, name or labels; correct the target, or move the patch to the overlay"
 	}
 	return conditions[mostMet].problem + ", so this patch has no effect"
+}
+
+// selectsPod reports whether a rendered Pod meets all conditions of a target.
+func selectsPod(conditions []condition, m render.Manifest) bool {
+	pod := newScopeObject("v1", "Pod", m.Namespace, m.Name)
+	pod.labels = m.Pod.Labels
+	pod.annotations = m.Pod.Annotations
+	return countMetConditions(conditions, pod) == len(conditions)
 }
 
 // condition is one field of a target.

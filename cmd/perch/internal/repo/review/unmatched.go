@@ -30,6 +30,8 @@ type unmatchedChecker struct {
 
 	entries   []*kustomizationEntry
 	entryByID map[[2]string]*kustomizationEntry
+	// misdirected holds the patches whose settings reach a sidecar.
+	misdirected []Finding
 }
 
 type kustomization struct {
@@ -66,6 +68,9 @@ func warnAboutIneffectiveEntries(c *comparison) {
 				c.warnings.add(Finding{File: warning.File, Line: warning.Line, Field: warning.Field, Message: warning.Message})
 			}
 		}
+	}
+	for _, finding := range u.misdirected {
+		c.warnings.add(finding)
 	}
 	for _, entry := range u.entries {
 		if !entry.matched {

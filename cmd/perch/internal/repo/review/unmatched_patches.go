@@ -59,10 +59,15 @@ func (u *unmatchedChecker) checkPatches(dir string, scope *patchScope, rendered 
 
 func (u *unmatchedChecker) checkPatchList(k *kustomization, field string, patches []types.Patch, scope *patchScope, rendered render.Manifests) {
 	for i, patch := range patches {
+		documents := u.readPatch(path.Dir(k.file), patch)
 		if patch.Target != nil { // Without a target, kustomize fails if a patch matches nothing.
-			u.recordEntry(k, fmt.Sprintf("%s[%d]", field, i), scope.describeMismatch(*patch.Target, rendered))
+			entry := fmt.Sprintf("%s[%d]", field, i)
+			u.recordEntry(k, entry, scope.describeMismatch(*patch.Target, rendered))
+			if problem := describeSidecarSetting(*patch.Target, documents, rendered); problem != "" {
+				u.misdirected = append(u.misdirected, Finding{File: k.file, Line: k.doc.NearestLine(entry), Field: entry, Message: problem})
+			}
 		}
-		scope.applyPatch(patch, u.readPatch(path.Dir(k.file), patch))
+		scope.applyPatch(patch, documents)
 	}
 }
 

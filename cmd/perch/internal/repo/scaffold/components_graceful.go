@@ -1,9 +1,8 @@
 package scaffold
 
 import (
-	"cmp"
 	"fmt"
-	"regexp"
+	"path"
 	"slices"
 	"strings"
 
@@ -16,7 +15,7 @@ const gracefulHeader = `# Settings that keep clients from noticing the restart o
 # that removes an API server within 3 seconds of a failing /readyz; see upgrade.md in perch's manual.
 #
 # This component takes effect once ../../base/kustomization.yaml lists it, which restarts each Pod that it patches:
-#   components: [../` + GracefulDir + `]
+#   components: [../` + gracefulDir + `]
 `
 
 const releaseLeaseHeader = `# Makes the controller manager release its Lease when it terminates, so that another node takes over at once. The feature
@@ -26,75 +25,27 @@ const releaseLeaseHeader = `# Makes the controller manager release its Lease whe
 #   components: [../` + releaseLeaseDir + `]
 `
 
-// patchTarget locates the flags of a component, which are in the same place on all nodes.
-type patchTarget struct {
-	namespace string
-	pod       string
-	container int
-	// field is command or args, whichever ends the command line.
-	field string
-}
-
-// sharedComponent is a control-plane component on all nodes that run it.
-type sharedComponent struct {
-	patchTarget
-	pods      []*corev1.Pod
-	instances []controlplane.Component
-}
-
-// findSharedComponent returns false if no node runs a component, or if one patch cannot append a flag to all its instances.
-func findSharedComponent(nodes [][]*corev1.Pod, name string) (sharedComponent, bool) {
-	var shared sharedComponent
-	for _, pods := range nodes {
-		pod, instance, found := controlplane.FindAmong(pods, name)
-		if !found {
-			continue
-		}
-		target := patchTarget{namespace: pod.Namespace, pod: pod.Name, field: "command"}
-		target.container = slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == instance.Container.Name })
-		if len(instance.Container.Args) > 0 {
-			target.field = "args"
-		}
-		_, isDirect := instance.Invocation()
-		isConsistent := len(shared.pods) == 0 || shared.patchTarget == target
-		if !isDirect || !isConsistent || target.container < 0 {
-			return sharedComponent{}, false
-		}
-		shared.patchTarget = target
-		shared.pods = append(shared.pods, pod)
-		shared.instances = append(shared.instances, instance)
+// generateGracefulComponent returns the settings for fast restarts, and those that let API servers use all etcd members. If
+// includesFastRestarts is true, it refers to that component, and the Pods must already have its settings.
+func generateGracefulComponent(nodes [][]*corev1.Pod, includesFastRestarts bool) string {
+	servers, found := findSharedComponent(nodes, controlplane.APIServer)
+	if !found {
+		return ""
 	}
-	return shared, len(shared.pods) > 0
-}
-
-// hasFlag reports whether any node sets a flag to a value that contains text.
-func (s sharedComponent) hasFlag(flag, text string) bool {
-	return slices.ContainsFunc(s.instances, func(c controlplane.Component) bool {
-		return slices.ContainsFunc(c.Values(flag), func(value string) bool { return strings.Contains(value, text) })
-	})
-}
-
-// formatPatch returns an item for the list of patches.
-func (t patchTarget) formatPatch(operations string) string {
-	return fmt.Sprintf("- target: %s\n  patch: |\n%s", formatTarget(t.namespace, t.pod), operations)
-}
-
-func (t patchTarget) formatAppend(comment, flag string) string {
-	return fmt.Sprintf("    # %s\n    - {op: add, path: /spec/containers/%d/%s/-, value: %q}\n", comment, t.container, t.field, flag)
-}
-
-func generateGracefulComponent(nodes [][]*corev1.Pod) string {
 	list := formatEtcdServers(nodes)
-	patches := formatStartupProbePatches(nodes)
+	memberPatch := ""
 	listsSeveralMembers := func(pods []*corev1.Pod) bool { return controlplane.ListSharedEndpoints(pods) != nil }
 	if list != "" || slices.ContainsFunc(nodes, listsSeveralMembers) {
-		patch, isSafe := formatMemberPatch(nodes)
-		patches += patch
-		if !isSafe {
+		var isSafe bool
+		if memberPatch, isSafe = formatMemberPatch(nodes); !isSafe {
 			list = ""
 		}
 	}
-	return formatGracefulComponent(nodes, gracefulHeader, patches, list)
+	body := formatRestartSettings(nodes, servers, memberPatch, list)
+	if includesFastRestarts {
+		body = "components: [../" + path.Base(FastRestartsDir) + "]\n" + body
+	}
+	return formatComponent(gracefulHeader, body)
 }
 
 // formatMemberPatch returns a patch that keeps the members beside the API servers from starting an empty cluster, or "" if
@@ -116,53 +67,6 @@ func formatMemberPatch(nodes [][]*corev1.Pod) (patch string, isSafe bool) {
 	}
 	const comment = "Exit without data, instead of serving an empty cluster to the API servers of all nodes. The last copy of the flag wins."
 	return members.formatPatch(members.formatAppend(comment, controlplane.ExistingClusterArgument)), true
-}
-
-// formatGracefulComponent leaves out the flags that a node already has, because an appended flag would override them.
-func formatGracefulComponent(nodes [][]*corev1.Pod, header, patches, replacements string) string {
-	servers, found := findSharedComponent(nodes, controlplane.APIServer)
-	if !found {
-		return ""
-	}
-	operations := ""
-	added := map[string]string{}
-	for _, flag := range controlplane.ShutdownFlags {
-		if !servers.hasFlag(flag.Name, "") {
-			operations += servers.formatAppend(flag.Purpose, flag.String())
-			added[flag.Name] = flag.Value
-		}
-	}
-	operations += formatGracePeriod(servers, added)
-	if operations != "" {
-		patches = servers.formatPatch(operations) + patches
-	}
-	body := replacements
-	if patches != "" {
-		body = "patches:\n" + patches + body
-	}
-	if body == "" {
-		return ""
-	}
-	return header + componentType + body
-}
-
-// formatGracePeriod returns an operation that extends the grace period if it is too short for the added flags, or "".
-func formatGracePeriod(servers sharedComponent, added map[string]string) string {
-	var needed, longest int64
-	isTooShort := false
-	for i, server := range servers.instances {
-		seconds := controlplane.ShutdownSeconds(func(flag string) string { return cmp.Or(added[flag], server.Get(flag)) })
-		granted := controlplane.GracePeriodSeconds(servers.pods[i])
-		isTooShort = isTooShort || granted <= seconds
-		needed = max(needed, seconds)
-		longest = max(longest, granted)
-	}
-	if !isTooShort {
-		return ""
-	}
-	const marginSeconds = 10 // Requests in flight need time, too.
-	return fmt.Sprintf("    # The kubelet must not kill the server before it has shut down.\n    - {op: add, path: /spec/terminationGracePeriodSeconds, value: %d}\n",
-		max(longest, needed+marginSeconds, corev1.DefaultTerminationGracePeriodSeconds))
 }
 
 const etcdServersPrefix = "--etcd-servers="
@@ -191,15 +95,11 @@ func formatEtcdServers(nodes [][]*corev1.Pod) string {
 	if isComplete {
 		return ""
 	}
-	return fmt.Sprintf(`replacements:
-# Use the other etcd members while one restarts. These must be the members of one cluster, each with a server certificate for
+	return fmt.Sprintf(`# Use the other etcd members while one restarts. These must be the members of one cluster, each with a server certificate for
 # its address. perch node add and perch node remove keep the list current.
 - sourceValue: %s
   targets:
-  - select: {kind: Pod, namespace: %s, name: %s}
-    fieldPaths: ["spec.containers.%d.%s.[=%s]"]
-`, quoteYAML(etcdServersPrefix+strings.Join(topology.EtcdURLs, ",")), quoteYAML(servers.namespace), quoteYAML(regexp.QuoteMeta(servers.pod)),
-		servers.container, servers.field, etcdServersPrefix)
+%s`, quoteYAML(etcdServersPrefix+strings.Join(topology.EtcdURLs, ",")), servers.formatWordTarget(etcdServersPrefix))
 }
 
 // generateReleaseLeaseComponent appends a second --feature-gates flag. The controller manager merges repeated flags, but
@@ -214,5 +114,5 @@ func generateReleaseLeaseComponent(nodes [][]*corev1.Pod) string {
 		gate = "kube:" + gate
 	}
 	operation := managers.formatAppend("A repeated --feature-gates flag adds to the earlier ones.", "--feature-gates="+gate)
-	return releaseLeaseHeader + componentType + "patches:\n" + managers.formatPatch(operation)
+	return formatComponent(releaseLeaseHeader, "patches:\n"+managers.formatPatch(operation))
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/perch-gitops/perch/internal/controlplane"
 )
 
 // These defaults are from SetDefaults_Probe in k8s.io/kubernetes/pkg/apis/core/v1/defaults.go.
@@ -15,7 +13,7 @@ const (
 	defaultProbeFailureThreshold = 3
 )
 
-const startupProbeComment = "# Notice within a second that a component has started, and give it at least as long to start as before.\n"
+const startupProbeComment = "    # Notice within a second that the component has started, and give it at least as long to start as before.\n"
 
 // probeTiming determines when the kubelet runs a startup probe, and when it gives up.
 type probeTiming struct {
@@ -24,27 +22,20 @@ type probeTiming struct {
 	maxFailures   int32
 }
 
-// formatStartupProbePatches returns patches that run the startup probes every second, or "". kubeadm's probes wait for ten
-// seconds, during which a rollout cannot go on. etcd is left alone, because a new probe would replace even the only member.
-func formatStartupProbePatches(nodes [][]*corev1.Pod) string {
-	patches := ""
-	for _, name := range []string{controlplane.APIServer, controlplane.ControllerManager, controlplane.Scheduler} {
-		component, found := findSharedComponent(nodes, name)
-		if !found {
-			continue
-		}
-		if operations := component.formatStartupProbe(); operations != "" {
-			patches += component.formatPatch(operations)
-		}
+func readProbeTiming(probe *corev1.Probe) probeTiming {
+	return probeTiming{
+		delaySeconds:  probe.InitialDelaySeconds,
+		periodSeconds: cmp.Or(probe.PeriodSeconds, defaultProbePeriodSeconds),
+		maxFailures:   cmp.Or(probe.FailureThreshold, defaultProbeFailureThreshold),
 	}
-	if patches == "" {
-		return ""
-	}
-	return startupProbeComment + patches
 }
 
-// formatStartupProbe returns "" unless all nodes have a slow startup probe with the same timing. The timeout stays, because
-// a shorter one could keep a busy server from ever passing.
+// patienceSeconds returns how long a container may take to start.
+func (t probeTiming) patienceSeconds() int32 { return t.delaySeconds + t.periodSeconds*t.maxFailures }
+
+// formatStartupProbe returns operations that run the startup probe every second. kubeadm's probes wait for ten seconds, during
+// which a rollout cannot go on. The result is "" unless all nodes have a slow startup probe with the same timing. The timeout
+// stays, because a shorter one could keep a busy server from ever passing.
 func (s sharedComponent) formatStartupProbe() string {
 	var shared probeTiming
 	for i, pod := range s.pods {
@@ -52,11 +43,7 @@ func (s sharedComponent) formatStartupProbe() string {
 		if probe == nil {
 			return ""
 		}
-		timing := probeTiming{
-			delaySeconds:  probe.InitialDelaySeconds,
-			periodSeconds: cmp.Or(probe.PeriodSeconds, defaultProbePeriodSeconds),
-			maxFailures:   cmp.Or(probe.FailureThreshold, defaultProbeFailureThreshold),
-		}
+		timing := readProbeTiming(probe)
 		if i > 0 && timing != shared {
 			return ""
 		}
@@ -65,10 +52,10 @@ func (s sharedComponent) formatStartupProbe() string {
 	if shared.delaySeconds <= 1 && shared.periodSeconds == 1 {
 		return ""
 	}
-	patienceSeconds := shared.delaySeconds + shared.periodSeconds*shared.maxFailures
 	set := func(field string, value int32) string {
 		return fmt.Sprintf("    - {op: add, path: /spec/containers/%d/startupProbe/%s, value: %d}\n", s.container, field, value)
 	}
 	// kubeadm join would drop a delay of 0, and the new node would restart its Pods to get it back.
-	return set("initialDelaySeconds", 1) + set("periodSeconds", 1) + set("failureThreshold", patienceSeconds)
+	return startupProbeComment + set("initialDelaySeconds", 1) + set("periodSeconds", 1) +
+		set("failureThreshold", shared.patienceSeconds())
 }

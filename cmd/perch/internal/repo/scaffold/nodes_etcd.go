@@ -147,7 +147,7 @@ func (e *nodeEditor) noteUneditedServers(after renderedFleet) {
 // readOverlayFiles returns the fleet file, and the files in the directories of all overlays and of the graceful component.
 func (e *nodeEditor) readOverlayFiles() (map[string][]byte, error) {
 	fleet, err := readFleet(e.tree)
-	overlays := []string{GracefulDir}
+	overlays := []string{gracefulDir}
 	for _, entry := range fleet.Overlays {
 		overlays = append(overlays, entry.Path)
 	}

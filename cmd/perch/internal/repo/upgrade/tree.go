@@ -38,7 +38,7 @@ func (t editedTree) Open(name string) (fs.File, error) {
 	return fstest.MapFS{path.Base(name): {Data: []byte(t.text(name))}}.Open(path.Base(name))
 }
 
-// ReadDir implements fs.ReadDirFS. Edits neither add nor remove files.
+// ReadDir implements fs.ReadDirFS. No tree that is rendered adds or removes files.
 func (t editedTree) ReadDir(name string) ([]fs.DirEntry, error) { return fs.ReadDir(t.base, name) }
 
 func (t editedTree) listReadFiles() []string { return slices.Sorted(maps.Keys(t.original)) }
@@ -65,7 +65,7 @@ func (t editedTree) edits() (edits Edits) {
 	return edits
 }
 
-// Edit is the old and new content of a file.
+// Edit is the old and new content of a file. Before is empty for a new file.
 type Edit struct{ File, Before, After string }
 
 // Edits is a list of edits, sorted by file name.

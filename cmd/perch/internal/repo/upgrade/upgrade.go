@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/repo/review"
+	"github.com/perch-gitops/perch/cmd/perch/internal/repo/scaffold"
 	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
@@ -32,6 +33,8 @@ type Options struct {
 	Via []Release
 	// NoEmulation makes each minor upgrade of Kubernetes final at once.
 	NoEmulation bool
+	// NoFastRestarts keeps the steps from enabling the component for fast restarts.
+	NoFastRestarts bool
 	// Record plans a single step for releases that another tool has installed.
 	Record bool
 	// Images holds, by component, the whole images to record instead of those that the old images suggest.
@@ -75,8 +78,10 @@ type Renderer func(ctx context.Context, tree fs.FS) (Fleet, error)
 type Plan struct {
 	Steps []Step
 	// Edits is empty if there are no steps, or if the first step has a problem.
-	Edits    Edits
-	Warnings []string
+	Edits Edits
+	// NewInputs lists the files that affect a Pod only after those edits. Git may not have them yet.
+	NewInputs []string
+	Warnings  []string
 	// Kubeadm is the part that follows the last step. It is the zero value if Kubernetes is not upgraded.
 	Kubeadm KubeadmPart
 	// HasUnmanagedEtcd is true if the API servers use an etcd that is not in the repository.
@@ -95,7 +100,9 @@ func Prepare(ctx context.Context, tree fs.FS, renderFleet Renderer, o Options) (
 	if err != nil {
 		return Plan{}, err
 	}
+	wantsFastRestarts := !o.NoFastRestarts && !o.Record
 	for i := range plan.Steps {
+		before := work.fleet
 		plan.Steps[i].Notes = append(plan.Steps[i].Notes, describeExternalEtcd(work.fleet, plan.Steps[i])...)
 		warnings, err := work.applyStep(ctx, plan.Steps[i])
 		if refusal, isRefusal := errors.AsType[*RefusalError](err); isRefusal {
@@ -108,11 +115,23 @@ func Prepare(ctx context.Context, tree fs.FS, renderFleet Renderer, o Options) (
 		for _, warning := range warnings {
 			plan.Warnings = lists.AppendUnique(plan.Warnings, warning)
 		}
+		// Later steps are planned without the component, which holds no value that they edit.
+		var restartFiles map[string]string
+		if wantsFastRestarts {
+			var note string
+			if restartFiles, note = work.proposeFastRestarts(ctx, before, plan.Steps[i]); note != "" {
+				plan.Steps[i].Notes = append(plan.Steps[i].Notes, note)
+			}
+			wantsFastRestarts = len(restartFiles) == 0
+		}
 		if i == 0 {
-			plan.Edits = work.tree.edits()
+			plan.Edits = work.tree.with(restartFiles).edits()
+			if len(restartFiles) > 0 {
+				plan.NewInputs = []string{scaffold.FastRestartsFile}
+			}
 		}
 	}
-	return plan, nil
+	return plan, context.Cause(ctx)
 }
 
 // RefusalError explains why an upgrade or one of its steps is not safe, and how to proceed.

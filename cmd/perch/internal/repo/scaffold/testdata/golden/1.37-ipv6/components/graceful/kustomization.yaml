@@ -5,31 +5,14 @@
 #   components: [../components/graceful]
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
+components: [../fast-restarts]
 patches:
 - target: {kind: Pod, namespace: kube-system, name: kube-apiserver}
   patch: |
-    # Fail /readyz but keep serving, until the load balancer has removed this server.
-    - {op: add, path: /spec/containers/0/command/-, value: "--shutdown-delay-duration=3s"}
-    # Close watches gradually, instead of holding them until the kubelet kills the server.
-    - {op: add, path: /spec/containers/0/command/-, value: "--shutdown-watch-termination-grace-period=2s"}
-# Notice within a second that a component has started, and give it at least as long to start as before.
-- target: {kind: Pod, namespace: kube-system, name: kube-apiserver}
-  patch: |
-    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 1}
-    - {op: add, path: /spec/containers/0/startupProbe/periodSeconds, value: 1}
-    - {op: add, path: /spec/containers/0/startupProbe/failureThreshold, value: 250}
-- target: {kind: Pod, namespace: kube-system, name: kube-controller-manager}
-  patch: |
-    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 1}
-    - {op: add, path: /spec/containers/0/startupProbe/periodSeconds, value: 1}
-    - {op: add, path: /spec/containers/0/startupProbe/failureThreshold, value: 250}
-- target: {kind: Pod, namespace: kube-system, name: kube-scheduler}
-  patch: |
-    - {op: add, path: /spec/containers/0/startupProbe/initialDelaySeconds, value: 1}
-    - {op: add, path: /spec/containers/0/startupProbe/periodSeconds, value: 1}
-    - {op: add, path: /spec/containers/0/startupProbe/failureThreshold, value: 250}
+    - {op: test, path: /spec/containers/0/name, value: "kube-apiserver"}
 - target: {kind: Pod, namespace: kube-system, name: etcd}
   patch: |
+    - {op: test, path: /spec/containers/0/name, value: "etcd"}
     # Exit without data, instead of serving an empty cluster to the API servers of all nodes. The last copy of the flag wins.
     - {op: add, path: /spec/containers/0/command/-, value: "--initial-cluster-state=existing"}
 replacements:

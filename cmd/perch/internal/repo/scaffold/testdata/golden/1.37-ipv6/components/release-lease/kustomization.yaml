@@ -8,5 +8,6 @@ kind: Component
 patches:
 - target: {kind: Pod, namespace: kube-system, name: kube-controller-manager}
   patch: |
+    - {op: test, path: /spec/containers/0/name, value: "kube-controller-manager"}
     # A repeated --feature-gates flag adds to the earlier ones.
     - {op: add, path: /spec/containers/0/command/-, value: "--feature-gates=ControllerManagerReleaseLeaderElectionLockOnExit=true"}
