@@ -38,6 +38,11 @@ func Detect(pod *corev1.Pod) []Component {
 	return lists.Map(identifyContainers(pod), candidate.parse)
 }
 
+// ListComponentNames returns the names of the components that Detect returns, without parsing their flags.
+func ListComponentNames(pod *corev1.Pod) []string {
+	return lists.Map(identifyContainers(pod), func(c candidate) string { return c.name })
+}
+
 // Find returns the named component if the Pod runs it.
 func Find(pod *corev1.Pod, name string) (Component, bool) {
 	for _, c := range identifyContainers(pod) {

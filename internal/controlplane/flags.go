@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -18,22 +17,28 @@ type Flag struct {
 	Start, End int
 }
 
-// flagPattern matches a word that starts a flag. A negative number and a lone dash, which means standard output, are values.
-var flagPattern = regexp.MustCompile(`^(--[^-=]|-[^-=0-9])`)
+// isFlag reports whether a word starts a flag. A negative number and a lone dash, which means standard output, are values.
+func isFlag(word string) bool {
+	if name, hasTwoDashes := strings.CutPrefix(word, "--"); hasTwoDashes {
+		return name != "" && !strings.ContainsAny(name[:1], "-=")
+	}
+	name, hasDash := strings.CutPrefix(word, "-")
+	return hasDash && name != "" && !strings.ContainsAny(name[:1], "=0123456789")
+}
 
 // ParseFlags returns the flags of a command line in order, and skips its other words. It accepts the forms that etcd and
 // the Kubernetes programs accept: --flag=value, --flag value, and a bare --flag for true, each with one dash or two. These
 // programs take no positional arguments, so a non-flag word after a flag is that flag's value.
 func ParseFlags(words []string) (flags []Flag) {
 	for i := 0; i < len(words); i++ {
-		if !flagPattern.MatchString(words[i]) {
+		if !isFlag(words[i]) {
 			continue
 		}
 		name, value, hasValue := strings.Cut(strings.TrimLeft(words[i], "-"), "=")
 		flag := Flag{Name: strings.ReplaceAll(name, "_", "-"), Value: value, HasValue: true, Start: i}
 		switch {
 		case hasValue:
-		case i+1 < len(words) && words[i+1] != "--" && !flagPattern.MatchString(words[i+1]):
+		case i+1 < len(words) && words[i+1] != "--" && !isFlag(words[i+1]):
 			i++
 			flag.Value = words[i]
 		default:
@@ -41,20 +46,23 @@ func ParseFlags(words []string) (flags []Flag) {
 			flag.HasValue = false
 		}
 		flag.End = i + 1
-		flags = append(flags, flag)
+		flags = append(slices.Grow(flags, len(words)-i), flag)
 	}
 	return flags
 }
 
 // RemoveFlags returns a copy of a command line without the flags that match, and without their values.
 func RemoveFlags(words []string, matches func(Flag) bool) []string {
+	return removeWords(words, slices.DeleteFunc(ParseFlags(words), func(flag Flag) bool { return !matches(flag) }))
+}
+
+// removeWords returns a copy of a command line without the words of some of its flags, which must be in order.
+func removeWords(words []string, flags []Flag) []string {
 	var rest []string
 	next := 0
-	for _, flag := range ParseFlags(words) {
-		if matches(flag) {
-			rest = append(rest, words[next:flag.Start]...)
-			next = flag.End
-		}
+	for _, flag := range flags {
+		rest = append(rest, words[next:flag.Start]...)
+		next = flag.End
 	}
 	return slices.Concat(rest, words[next:])
 }

@@ -61,12 +61,13 @@ func (s Settings) All() map[string]string {
 func ParseSettings(c corev1.Container) Settings { return detectProgram(c).settings() }
 
 func newSettings(words []string, env map[string]string) Settings {
-	s := Settings{flags: map[string]string{}, env: env, values: map[string][]string{}}
-	for _, flag := range ParseFlags(words) {
+	flags := ParseFlags(words)
+	s := Settings{flags: make(map[string]string, len(flags)), env: env, values: make(map[string][]string, len(flags))}
+	for _, flag := range flags {
 		s.flags[flag.Name] = flag.Value
 		s.values[flag.Name] = append(s.values[flag.Name], flag.Value)
 	}
-	for _, word := range RemoveFlags(words, func(Flag) bool { return true }) {
+	for _, word := range removeWords(words, flags) {
 		if !IsResolved(word) {
 			s.IncompleteReason = "it takes flags from " + word + ", which can only be resolved on the node"
 		}

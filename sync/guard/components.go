@@ -62,10 +62,11 @@ func (p instance) String() string { return p.name + " " + p.version.String() }
 func findInstances(set render.Manifests, components ...string) []instance {
 	var found []instance
 	for _, m := range set {
-		for _, c := range controlplane.Detect(m.Pod) {
-			if !slices.Contains(components, c.Name) {
+		for _, name := range controlplane.ListComponentNames(m.Pod) {
+			if !slices.Contains(components, name) {
 				continue
 			}
+			c, _ := controlplane.Find(m.Pod, name)
 			hostFile := func(file string) string {
 				onHost, _ := controlplane.HostFile(m.Pod, c.Container, file) // The path is empty after an error.
 				return onHost

@@ -78,12 +78,12 @@ func EstimateNodeDowntimes(changes []manifestdir.Change, inPlaceBlockers map[str
 		if !isRestart(change) {
 			continue
 		}
-		isInPlace := change.CanUpdateInPlace() && inPlaceBlockers[change.File] == nil
 		for _, server := range controlplane.Detect(change.Old.Pod) {
 			estimateShutdown, ok := shutdownEstimators[server.Name]
 			if !ok {
 				continue
 			}
+			isInPlace := change.CanUpdateInPlace() && inPlaceBlockers[change.File] == nil
 			d := Downtime{Pod: change.Pod(), Server: server.Name, Seconds: estimateShutdown(server, controlplane.GracePeriodSeconds(change.Old.Pod))}
 			if server.Name == controlplane.Etcd && !isInPlace {
 				d.Seconds += mirrorPodDeletionSeconds

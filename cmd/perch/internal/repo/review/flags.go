@@ -18,8 +18,9 @@ func warnAboutRepeatedFlags(c *comparison) {
 		}
 		for _, m := range t.after {
 			for _, component := range controlplane.Detect(m.Pod) {
+				earlier := findComponent(t.before.Of(m.File), component.Name)
 				for _, flag := range component.Flags() {
-					if overridden, found := findOverriddenCopy(flag, listValues(t.before.Of(m.File), component.Name, flag), component.Values(flag)); found {
+					if overridden, found := findOverriddenCopy(flag, earlier.Values(flag), component.Values(flag)); found {
 						c.warnings.addFor(t.Target, Finding{Pod: m.String(), Field: "--" + flag, Message: describeOverriddenCopy(component, flag, overridden)})
 					}
 				}
@@ -33,13 +34,13 @@ func describeOverriddenCopy(component controlplane.Component, flag, overridden s
 		"to change a flag, edit its existing copy", component.Name, flag, overridden, flag, component.Get(flag))
 }
 
-// listValues returns the values of a component's flag in a manifest, which may be nil.
-func listValues(m *render.Manifest, component, flag string) []string {
+// findComponent returns a component of a manifest, which may be nil. A missing component has no flags.
+func findComponent(m *render.Manifest, name string) controlplane.Component {
 	if m == nil {
-		return nil
+		return controlplane.Component{}
 	}
-	found, _ := controlplane.Find(m.Pod, component)
-	return found.Values(flag)
+	found, _ := controlplane.Find(m.Pod, name)
+	return found
 }
 
 // findOverriddenCopy returns a value that the last copy of a flag overrides, unless the change only edits that last copy or
