@@ -1,6 +1,7 @@
 package render
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -32,9 +33,9 @@ type Batch struct {
 	builtOverlays map[string]builtOverlay
 	// results is keyed by resultKey.
 	results map[string]nodeResult
-	// buildCache holds kustomize's output, keyed by a hash of its input. A build that has timed out may still write to
-	// it.
-	buildCache *sync.Map
+	// listings is shared by the readers of all overlays, because one directory may hold hundreds of them.
+	listings map[string]map[string]fs.FileMode
+	cache    contentCache
 }
 
 // nodeResult is the result of rendering for a node. The manifests are shared between nodes.
@@ -45,16 +46,27 @@ type nodeResult struct {
 
 // NewBatch returns a Batch for a tree.
 func NewBatch(tree fs.FS) *Batch {
-	return newRenderer().newBatch(tree, new(sync.Map))
+	r := newRenderer()
+	if batchRunner != nil {
+		r.run = batchRunner.run
+	}
+	return r.newBatch(tree, newContentCache())
 }
 
-func (r renderer) newBatch(tree fs.FS, buildCache *sync.Map) *Batch {
-	return &Batch{renderer: r, tree: tree, builtOverlays: map[string]builtOverlay{}, results: map[string]nodeResult{}, buildCache: buildCache}
+func (r renderer) newBatch(tree fs.FS, cache contentCache) *Batch {
+	return &Batch{
+		renderer:      r,
+		tree:          tree,
+		builtOverlays: map[string]builtOverlay{},
+		results:       map[string]nodeResult{},
+		listings:      map[string]map[string]fs.FileMode{},
+		cache:         cache,
+	}
 }
 
 // Beside returns a Batch for another tree, such as an earlier commit. Overlays that are identical in both trees are
 // built only once.
-func (b *Batch) Beside(tree fs.FS) *Batch { return b.renderer.newBatch(tree, b.buildCache) }
+func (b *Batch) Beside(tree fs.FS) *Batch { return b.renderer.newBatch(tree, b.cache) }
 
 // Overlays is like the package-level Overlays function, for the batch's tree. The returned Pods are shared between
 // nodes and must not be modified.
@@ -98,7 +110,10 @@ func (b *Batch) buildOverlay(ctx context.Context, overlay string) (builtOverlay,
 	defer cancel()
 	r := b.renderer
 	r.run = b.runCached
-	part, err := r.build(ctx, newTreeReader(ctx, b.tree, r.limits), overlay)
+	src := newTreeReader(ctx, b.tree, r.limits)
+	src.listings = b.listings
+	src.cache = b.cache
+	part, err := r.build(ctx, src, overlay)
 	if err != nil {
 		return part, err
 	}
@@ -117,12 +132,12 @@ func (b *Batch) runCached(memory filesys.FileSystem, dir string) (resmap.ResMap,
 		return nil, err
 	}
 	key := sha256.Sum256(fmt.Appendf(nil, "%x %x", dir, files)) // fmt prints maps in key order.
-	if cached, ok := b.buildCache.Load(key); ok {
+	if cached, ok := b.cache.builds.Load(key); ok {
 		return cached.(resmap.ResMap), nil
 	}
 	objects, err := b.renderer.run(memory, dir)
 	if err == nil {
-		b.buildCache.Store(key, objects)
+		b.cache.builds.Store(key, objects)
 	}
 	return objects, err
 }
@@ -153,6 +168,11 @@ func nodeNameKey(nodeName string, isCompared bool) string {
 	return "length " + strconv.Itoa(len(nodeName))
 }
 
+// podNodeKey is like nodeNameKey, for one Pod in the JSON form that encodePod returns.
+func podNodeKey(canonical []byte, nodeName string) string {
+	return nodeNameKey(nodeName, bytes.Contains(canonical, []byte(`"nodeName"`)))
+}
+
 // hasNodeName reports whether any object sets spec.nodeName.
 func (b builtOverlay) hasNodeName() bool {
 	return b.objects != nil && slices.ContainsFunc(b.objects.Resources(), hasNodeName)
@@ -171,7 +191,7 @@ func (b builtOverlay) findVariableKeys() map[string]bool {
 		return keys
 	}
 	for _, object := range b.objects.Resources() {
-		text, _ := object.MarshalJSON() //nolint:errcheck // Rendering the object reports this error for every node.
+		text, _ := b.walker.src.cache.encodeObject(object) //nolint:errcheck // Rendering the object reports this error for every node.
 		for _, match := range tokenPattern.FindAllSubmatch(text, -1) {
 			keys[string(match[1])] = true
 		}
@@ -192,16 +212,16 @@ func isCacheable(err error, nodeName string) bool {
 // exceedsLimits reports whether a node's overlays exceed the limits in total, even though each is within them.
 func (b *Batch) exceedsLimits(parts []builtOverlay) bool {
 	files := map[string]bool{}
-	var bytes int64
+	var size int64
 	for _, part := range parts {
 		for name, content := range part.walker.src.files {
 			if !files[name] {
 				files[name] = true
-				bytes += int64(len(content))
+				size += int64(len(content))
 			}
 		}
 	}
-	return len(files) > b.renderer.limits.maxFiles || bytes > b.renderer.limits.maxReadBytes
+	return len(files) > b.renderer.limits.maxFiles || size > b.renderer.limits.maxReadBytes
 }
 
 // LocateArgument returns the file and the line that give a container a word of its command and arguments. The manifest must

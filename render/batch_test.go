@@ -76,7 +76,7 @@ func (c *counted) run(memory filesys.FileSystem, dir string) (resmap.ResMap, err
 func TestAThousandNodesCostOneRenderingOfEachOverlay(t *testing.T) {
 	tree := treeOf(fleet)
 	c := &counted{}
-	b := renderer{limits: defaultLimits, run: c.run}.newBatch(tree, new(sync.Map))
+	b := renderer{limits: defaultLimits, run: c.run}.newBatch(tree, newContentCache())
 	for i := range 1000 {
 		ms, err := b.Overlays(t.Context(), []string{"well", "longer"}, fmt.Sprintf("node-%d", i))
 		if err != nil || len(ms) != 2 {
@@ -106,7 +106,7 @@ func TestABatchKeepsTheLimitsOfANode(t *testing.T) {
 	for name, set := range map[string]func(*limits){"files": func(l *limits) { l.maxFiles = 3 }, "bytes": func(l *limits) { l.maxReadBytes = 450 }} {
 		r := renderer{limits: defaultLimits, run: runKustomize}
 		set(&r.limits)
-		b := r.newBatch(tree, new(sync.Map))
+		b := r.newBatch(tree, newContentCache())
 		for _, overlay := range []string{"well", "longer"} {
 			if _, err := b.Overlays(t.Context(), []string{overlay}, "cp-1"); err != nil {
 				t.Errorf("%s: %v", name, err)
@@ -122,7 +122,7 @@ func TestABatchKeepsTheLimitsOfANode(t *testing.T) {
 
 func TestABatchDoesNotCacheErrorsOfTheMachine(t *testing.T) {
 	c := &counted{fail: transientError{errors.New("no memory")}}
-	b := renderer{limits: defaultLimits, run: c.run}.newBatch(treeOf(fleet), new(sync.Map))
+	b := renderer{limits: defaultLimits, run: c.run}.newBatch(treeOf(fleet), newContentCache())
 	if _, err := b.Overlays(t.Context(), []string{"well"}, "cp-1"); err == nil || errors.As(err, new(Problems)) {
 		t.Fatal(err)
 	}

@@ -59,9 +59,13 @@ func (w *walker) splitConfigObjects(objects []*resource.Resource) (c *configObje
 }
 
 // resolveReferences resolves a Pod's ConfigMap and Secret references and returns the result as a new document. The
-// error lists all problems with the Pod that can be detected before the references are resolved.
-func (c *configObjects) resolveReferences(doc map[string]any, text []byte, nodeName string) (map[string]any, []configmap.Directory, error) {
-	_, checkErr := podcheck.CheckWithConfigMaps(text, nodeName)
+// error lists all problems with the Pod that can be detected before the references are resolved. canonical and text are the
+// results of encodePod.
+func (c *configObjects) resolveReferences(doc map[string]any, canonical, text []byte, nodeName string) (map[string]any, []configmap.Directory, error) {
+	_, checkErr := c.walker.src.cache.unresolvedPods.get(podNodeKey(canonical, nodeName), canonical, func() (struct{}, error) {
+		_, err := podcheck.CheckWithConfigMaps(text, nodeName)
+		return struct{}{}, err
+	})
 	m, err := fromDocument(doc)
 	if err != nil {
 		return nil, nil, errors.Join(checkErr, err)
@@ -92,7 +96,7 @@ func (c *configObjects) get(kind, name string) *configmap.Object {
 	object := &configmap.Object{ConfigMap: new(corev1.ConfigMap)}
 	var problems strictyaml.Problems
 	c.decoded[res] = object
-	if text, err := res.MarshalJSON(); err != nil {
+	if text, err := c.walker.src.cache.encodeObject(res); err != nil {
 		problems.Add("", "%v", err)
 	} else if kind == "Secret" {
 		problems = c.readSecret(res, text, object)
@@ -113,7 +117,7 @@ func (c *configObjects) readConfigMap(res *resource.Resource, text []byte) (*cor
 	if !bytes.Contains(text, []byte("${")) && !nearMissPattern.Match(text) {
 		return podcheck.DecodeConfigMap(text)
 	}
-	doc, err := toUnstructured(res)
+	doc, err := c.walker.toUnstructured(res)
 	if err != nil {
 		return new(corev1.ConfigMap), toProblems(err)
 	}

@@ -43,7 +43,12 @@ func (m Manifest) stampedDocument(attempt int, uid string) map[string]any {
 
 // Content returns the YAML that the digest covers, which is used to compare manifests. For a rendered manifest it
 // equals Data. For a manifest read from disk, it is the file without comments and without the stamp.
-func (m Manifest) Content() []byte { return marshal(m.doc) }
+func (m Manifest) Content() []byte {
+	if m.content != nil {
+		return bytes.Clone(m.content)
+	}
+	return marshal(m.doc)
+}
 
 // cloneMapping returns a shallow copy of v if it is a mapping, and an empty mapping otherwise.
 func cloneMapping(v any) map[string]any {
@@ -124,12 +129,17 @@ func marshal(doc map[string]any) []byte {
 	return data
 }
 
-// toYAML encodes v as YAML. The intermediate JSON is escaped, because sigs.k8s.io/yaml parses it as YAML.
+// toYAML encodes v as YAML.
 func toYAML(v any) ([]byte, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
+	return jsonToYAML(text)
+}
+
+// jsonToYAML converts JSON to YAML. It first escapes the JSON, because sigs.k8s.io/yaml parses it as YAML.
+func jsonToYAML(text []byte) ([]byte, error) {
 	text = strictyaml.FromJSON(text)
 	out, err := yaml.JSONToYAML(text)
 	if err == nil && bytes.Contains(text, []byte(`"\t`)) {

@@ -9,7 +9,8 @@ import (
 // What Go's runtime says where its collector meets the limit is another text than that of an allocation, and comes once in some hundred times.
 func TestOutOfMemoryIsTheRepositorysFault(t *testing.T) {
 	says := func(text string) error {
-		_, err := runChild(strings.NewReader(""), []string{"/bin/sh", "-c", `printf "$0" >&2; exit 2`, text}, limits{timeout: time.Minute, maxRenderedBytes: 1 << 20})
+		runner := childRunner{command: []string{"/bin/sh", "-c", `printf "$0" >&2; exit 2`, text}, limits: limits{timeout: time.Minute, maxRenderedBytes: 1 << 20}}
+		_, err := runner.build(buildRequest{})
 		return err
 	}
 	if err := says(`SIGSEGV: segmentation violation\nPC=0x43777d m=0 sigcode=1 addr=0x0\n`); err == nil || !strings.Contains(err.Error(), "MiB of memory") {

@@ -28,8 +28,11 @@ func inItsOwnProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	Isolate(self, childArgument)
-	t.Cleanup(func() { Isolate() })
+	stop := Isolate(self, childArgument)
+	t.Cleanup(func() {
+		stop()
+		Isolate()
+	})
 }
 
 // nested are bases that include each other, with a prefix each, a component and a patch.
@@ -90,7 +93,7 @@ func TestACancelledBuildLetsTheNextOneRun(t *testing.T) {
 }
 
 func TestOfAnEndlessAnswerNoMoreIsKeptThanAllowed(t *testing.T) {
-	Isolate("/bin/cat", "/dev/zero")
+	Isolate("/usr/bin/yes")
 	t.Cleanup(func() { Isolate() })
 	memory := filesys.MakeFsInMemory()
 	if err := memory.WriteFile(memoryRoot+"/o/kustomization.yaml", nil); err != nil {

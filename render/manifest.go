@@ -58,6 +58,8 @@ type Manifest struct {
 	// doc is the unstructured document that Pod was decoded from, without the stamp. It is the input to the digest and
 	// to Bytes.
 	doc map[string]any
+	// content is the YAML form of doc. It is nil if the manifest was read from disk.
+	content []byte
 }
 
 // FileName returns the manifest file name for a Pod. Pods in kube-system use kubeadm's file names, so that a node set
@@ -99,8 +101,8 @@ func (m Manifest) Wave() int {
 		return wave
 	}
 	wave := defaultWave
-	for _, c := range controlplane.Detect(m.Pod) {
-		if componentWave, ok := componentWaves[c.Name]; ok {
+	for _, name := range controlplane.ListComponentNames(m.Pod) {
+		if componentWave, ok := componentWaves[name]; ok {
 			wave = min(wave, componentWave)
 		}
 	}

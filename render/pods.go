@@ -81,7 +81,7 @@ func (w *walker) renderObject(object *resource.Resource, nodeName string, config
 	if m, isCached := w.sharedPods[key]; isCached && canShare {
 		return m, true, nil
 	}
-	doc, err := toUnstructured(object)
+	doc, err := w.toUnstructured(object)
 	if err != nil {
 		return Manifest{}, false, err
 	}
@@ -96,8 +96,8 @@ func (w *walker) renderObject(object *resource.Resource, nodeName string, config
 }
 
 // toUnstructured converts an object to the unstructured JSON form that the digest covers.
-func toUnstructured(object *resource.Resource) (map[string]any, error) {
-	text, err := object.MarshalJSON()
+func (w *walker) toUnstructured(object *resource.Resource) (map[string]any, error) {
+	text, err := w.src.cache.encodeObject(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", object.CurId(), err)
 	}
@@ -191,7 +191,8 @@ func (w *walker) renderPod(doc map[string]any, origin, nodeName string, configs 
 // buildManifest validates a Pod, resolves its ConfigMap and Secret references, and returns its manifest. Any error
 // refers to the returned text.
 func (c *configObjects) buildManifest(doc map[string]any, nodeName string) (m Manifest, text []byte, err error) {
-	text = marshal(doc)
+	cache := c.walker.src.cache
+	canonical, text := cache.encodePod(doc)
 	if err := c.walker.checkNoPlaceholder(text); err != nil {
 		return m, text, err
 	}
@@ -199,28 +200,41 @@ func (c *configObjects) buildManifest(doc map[string]any, nodeName string) (m Ma
 	var source []byte
 	if bytes.Contains(text, []byte("configMap")) || bytes.Contains(text, []byte("secret")) {
 		source = text
-		if doc, volumes, err = c.resolveReferences(doc, text, nodeName); err != nil {
+		if doc, volumes, err = c.resolveReferences(doc, canonical, text, nodeName); err != nil {
 			return m, text, err
 		}
 		// The Pod may contain these words without referring to any object.
-		if text = marshal(doc); bytes.Equal(source, text) {
+		if canonical, text = cache.encodePod(doc); bytes.Equal(source, text) {
 			source = nil
 		}
 	}
-	if _, err := podcheck.Check(text, nodeName); err != nil {
+	m, err = cache.manifests.get(podNodeKey(canonical, nodeName), canonical, func() (Manifest, error) {
+		return decodeManifest(doc, text, nodeName)
+	})
+	if err != nil {
 		return m, text, err
 	}
-	if m, err = fromDocument(doc); err != nil {
-		return m, text, err
+	m.Volumes = volumes
+	m.Source = source
+	return m, text, checkManifestLimits(m).Err()
+}
+
+// decodeManifest validates a Pod without references, whose YAML form is text, and returns its manifest.
+func decodeManifest(doc map[string]any, text []byte, nodeName string) (Manifest, error) {
+	if _, err := podcheck.Check(text, nodeName); err != nil {
+		return Manifest{}, err
+	}
+	m, err := fromDocument(doc)
+	if err != nil {
+		return m, err
 	}
 	m.File = FileName(m.Namespace, m.Name)
 	// Encoding is the most expensive step when many nodes are rendered, so it is repeated only if necessary.
 	if m.Data = text; !reflect.DeepEqual(m.doc, doc) {
 		m.Data = marshal(m.doc)
 	}
-	m.Volumes = volumes
-	m.Source = source
-	return m, text, checkManifestLimits(m).Err()
+	m.content = m.Data
+	return m, nil
 }
 
 // checkManifestLimits checks the limits on a manifest's file name, size and wave.

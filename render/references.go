@@ -10,6 +10,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"sigs.k8s.io/kustomize/api/types"
@@ -177,6 +178,20 @@ func (w *walker) checkFile(file string, content []byte, role fileRole) (forKusto
 	if role == roleData {
 		return content
 	}
+	//nolint:errcheck // The error only keeps the result out of the cache, because each file needs its own findings.
+	forKustomize, _ = w.src.cache.checkedFiles.get(strconv.Itoa(int(role)), content, func() ([]byte, error) {
+		before := len(w.problems) + len(w.warnings)
+		checked := w.checkYAML(file, content, role)
+		if len(w.problems)+len(w.warnings) > before {
+			return checked, errors.New("the file has findings")
+		}
+		return checked, nil
+	})
+	return forKustomize
+}
+
+// checkYAML is checkFile without the cache.
+func (w *walker) checkYAML(file string, content []byte, role fileRole) (forKustomize []byte) {
 	before := len(w.problems)
 	docs, err := strictyaml.ParseDocuments(content)
 	if err != nil {

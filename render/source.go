@@ -30,6 +30,9 @@ type treeReader struct {
 	parsed      map[string][]strictyaml.Document
 	parsedBytes int
 
+	// cache is the zero value outside a Batch.
+	cache contentCache
+
 	// fleet is the parsed fleet file, which is loaded on first use.
 	fleet *nodeselect.Fleet
 }

@@ -29,7 +29,7 @@ import (
 	"github.com/perch-gitops/perch/sync/backup/store"
 )
 
-// renderChildArg is the argument that makes the process render a single overlay for its parent and exit.
+// renderChildArg is the argument that makes the process render overlays for its parent.
 const renderChildArg = "render-child"
 
 // copyChildArg is the argument that makes the process write a copy of a backup for its parent and exit.
@@ -51,15 +51,18 @@ func main() {
 	if len(os.Args) == 3 && os.Args[1] == copyChildArg {
 		os.Exit(store.Child(os.Args[2], os.Stdin, os.Stdout, os.Stderr))
 	}
+	stopRenderer := func() {}
 	if executable, err := os.Executable(); err == nil {
 		// /proc/self/exe refers to the running binary even after a package upgrade has replaced the file.
 		if _, err := os.Stat("/proc/self/exe"); err == nil {
 			executable = "/proc/self/exe"
 		}
-		render.Isolate(executable, renderChildArg)
+		stopRenderer = render.Isolate(executable, renderChildArg)
 		store.Isolate(executable, copyChildArg)
 	}
-	os.Exit(Main(os.Args[1:], os.Stdout, os.Stderr))
+	code := Main(os.Args[1:], os.Stdout, os.Stderr)
+	stopRenderer()
+	os.Exit(code)
 }
 
 // Main runs perch and returns its exit code. It writes results to stdout and diagnostics to stderr.

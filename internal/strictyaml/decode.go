@@ -54,6 +54,14 @@ func DecodePartial(data []byte, into any) (problems Problems) {
 	return doc.decodePartial(data, into)
 }
 
+// DecodePartial is like the function of that name, but does not parse data again. d must be ParseSingle's result for data.
+func (d Document) DecodePartial(data []byte, into any) Problems {
+	if problems := checkDecodedSize(data); problems != nil {
+		return problems
+	}
+	return d.decodePartial(data, into)
+}
+
 func (d Document) decodePartial(data []byte, into any) Problems {
 	problems, text := d.validate(data, into)
 	if text == nil {
@@ -89,10 +97,17 @@ func (d Document) validate(data []byte, into any) (problems Problems, text []byt
 
 // parseForDecoding is like ParseSingle, with the lower limit of a document that is parsed repeatedly.
 func parseForDecoding(data []byte) (Document, error) {
-	if err := checkNodeCount(data, maxDecodedNodes); err != nil {
-		return Document{}, Problems{{Message: err.Error() + "; shorten the file"}}
+	if problems := checkDecodedSize(data); problems != nil {
+		return Document{}, problems
 	}
 	return ParseSingle(data)
+}
+
+func checkDecodedSize(data []byte) Problems {
+	if err := checkNodeCount(data, maxDecodedNodes); err != nil {
+		return Problems{{Message: err.Error() + "; shorten the file"}}
+	}
+	return nil
 }
 
 // ParseSingle returns the only document in data. It accepts every stream that Decode accepts.

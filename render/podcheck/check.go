@@ -48,7 +48,7 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 		return nil, err
 	}
 	pod := new(corev1.Pod)
-	problems := strictyaml.DecodePartial(data, pod)
+	problems := doc.DecodePartial(data, pod)
 	text, err := ToJSON(data)
 	if err != nil {
 		return nil, strictyaml.Problems{{Message: err.Error()}}
@@ -78,13 +78,12 @@ func check(data []byte, nodeName string, withConfigMaps bool) (*corev1.Pod, erro
 // parsePodDocument rejects input that is not exactly one Pod. The kubelet would use the first document and silently
 // ignore the rest.
 func parsePodDocument(data []byte) (strictyaml.Document, error) {
-	docs, err := strictyaml.ParseDocuments(data)
-	if err == nil && len(docs) > 1 {
-		return strictyaml.Document{}, strictyaml.Problems{{Line: docs[1].StartLine(),
-			Message: "found a second document, which the kubelet would silently ignore: use one file per Pod"}}
-	}
 	doc, err := strictyaml.ParseSingle(data)
 	if err != nil {
+		if docs, err := strictyaml.ParseDocuments(data); err == nil && len(docs) > 1 {
+			return strictyaml.Document{}, strictyaml.Problems{{Line: docs[1].StartLine(),
+				Message: "found a second document, which the kubelet would silently ignore: use one file per Pod"}}
+		}
 		return strictyaml.Document{}, err
 	}
 	apiVersion, _ := doc.Scalar("apiVersion")

@@ -1,6 +1,7 @@
 package podcheck
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -17,6 +18,9 @@ import (
 // Elsewhere null means unset and is omitted from the written manifest, but the kubelet reads a null map value as an
 // empty string or zero.
 func checkNullMapValues(text []byte) (problems strictyaml.Problems) {
+	if !bytes.Contains(text, []byte("null")) {
+		return nil
+	}
 	var doc any
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return nil //nolint:nilerr // decode reports invalid JSON.
