@@ -140,7 +140,29 @@ func (r *settingsRig) describeProcesses() (processes []string) {
 	return processes
 }
 
+// listProductionGaps returns the nodes that lack each requirement of the production checklist.
+func (r *settingsRig) listProductionGaps() map[string][]string {
+	var status struct {
+		Production struct {
+			Gaps []struct {
+				Name  string
+				Nodes []string
+			}
+		}
+	}
+	r.check(json.Unmarshal([]byte(r.inClone("perch fleet status -o json 2>/dev/null", 0)), &status))
+	gaps := map[string][]string{}
+	for _, gap := range status.Production.Gaps {
+		gaps[gap.Name] = gap.Nodes
+	}
+	return gaps
+}
+
 func (r *settingsRig) turnOn() {
+	nodes := len(r.ControlPlanes)
+	if gaps := r.listProductionGaps(); len(gaps["backups"]) != nodes || len(gaps["monitoring"]) != nodes {
+		r.t.Errorf("gaps before the commit = %q, want backups and monitoring on all nodes", gaps)
+	}
 	nodeKeys := recipientPattern.FindAllString(r.inClone(manual.Blocks(r.t, "docs/secrets.md", "Set up", "sh")[0], 0), -1)
 	if len(nodeKeys) != len(r.ControlPlanes) {
 		r.t.Fatalf("public keys = %q, want one for each node", nodeKeys)
@@ -166,6 +188,10 @@ func (r *settingsRig) turnOn() {
 		return slices.ContainsFunc(r.store.List(r.t), func(key string) bool {
 			return strings.HasSuffix(key, ".tar.zst.age") && !strings.Contains(key, "write-test")
 		})
+	})
+	testutil.Await(r.t, 3*time.Minute, "the line about production counts the copy and the monitoring", func() bool {
+		gaps := r.listProductionGaps()
+		return len(gaps["backups"]) < nodes && len(gaps["monitoring"]) == 0 && len(gaps["signatures"]) == nodes
 	})
 }
 
