@@ -7,13 +7,13 @@ import (
 )
 
 func TestCauses_FormatRevert(t *testing.T) {
-	commits := []state.Cause{{Commit: "new"}, {Commit: "old"}}
+	commits := []state.Cause{{Commit: "c2"}, {Commit: "c1"}}
 	for want, causes := range map[string]state.Causes{
-		"`git revert head`":    {},
-		"`git revert new old`": {Base: "base", Head: "head", Commits: commits},
-		"`git revert` with the culprit from `git log base..head`": {Base: "base", Head: "head", Commits: commits, IsIncomplete: true},
+		"`git revert c3`":    {},
+		"`git revert c2 c1`": {Base: "c0", Head: "c3", Commits: commits},
+		"`git revert` with the culprit from `git log c0..c3`": {Base: "c0", Head: "c3", Commits: commits, IsIncomplete: true},
 	} {
-		if got := causes.FormatRevert("head"); got != want {
+		if got := causes.FormatRevert("c3"); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -33,11 +33,11 @@ func TestState_FindRegressionNamesTheCauses(t *testing.T) {
 	origin := state.Origin{Digest: "d", Commit: "readme"}
 	stored := state.State{Confirmed: &origin, LastUpdate: &state.Update{Tick: 1, Digest: "d", Commit: "readme"}}
 	stored.Records = []state.Record{
-		{Origin: origin, Kind: state.KindUpdate, Causes: state.Causes{Commits: []state.Cause{{Commit: "flag"}}}},
+		{Origin: origin, Kind: state.KindUpdate, Causes: state.Causes{Commits: []state.Cause{{Commit: "c1"}}}},
 		{Origin: origin, Kind: state.KindDriftRepair},
 	}
 	regression := stored.FindRegression([]state.FailingPod{{Update: 1}})
-	if got, want := regression.Causes.FormatRevert(regression.Commit), "`git revert flag`"; got != want {
+	if got, want := regression.Causes.FormatRevert(regression.Commit), "`git revert c1`"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
