@@ -88,9 +88,15 @@ func TrimEmail(author string) string {
 	return name
 }
 
-// FindCauses returns the causes of an update.
+// FindCauses returns the causes of an update. It ignores other commits with the same revision, because a later one only leads
+// back to it, as the revert of a failed fix does.
 func (s State) FindCauses(update Update) Causes {
-	return FindCauses(s.Records, Origin{Digest: update.Digest, Commit: update.Commit})
+	for _, record := range slices.Backward(s.Records) {
+		if record.Commit == update.Commit && record.Digest == update.Digest && !record.Kind.IsRestore() {
+			return record.Causes
+		}
+	}
+	return Causes{}
 }
 
 // FindCauses returns the causes of the last change to a revision in a history. The commit of the revision may be a later one

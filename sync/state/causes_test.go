@@ -41,3 +41,18 @@ func TestState_FindRegressionNamesTheCauses(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestState_FindRegressionIgnoresALaterReturnToTheSuspect(t *testing.T) {
+	bad := state.Origin{Digest: "d-bad", Commit: "bad"}
+	fix := state.Origin{Digest: "d-fix", Commit: "f1"}
+	revertOfFix := state.Origin{Digest: "d-bad", Commit: "f2"}
+	stored := state.State{Confirmed: &revertOfFix}
+	for i, origin := range []state.Origin{bad, fix, revertOfFix} {
+		stored.Records = append(stored.Records, state.Record{Origin: origin, Kind: state.KindUpdate})
+		stored.AddUpdate(state.Update{Tick: state.Tick(i + 1), Digest: origin.Digest, Commit: origin.Commit}, nil)
+	}
+	regression := stored.FindRegression([]state.FailingPod{{Update: 1, LastSeen: 3}})
+	if got, want := regression.Causes.FormatRevert(regression.Commit), "`git revert bad`"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
