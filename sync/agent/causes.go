@@ -93,6 +93,8 @@ type causeSearch struct {
 
 	// isVisited holds the history of the base, and the commits that have been searched.
 	isVisited map[string]bool
+	// isCanceled holds the history of each commit that renders the same as the base. Those changes add up to nothing.
+	isCanceled map[string]bool
 	// isRendered holds the commits that this search has tried to render.
 	isRendered map[string]bool
 }
@@ -106,15 +108,22 @@ func (s *causeSearch) run(base string, target state.Origin) state.Causes {
 		return causes
 	}
 	s.isVisited = collectHistory(s.graph, base)
+	s.isCanceled = map[string]bool{}
 	s.isRendered = map[string]bool{}
 	s.digests[s.identifyFiles(base)] = s.baseDigest
 	s.digests[s.identifyFiles(target.Commit)] = target.Digest
 
-	found := s.searchBranch(target.Commit)
-	if len(found) == 1 && found[0].Commit == target.Commit && isCertain(found[0]) {
+	// The search of one side of a merge also covers the history that both sides share, whatever the other has done to it.
+	found := slices.DeleteFunc(s.searchBranch(target.Commit), func(c state.Cause) bool { return s.isCanceled[c.Commit] })
+	ranks := rankHistory(s.graph, target.Commit)
+	slices.SortFunc(found, func(a, b state.Cause) int { return cmp.Compare(ranks[b.Commit], ranks[a.Commit]) })
+
+	// A merge is a vague cause too, because `git revert` refuses it unless the user selects a parent.
+	isVague := func(c state.Cause) bool { return c.IsUncertain || len(s.graph.Commits[c.Commit].Parents) > 1 }
+	causes.IsIncomplete = len(found) == 0 || len(found) > maxCauses || slices.ContainsFunc(found, isVague)
+	if !causes.IsIncomplete && len(found) == 1 && found[0].Commit == target.Commit {
 		return state.Causes{}
 	}
-	causes.IsIncomplete = len(found) == 0 || len(found) > maxCauses || slices.ContainsFunc(found, isUncertain)
 	for i := len(found) - 1; i >= 0 && len(found) > maxCauses; i-- { // The uncertain ones make room first.
 		if isUncertain(found[i]) {
 			found = slices.Delete(found, i, i+1)
@@ -124,7 +133,7 @@ func (s *causeSearch) run(base string, target state.Origin) state.Causes {
 	return causes
 }
 
-// searchBranch returns the causes in the history of a commit, newest first.
+// searchBranch returns the causes in the history of a commit.
 func (s *causeSearch) searchBranch(hash string) (causes []state.Cause) {
 	var results []string // results holds the digest after each of the causes.
 	for ; !s.isVisited[hash] && len(s.graph.Commits[hash].Parents) > 0; hash = s.graph.Commits[hash].Parents[0] {
@@ -135,6 +144,7 @@ func (s *causeSearch) searchBranch(hash string) (causes []state.Cause) {
 		}
 		digest := s.findDigest(hash)
 		if digest == s.baseDigest { // Any earlier commits cancel each other out.
+			maps.Copy(s.isCanceled, collectHistory(s.graph, hash))
 			break
 		}
 		if digest != "" && slices.Contains(results, digest) { // So do those since the last cause with this result.
@@ -217,4 +227,22 @@ func collectHistory(graph gitsrc.Graph, head string) map[string]bool {
 		}
 	}
 	return history
+}
+
+// rankHistory numbers a commit and its ancestors in a graph. A commit ranks above its ancestors, so that `git revert` can undo
+// commits in descending order, and a merged branch ranks above the one that it was merged into.
+func rankHistory(graph gitsrc.Graph, head string) map[string]int {
+	ranks := map[string]int{}
+	var visit func(hash string)
+	visit = func(hash string) {
+		if _, isRanked := ranks[hash]; isRanked {
+			return
+		}
+		for _, parent := range graph.Commits[hash].Parents {
+			visit(parent)
+		}
+		ranks[hash] = len(ranks)
+	}
+	visit(head)
+	return ranks
 }

@@ -125,6 +125,23 @@ func TestAgent_RecordsTheCommitsThatChangeItsPods(t *testing.T) {
 		"a branch that predates the node's commit": {func(c *causeSite) {
 			c.merge(change(c), func() { c.addLabel(); c.apply(lifecycle.Confirmed) })
 		}, "change"},
+		"a branch starts between two changes": {func(c *causeSite) {
+			change(c)()
+			c.merge(c.addLabel, func() { c.setImage("app:2", "second") })
+		}, "label second change"},
+		"a branch starts at a change that was reverted": {func(c *causeSite) {
+			c.setImage("app:2", "mistake")
+			c.merge(c.addLabel, func() { c.setImage("app:0", "revert") })
+		}, "label"},
+		"a branch reverts the change at which it starts": {func(c *causeSite) {
+			c.setImage("app:2", "mistake")
+			c.merge(func() { c.setImage("app:0", "revert") }, c.addLabel)
+		}, "label"},
+		"the merge itself changes the Pods": {func(c *causeSite) {
+			c.merge(func() { c.editReadme(1) }, func() {})
+			c.put("pods/kustomization.yaml", "resources: [etcd.yaml]\nlabels: [{pairs: {a: b}}]\n")
+			c.git(c.tree, "commit", "-qa", "--amend", "--no-edit", "--author", "Author of merge <a@example.com>")
+		}, "merge range"},
 		"a commit does not render": {func(c *causeSite) {
 			c.addLabel()
 			c.setImage(`app:1", typo: "`, "typo")
