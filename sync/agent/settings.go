@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -120,19 +121,24 @@ func (k *settingsKeeper) observe(revision state.Revision) {
 	}
 	k.observed = revision.Commit
 	k.place = revision.Place
-	k.record = k.record.Advance(k.store.State().Confirmed)
+	stored := k.store.State()
+	k.record = k.record.Advance(stored.Confirmed)
+	switch change := stored.InProgress; {
+	case change != nil && k.record.Next.BelongsTo(&change.To):
+		k.record.Begun = k.record.Next
+	case change == nil || !k.record.Begun.BelongsTo(&change.To):
+		k.record.Begun = nil
+	}
 	selected := k.applier.Select(revision.AgentSettings)
 	wanted := k.record.Wanted
 	k.record.Next = nil
-	if selected.ID != wanted.ID || !slices.Equal(selected.Overridden, wanted.Overridden) {
+	if k.record.Begun != nil || selected.ID != wanted.ID || !slices.Equal(selected.Overridden, wanted.Overridden) {
 		k.record.Next = &state.SettingsVersion{Commit: revision.Commit, ID: selected.ID, Overridden: selected.Overridden}
 	}
-	known := map[string]NodeSettings{}
-	if settings, isKnown := k.known[wanted.ID]; isKnown {
-		known[wanted.ID] = settings
-	}
-	known[selected.ID] = selected
-	k.known = known
+	maps.DeleteFunc(k.known, func(id string, _ NodeSettings) bool {
+		return id != wanted.ID && (k.record.Begun == nil || id != k.record.Begun.ID)
+	})
+	k.known[selected.ID] = selected
 	k.save()
 }
 

@@ -38,8 +38,10 @@ const (
 type Settings struct {
 	// Wanted belongs to the confirmed commit.
 	Wanted SettingsVersion `json:"wanted,omitzero"`
-	// Next belongs to the commit that the node is about to run. It is nil if that has the same settings.
+	// Next belongs to the commit that the node is about to run. It is nil if that keeps the settings.
 	Next *SettingsVersion `json:"next,omitempty"`
+	// Begun belongs to the commit of a change that was unfinished when the node polled, and may yet be confirmed.
+	Begun *SettingsVersion `json:"begun,omitempty"`
 	// Attempt is the result of the last attempt to use a version.
 	Attempt SettingsAttempt `json:"attempt,omitzero"`
 	// AppliedID identifies the version in use.
@@ -61,17 +63,29 @@ type SettingsAttempt struct {
 	Reason string        `json:"reason,omitempty"`
 }
 
-// Advance returns the record in which Next is wanted, if the node runs its commit.
+// Advance returns the record in which Next or Begun is wanted, if the node runs its commit.
 func (s Settings) Advance(confirmed *Origin) Settings {
-	if s.Next == nil || confirmed == nil || confirmed.Commit != s.Next.Commit {
+	var version SettingsVersion
+	switch {
+	case s.Next.BelongsTo(confirmed):
+		version = *s.Next
+		s.Next = nil
+	case s.Begun.BelongsTo(confirmed):
+		version = *s.Begun
+	default:
 		return s
 	}
-	if s.Next.ID != s.Wanted.ID || s.Wanted.Commit == "" {
-		s.Wanted = *s.Next
+	s.Begun = nil
+	if version.ID != s.Wanted.ID || s.Wanted.Commit == "" {
+		s.Wanted = version
 	}
-	s.Wanted.Overridden = s.Next.Overridden
-	s.Next = nil
+	s.Wanted.Overridden = version.Overridden
 	return s
+}
+
+// BelongsTo reports whether the version is that of a revision's commit. Either may be nil.
+func (v *SettingsVersion) BelongsTo(revision *Origin) bool {
+	return v != nil && revision != nil && v.Commit == revision.Commit
 }
 
 // Status returns the status of the settings on a node with the given confirmed revision.

@@ -40,7 +40,15 @@ type settingsFixture struct {
 	cluster      http.Handler
 }
 
+// newSettingsFixture returns a node that has applied its first commit.
 func newSettingsFixture(t *testing.T, sections ...string) *settingsFixture {
+	f := newEmptySettingsFixture(t, sections...)
+	f.push("a:1", "9001")
+	f.want("9001", state.SettingsApplied, "")
+	return f
+}
+
+func newEmptySettingsFixture(t *testing.T, sections ...string) *settingsFixture {
 	f := &settingsFixture{T: t, repo: gittest.New(t), cluster: fakes.NewCluster("cp-1"), brokenImages: map[string]bool{}}
 	f.repo.Write("kustomization.yaml", "resources: [pod.yaml]\n")
 	f.file = agenttest.WriteConfig(t, t.TempDir(), append(sections, "source: {url: "+f.repo.Dir+"}")...)
@@ -58,8 +66,6 @@ func newSettingsFixture(t *testing.T, sections ...string) *settingsFixture {
 	}})
 	f.check(err)
 	t.Cleanup(func() { f.check(f.node.Close()) })
-	f.push("a:1", "9001")
-	f.want("9001", state.SettingsApplied, "")
 	return f
 }
 
@@ -161,6 +167,34 @@ func TestSettings_WaitForAnUnfinishedRollback(t *testing.T) {
 	f.want("9001", state.SettingsPending, "a change is in progress")
 	f.brokenImages["a:1"] = false
 	f.want("9002", state.SettingsApplied, "")
+}
+
+func TestSettings_OfAStuckChangeOutlastALaterPoll(t *testing.T) {
+	for name, c := range map[string]struct{ image, port, want string }{
+		"the later commit is rolled back": {"a:bad", "9002", "9001"},
+		"the later commit is confirmed":   {"a:2", "9002", "9002"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newEmptySettingsFixture(t)
+			wantStuck := func() {
+				t.Helper()
+				if outcome, err := f.node.Agent.Sync(t.Context()); f.node.Agent.Status().InProgress == nil {
+					t.Fatalf("the change has ended with %s, %v", outcome, err)
+				}
+			}
+			f.brokenImages["a:1"] = true // A first commit cannot be rolled back.
+			f.brokenImages["a:bad"] = true
+			f.push("a:1", "9001")
+			wantStuck()
+			f.check(os.WriteFile(f.load().HoldFile, []byte("repair"), 0o600))
+			f.push(c.image, c.port)
+			wantStuck()
+
+			f.brokenImages["a:1"] = false
+			f.check(os.Remove(f.load().HoldFile))
+			f.want(c.want, state.SettingsApplied, "")
+		})
+	}
 }
 
 func TestSettings_AreNeverShownAsAppliedTooEarly(t *testing.T) {
