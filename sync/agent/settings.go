@@ -15,6 +15,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/state"
 )
@@ -156,7 +157,11 @@ func (k *settingsKeeper) apply(ctx context.Context) {
 	}
 	k.retryAt = time.Now().Add(settingsWaitInterval)
 	if err := k.checkMayApply(ctx); err != nil {
-		k.setAttempt(state.SettingsPending, err.Error())
+		result := state.SettingsPending
+		if errors.Is(err, rule.ErrPauseHidden) { // That may last, and must not hold up the wait for each later commit.
+			result = state.SettingsFailing
+		}
+		k.setAttempt(result, err.Error())
 		return
 	}
 	err := settings.Apply()
@@ -189,6 +194,9 @@ func (k *settingsKeeper) checkMayApply(ctx context.Context) error {
 		queryCtx, cancel := context.WithTimeout(ctx, pauseQueryTimeout)
 		isPaused, err := k.fleet.IsPaused(queryCtx, group.Name)
 		cancel()
+		if errors.Is(err, rule.ErrPauseHidden) {
+			return err
+		}
 		if err != nil {
 			k.log.WithError(err).Debug("failed to check for a pause")
 			return errors.New("the cluster has not answered whether the rollout is paused")

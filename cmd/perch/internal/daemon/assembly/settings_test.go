@@ -35,6 +35,8 @@ type settingsFixture struct {
 	node *Node
 	// isClusterDown makes each request to the cluster fail.
 	isClusterDown atomic.Bool
+	// isUnenrolled makes the cluster deny each request.
+	isUnenrolled atomic.Bool
 	// brokenImages holds the images that are unhealthy.
 	brokenImages map[string]bool
 	cluster      http.Handler
@@ -74,6 +76,11 @@ func (f *settingsFixture) RoundTrip(request *http.Request) (*http.Response, erro
 		return nil, errors.New("connection refused")
 	}
 	recorder := httptest.NewRecorder()
+	if f.isUnenrolled.Load() {
+		recorder.WriteHeader(http.StatusForbidden)
+		_, err := recorder.WriteString(`{"kind": "Status", "code": 403, "message": "User \"system:node:cp-1\" cannot impersonate"}`)
+		return recorder.Result(), err
+	}
 	received := httptest.NewRequestWithContext(request.Context(), request.Method, request.URL.String(), request.Body)
 	received.Header = request.Header
 	f.cluster.ServeHTTP(recorder, received)
@@ -143,6 +150,14 @@ func TestSettings_ObeyThePausesOfAnOperator(t *testing.T) {
 			return err == nil && f.load().Metrics.Listen == "9002"
 		})
 	})
+}
+
+func TestSettings_NameAMissingEnrollment(t *testing.T) {
+	f := newSettingsFixture(t, "kubernetes: {identity: kubelet}")
+	f.isUnenrolled.Store(true)
+	f.push("a:1", "9002")
+	// Unlike pending settings, failing ones do not hold up the wait for a later commit.
+	f.want("9001", state.SettingsFailing, "perch fleet enroll cp-1")
 }
 
 func TestSettings_OfARolledBackCommitAreNotApplied(t *testing.T) {
