@@ -100,6 +100,7 @@ func (k *settingsKeeper) advance(ctx context.Context, isBlocking bool) {
 		return
 	}
 	k.record = k.record.Advance(k.store.State().Confirmed)
+	k.record.AppliedID = k.applier.AppliedID() // A service may have failed to start with the stored settings.
 	wanted := k.record.Wanted.ID
 	if k.probe != nil && k.probe.id != wanted {
 		k.stopProbe()

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -84,6 +85,23 @@ func TestSettings_SurviveARestartWithoutGit(t *testing.T) {
 	n.awaitSettings(state.SettingsApplied, "")
 	n.check(os.Rename(n.repo.Dir+".away", n.repo.Dir))
 	n.wantNotification("a:2", "first-s3cr3t-token")
+}
+
+func TestSettings_RetryAPortThatIsInUseAfterARestart(t *testing.T) {
+	n := startNode(t)
+	address := n.findFreeAddress()
+	n.push(metricsOn(address))
+	n.awaitSettings(state.SettingsApplied, "")
+
+	n.agent.Stop(syscall.SIGTERM)
+	other, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
+	n.check(err)
+	n.start()
+	n.awaitSettings(state.SettingsFailed, "address already in use")
+	n.check(other.Close())
+	n.sync()
+	n.awaitSettings(state.SettingsApplied, "")
+	n.awaitMetrics(address, true)
 }
 
 func TestSettings_AreStoredAgainAfterDamage(t *testing.T) {

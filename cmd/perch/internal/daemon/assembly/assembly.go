@@ -92,6 +92,7 @@ type Node struct {
 
 	// withSettings replaces config once the settings from Git have changed; see effectiveConfig.
 	withSettings atomic.Pointer[config.AgentConfiguration]
+	settings     *settingsApplier // This is nil if the agent is read-only.
 	// These are nil unless the daemon has started them.
 	metrics       *metricsServer
 	notifications *notifications
@@ -150,7 +151,8 @@ func (n *Node) assemble() (err error) {
 	forAgent.Rollout = rollout.New(forRollout, newRolloutSettings(c))
 	var applier agent.SettingsApplier
 	if !o.ReadOnly {
-		applier = newSettingsApplier(n)
+		n.settings = newSettingsApplier(n)
+		applier = n.settings
 	}
 	n.Agent = agent.New(forAgent, agent.Settings{
 		Applier:             applier,

@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
@@ -14,11 +15,16 @@ import (
 func (n *Node) serveMetrics(ctx context.Context, m *metrics.Metrics, servers *sync.WaitGroup) func() {
 	c, log, faults := n.config.Metrics, n.options.Log, n.options.Faults
 	n.metrics = &metricsServer{ctx: ctx, metrics: m, servers: servers, log: log, faults: faults}
-	if listener, err := n.metrics.listen(c); err != nil {
+	switch listener, err := n.metrics.listen(c); {
+	case err == nil:
+		n.metrics.switchTo(listener)
+	case n.settings != nil && slices.Contains(n.config.FromGit, "metrics.listen"):
+		log.WithError(err).Error("failed to listen on metrics.listen of the fleet file; retrying after the next poll")
+		faults.Record(metricsFault, err)
+		n.settings.appliedID = incompleteSettingsID
+	default:
 		log.WithError(err).Error("failed to listen on metrics.listen; metrics are not served there until perch restarts")
 		faults.Record(metricsFault, err)
-	} else {
-		n.metrics.switchTo(listener)
 	}
 	if err := monitor.MoveTextfile(n.config.State.Dir, c.Textfile); err != nil {
 		log.WithError(err).Error("the previous metrics.textfile may still exist; remove it, because node_exporter keeps reading it")

@@ -19,8 +19,8 @@ import (
 	"github.com/perch-gitops/perch/sync/backup"
 )
 
-// incompleteSettingsID is the ID of settings that are in use, but not stored whole. No commit has it, so the agent applies
-// the wanted settings again.
+// incompleteSettingsID is the ID of settings that are not stored whole, or only partly in use. No commit has it, so the agent
+// applies the wanted settings again.
 const incompleteSettingsID = "incomplete"
 
 // settingsApplier connects the agent settings of the fleet file to the services of a node. It implements
