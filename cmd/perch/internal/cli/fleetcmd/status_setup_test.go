@@ -66,6 +66,7 @@ func (s *waitSite) readReport() (report fleetview.Report) {
 // newAgeKey returns the setting for a new key file, and its public key.
 func newAgeKey(t *testing.T) (setting, recipient string) {
 	t.Helper()
+	//lint:ignore SA1019 perch setup creates this kind of key.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -51,6 +51,7 @@ func (r *runner) createAgeKey() error {
 
 // writeAgeKey writes a new key in the format of age-keygen. It fails if the file exists.
 func writeAgeKey(path string) error {
+	//lint:ignore SA1019 SOPS 3.11, which the manual allows, cannot encrypt for a post-quantum key.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		return err
