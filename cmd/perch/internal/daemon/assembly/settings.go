@@ -60,7 +60,10 @@ func (s *settingsApplier) Select(source render.AgentSettings) agent.NodeSettings
 	}
 	git := config.GitSettings{Settings: settings}
 	if !reflect.ValueOf(settings).IsZero() {
-		text, _ := json.Marshal(settings) //nolint:errcheck // The settings were decoded from JSON.
+		text, err := json.Marshal(settings)
+		if err != nil {
+			return agent.NodeSettings{ID: hashSettings(source.Text, source.Files), Err: err}
+		}
 		git.ID = hashSettings(text, files)
 	}
 	return agent.NodeSettings{ID: git.ID, Overridden: overridden, Apply: func() error { return s.apply(git, files) }}

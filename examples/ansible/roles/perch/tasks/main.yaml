@@ -49,7 +49,8 @@
     # The command fails, and leaves the agent stopped, if the first sync would restart a Pod.
     - name: Run perch setup
       ansible.builtin.command:
-        argv: "{{ ['perch', 'setup', '--output=json', '--url', perch_url] + perch_signers_args + perch_setup_args + (['--dry-run'] if ansible_check_mode else []) }}"
+        argv: "{{ ['perch', 'setup', '--output=json', '--url', perch_url] + perch_signers_args + perch_setup_args
+          + (['--dry-run'] if ansible_check_mode else []) }}"
       check_mode: false
       register: perch_setup
       changed_when: perch_setup.stdout != '' and (perch_setup.stdout | from_json).actions | length > 0
