@@ -162,9 +162,11 @@ func TestS3_NamesASizeLimit(t *testing.T) {
 				_, _ = io.WriteString(w, response.body)
 			}))
 			defer server.Close()
-			err := newS3(t, server.URL+"/mine").Put(t.Context(), "file", source)
-			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "<") {
-				t.Errorf("Put() = %v, want advice with %q", err, want)
+			for range 20 { // The response races with the reset of the connection.
+				err := newS3(t, server.URL+"/mine").Put(t.Context(), "file", source)
+				if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "<") {
+					t.Fatalf("Put() = %v, want advice with %q", err, want)
+				}
 			}
 		})
 	}

@@ -7,13 +7,19 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/perch-gitops/perch/gitsrc/access"
 )
 
-const dialTimeout = 10 * time.Second
+const (
+	dialTimeout = 10 * time.Second
+	// earlyResponseTimeout limits the time for reading a response that has arrived before the connection was reset.
+	earlyResponseTimeout = 5 * time.Second
+)
 
 // errNoResponse means that a store has accepted a connection, and then stopped responding.
 var errNoResponse = errors.New("the store does not respond; check it, and any proxy in front of it")
@@ -38,7 +44,7 @@ func newTransport(tlsConfig *tls.Config) *transport {
 			if err != nil {
 				return nil, err
 			}
-			return stallConn{conn}, nil
+			return &stallConn{Conn: conn, closed: make(chan struct{})}, nil
 		},
 		TLSClientConfig:    tlsConfig,
 		DisableKeepAlives:  true,
@@ -83,18 +89,36 @@ func isHang(err error) bool {
 }
 
 // stallConn extends the deadline of both directions whenever it is used.
-type stallConn struct{ net.Conn }
+type stallConn struct {
+	net.Conn
+	closed    chan struct{}
+	closeOnce sync.Once
+}
 
-func (c stallConn) Read(p []byte) (int, error) {
+func (c *stallConn) Read(p []byte) (int, error) {
 	if err := c.SetDeadline(time.Now().Add(stallTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(p)
 }
 
-func (c stallConn) Write(p []byte) (int, error) {
+func (c *stallConn) Write(p []byte) (int, error) {
 	if err := c.SetDeadline(time.Now().Add(stallTimeout)); err != nil {
 		return 0, err
 	}
-	return c.Conn.Write(p)
+	n, err := c.Conn.Write(p)
+	// A server that refuses an upload may respond and close the connection without reading the body. net/http reports
+	// whichever it notices first, so the error waits until the response has been read, which closes the connection.
+	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		select {
+		case <-c.closed:
+		case <-time.After(earlyResponseTimeout):
+		}
+	}
+	return n, err
+}
+
+func (c *stallConn) Close() error {
+	c.closeOnce.Do(func() { close(c.closed) })
+	return c.Conn.Close()
 }
