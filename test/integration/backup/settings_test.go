@@ -60,8 +60,8 @@ agents:
 		})
 	}
 	await(state.SettingsFailed)
-	if !strings.Contains(current.Settings.Reason, "secretAccessKeyFile") {
-		t.Errorf("reason = %q, want one that names the wrong key", current.Settings.Reason)
+	if !strings.Contains(current.Settings.Reason, "SignatureDoesNotMatch") {
+		t.Errorf("reason = %q, want the refusal of the store", current.Settings.Reason)
 	}
 	if strings.Contains(output, "s3cr3t") || strings.Contains(output, minio.AccessKeyID) {
 		t.Errorf("the status has a credential: %s", output)
