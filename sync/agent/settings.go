@@ -127,18 +127,18 @@ func (k *settingsKeeper) observe(revision state.Revision) {
 	k.record = k.record.Advance(stored.Confirmed)
 	switch change := stored.InProgress; {
 	case change != nil && k.record.Next.BelongsTo(&change.To):
-		k.record.Begun = k.record.Next
-	case change == nil || !k.record.Begun.BelongsTo(&change.To):
-		k.record.Begun = nil
+		k.record.InProgress = k.record.Next
+	case change == nil || !k.record.InProgress.BelongsTo(&change.To):
+		k.record.InProgress = nil
 	}
 	selected := k.applier.Select(revision.AgentSettings)
 	wanted := k.record.Wanted
 	k.record.Next = nil
-	if k.record.Begun != nil || selected.ID != wanted.ID || !slices.Equal(selected.Overridden, wanted.Overridden) {
+	if k.record.InProgress != nil || selected.ID != wanted.ID || !slices.Equal(selected.Overridden, wanted.Overridden) {
 		k.record.Next = &state.SettingsVersion{Commit: revision.Commit, ID: selected.ID, Overridden: selected.Overridden}
 	}
 	maps.DeleteFunc(k.known, func(id string, _ NodeSettings) bool {
-		return id != wanted.ID && (k.record.Begun == nil || id != k.record.Begun.ID)
+		return id != wanted.ID && (k.record.InProgress == nil || id != k.record.InProgress.ID)
 	})
 	k.known[selected.ID] = selected
 	k.save()

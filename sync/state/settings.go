@@ -40,8 +40,8 @@ type Settings struct {
 	Wanted SettingsVersion `json:"wanted,omitzero"`
 	// Next belongs to the commit that the node is about to run. It is nil if that keeps the settings.
 	Next *SettingsVersion `json:"next,omitempty"`
-	// Begun belongs to the commit of a change that was unfinished when the node polled, and may yet be confirmed.
-	Begun *SettingsVersion `json:"begun,omitempty"`
+	// InProgress belongs to the commit of a change that was unfinished when the node polled, and may yet be confirmed.
+	InProgress *SettingsVersion `json:"inProgress,omitempty"`
 	// Attempt is the result of the last attempt to use a version.
 	Attempt SettingsAttempt `json:"attempt,omitzero"`
 	// AppliedID identifies the version in use.
@@ -63,19 +63,19 @@ type SettingsAttempt struct {
 	Reason string        `json:"reason,omitempty"`
 }
 
-// Advance returns the record in which Next or Begun is wanted, if the node runs its commit.
+// Advance returns the record in which Next or InProgress is wanted, if the node runs its commit.
 func (s Settings) Advance(confirmed *Origin) Settings {
 	var version SettingsVersion
 	switch {
 	case s.Next.BelongsTo(confirmed):
 		version = *s.Next
 		s.Next = nil
-	case s.Begun.BelongsTo(confirmed):
-		version = *s.Begun
+	case s.InProgress.BelongsTo(confirmed):
+		version = *s.InProgress
 	default:
 		return s
 	}
-	s.Begun = nil
+	s.InProgress = nil
 	if version.ID != s.Wanted.ID || s.Wanted.Commit == "" {
 		s.Wanted = version
 	}
