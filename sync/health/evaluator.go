@@ -25,6 +25,8 @@ const (
 // node can be observed, so that a revision does not fail because the kubelet restarts or boots slowly.
 type evaluator struct {
 	soak time.Duration
+	// skipsSoak is true if a later health check follows, which waits for the unreported Pods.
+	skipsSoak bool
 	// unhealthyTimeout limits observedFor while the node is unhealthy.
 	unhealthyTimeout time.Duration
 	// timeoutHint names the setting from which that timeout results, if there is one.
@@ -33,6 +35,9 @@ type evaluator struct {
 	unobservedTimeout time.Duration
 	// relistTimeout is how long the kubelet may take to detect a new file without inotify.
 	relistTimeout time.Duration
+
+	// unreported is the problem of a Pod that only its early probes show to be healthy in the next observation, or nil.
+	unreported error
 
 	lastObservation time.Time
 	observedFor     time.Duration
@@ -62,6 +67,7 @@ func newEvaluator(config Config, desired DesiredState, now time.Time) *evaluator
 	}
 	if desired.SkipsSoak {
 		e.soak = 0
+		e.skipsSoak = true
 	}
 	if desired.Timeout > 0 {
 		e.timeoutHint = ""
@@ -85,6 +91,9 @@ func (e *evaluator) evaluate(restarts int32, problem error, now time.Time) (done
 		return false, nil
 	}
 	e.observedFor += elapsed
+	if problem == nil && e.observedFor >= e.unhealthyTimeout {
+		problem = e.unreported // Early probes do not extend the deadline.
+	}
 	isSoaking := problem == nil && e.healthyCount > 0
 	if isSoaking && restarts != e.restarts {
 		problem = fmt.Errorf("a container restarted during the soak (%d restarts, previously %d)", restarts, e.restarts)
@@ -100,7 +109,8 @@ func (e *evaluator) evaluate(restarts int32, problem error, now time.Time) (done
 		e.restarts = restarts
 	}
 	e.healthyCount++
-	return e.healthyCount >= minHealthyObservations && e.healthyFor >= e.soak, nil
+	hasSoaked := e.healthyCount >= minHealthyObservations && e.healthyFor >= e.soak
+	return hasSoaked && (e.unreported == nil || e.skipsSoak), nil
 }
 
 func (e *evaluator) resetSoak() {

@@ -36,6 +36,8 @@ type DesiredState struct {
 	SkipsSoak bool
 	// MinSoak extends Config.Soak.
 	MinSoak time.Duration
+	// EarlyProbes, if not nil, lets a Pod count as healthy before the kubelet has run its startup probe.
+	EarlyProbes *EarlyProbes
 
 	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
 	TerminationTimeout time.Duration
@@ -246,6 +248,7 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 	o := n.newObserver(ctx)
 	defer o.stop()
 	o.ignoresBackoff = desired.Timeout > 0
+	o.useEarlyProbes(desired.EarlyProbes)
 	evaluator := newEvaluator(n.config, desired, time.Now())
 	for {
 		restarts, problem := n.observe(ctx, desired, o)
@@ -255,12 +258,17 @@ func (n *Node) Wait(ctx context.Context, desired DesiredState) error {
 		if desired.OnObserved != nil {
 			desired.OnObserved(o.healthy, problem == nil)
 		}
-		isClusterWorking, err := n.checkCluster(ctx, desired, o, problem == nil)
+		evaluator.unreported = o.findUnreportedProblem()
+		// The checks of the cluster wait for the kubelet, because their timeouts would otherwise end sooner.
+		isClusterWorking, err := n.checkCluster(ctx, desired, o, problem == nil && evaluator.unreported == nil)
 		if err != nil {
 			return n.addCrashLogs(ctx, err, o, desired.Running)
 		}
 		evaluator.allowStartup(o.startupAllowance, desired)
 		if done, err := evaluator.evaluate(restarts, problem, time.Now()); done && (err != nil || isClusterWorking) {
+			if err == nil {
+				o.handOverUnreportedPods()
+			}
 			if problem == nil {
 				return n.addCrashLogs(ctx, err, o, desired.Running)
 			}

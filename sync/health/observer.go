@@ -17,6 +17,7 @@ type observer struct {
 	stuck   stuckTracker
 	tracker *restartTracker
 	lockout lockoutTracker
+	early   *EarlyProbes
 	// heartbeat feeds the watchdog; see Config.Heartbeat.
 	heartbeat func()
 
@@ -24,6 +25,8 @@ type observer struct {
 	weakestSource kubelet.Source
 	// healthy holds the healthy Pods of the current observation.
 	healthy render.Manifests
+	// unreported holds those of the healthy Pods that only their early probes show to be healthy.
+	unreported []unreportedPod
 	// startupAllowance is the longest time that a startup probe or the kubelet's backoff gives a component in the current observation.
 	startupAllowance time.Duration
 	// ignoresBackoff is true in a check with its own timeout, such as a step of a rollback, which must not delay the later steps.
@@ -59,6 +62,7 @@ func (o *observer) stop() {
 // beginObservation resets the state that applies to a single observation.
 func (o *observer) beginObservation(ctx context.Context, n *Node, manifests render.Manifests) {
 	o.healthy = nil
+	o.unreported = nil
 	o.startupAllowance = 0
 	o.weakestSource = o.watch.Source()
 	o.checkAPIServer = sync.OnceValue(func() error { return checkAPIServerReady(ctx, n.apiServerURL(manifests)) })

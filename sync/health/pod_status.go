@@ -37,7 +37,7 @@ func (n *Node) checkPods(ctx context.Context, o *observer, manifests render.Mani
 	firstUnhealthyWave := 0
 	for _, manifest := range slices.SortedStableFunc(slices.Values(manifests), func(a, b render.Manifest) int { return a.Wave() - b.Wave() }) {
 		o.tracker.ignoreRestarts = firstErr != nil && manifest.Wave() > firstUnhealthyWave
-		switch pod, err := n.checkPod(ctx, o, manifest); {
+		switch pod, err := n.checkPodEarly(ctx, o, manifest); {
 		case errors.As(err, new(*permanentError)):
 			return healthy, err
 		case err != nil && firstErr == nil:

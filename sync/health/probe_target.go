@@ -15,7 +15,7 @@ import (
 // newProbeTarget returns the probe target for a running container.
 func (n *Node) newProbeTarget(manifest render.Manifest, sandboxID string, container *criv1.Container, spec *corev1.Container) probe.Target {
 	return probe.Target{
-		Key:       manifest.String() + "/" + spec.Name,
+		Key:       formatProbeKey(manifest, spec.Name),
 		ID:        container.Id,
 		Created:   time.Unix(0, container.CreatedAt),
 		Container: spec,
@@ -24,6 +24,10 @@ func (n *Node) newProbeTarget(manifest render.Manifest, sandboxID string, contai
 			return n.client.Exec(ctx, container.Id, command, timeout)
 		},
 	}
+}
+
+func formatProbeKey(manifest render.Manifest, container string) string {
+	return manifest.String() + "/" + container
 }
 
 // probeAddress returns the IP address to which the kubelet sends a Pod's probes. For a host network Pod, this is the

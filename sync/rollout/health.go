@@ -53,12 +53,14 @@ type healthChecker struct {
 	isLastCheck bool
 	outage      outageWatch
 	start       startWatch
+	early       *health.EarlyProbes
 }
 
 func (ins *installer) newHealthChecker(in installation) *healthChecker {
 	return &healthChecker{in: in, timeout: ins.settings.HealthTimeout, dir: ins.dir, log: ins.log, node: ins.node, leases: ins.leases,
 		ledger: ins.ledger, waiter: ins.waiter, etcd: ins.etcd, encryption: ins.encryption, repairer: ins.repairer,
 		start:   ins.newStartWatch(in),
+		early:   health.NewEarlyProbes(in.FromManifests),
 		clients: ins.clusterChecks.NewWatch(in.Transaction), outage: outageWatch{etcd: ins.member, change: in.Change, readFile: ins.readFile, sampledAt: time.Now()}}
 }
 
@@ -259,6 +261,7 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 	canRollBack := !c.in.IsRollingBack() && c.ledger.CanRollBack(c.in.Change)
 	if canRollBack { // Otherwise a failure would only leave the node degraded.
 		want.KubeletView = c.in.KubeletView
+		want.EarlyProbes = c.early // A write that follows too early must be reversible.
 	}
 	if c.isLastCheck && !c.in.IsRollingBack() {
 		want.CheckCluster = combineChecks(c.watchClients(want.Running), c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout)))

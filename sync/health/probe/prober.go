@@ -1,5 +1,5 @@
 // Package probe runs the startup and readiness probes of containers according to the kubelet's rules. It is used when
-// the kubelet's own probe results are unavailable.
+// the kubelet's own probe results are unavailable. It can also run a container's probes before they are due.
 package probe
 
 import (
@@ -68,6 +68,13 @@ func (p *Prober) CheckReady(target Target) error {
 	if target.Container.StartupProbe == nil && target.Container.ReadinessProbe == nil {
 		return nil
 	}
+	var err error
+	p.inspectWorker(target, (*worker).run, func(w *worker) { err = w.results.result() })
+	return err
+}
+
+// inspectWorker calls inspect with the locked worker of a container. If the container has no worker, it starts one with run.
+func (p *Prober) inspectWorker(target Target, run func(*worker, context.Context), inspect func(*worker)) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	w := p.workers[target.Key]
@@ -80,11 +87,11 @@ func (p *Prober) CheckReady(target Target) error {
 		p.workers[target.Key] = w
 		// Start the worker after reading the result, so that the result does not depend on the speed of the first
 		// probe.
-		defer p.running.Go(func() { w.run(ctx) })
+		defer p.running.Go(func() { run(w, ctx) })
 	}
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	return w.results.result()
+	inspect(w)
 }
 
 // IsStarting reports whether a container that CheckReady has been asked about has yet to pass its startup probe.

@@ -22,6 +22,8 @@ type worker struct {
 
 	mutex   sync.Mutex
 	results resultCounter
+	// passedEarlyAt is when the last round of runEarly ended, or zero if that round has failed.
+	passedEarlyAt time.Time
 }
 
 func (w *worker) run(ctx context.Context) {
