@@ -26,6 +26,9 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"Change a flag of etcd":                      {"sh": 0, "diff": 1},
 		"Give one node other resources":              {"diff": 1},
 		"Let Prometheus reach etcd's metrics":        {"sh": 0, "diff": 1},
+		"Limit the cipher suites":                    {"sh": 0, "diff": 1},
+		"Set a default for Pod Security":             {"sh": 0, "diff": 1},
+		"Write the audit log to a file":              {"sh": 0, "diff": 1},
 		"Remove a Pod":                               {"diff": 1},
 		"Push a change":                              {"sh": 1},
 		"Rotate the service account key":             {"sh": 2, "diff": 2},
@@ -50,6 +53,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 		"First start":               {"sh": 1},
 		"In one commit":             {"sh": 2},
 		"Make the repository":       {"sh": 1},
+		"Remove perch":              {"sh": 2},
 		"System extension":          {"sh": 1},
 		"Try it without any change": {"sh": 4},
 	},
@@ -77,6 +81,7 @@ var neededBlocks = map[string]map[string]map[string]int{
 	},
 	"docs/pull-requests.md": {
 		"Check a change": {"sh": 1},
+		"Signed merges":  {"sh": 1},
 	},
 	"docs/rollouts.md": {
 		"Set up":          {"sh": 1},

@@ -53,6 +53,44 @@ func TestEverydayChanges_GiveOneNodeOtherResources(t *testing.T) {
 	})
 }
 
+// TestEverydayChanges_AreConfirmed in test/e2e/singlenode runs the same recipes on a real node.
+func TestEverydayChanges_HardenWithoutWarnings(t *testing.T) {
+	s := newSite(t, buildPerch(t))
+	clone := s.adoptRecordedNodes()
+	for _, heading := range []string{"Add an audit policy", "Write the audit log to a file", "Set a default for Pod Security", "Limit the cipher suites"} {
+		diff := manual.Blocks(t, "docs/everyday-changes.md", heading, "diff")[0]
+		// The audit policy has started this list.
+		clone.ApplyDiff(strings.Replace(diff, "+configMapGenerator:\n+- {name: admission", "+- {name: admission", 1))
+		output := s.sh("cd fleet; git add -A; perch validate . --since HEAD 2>&1; git commit -qm Harden")
+		says(t, output, "2 warnings (2 not shown)") // The adopted manifests already get those.
+	}
+
+	clone.Edit("base/admission.yaml", "[kube-system]", "[]")
+	says(t, s.sh("cd fleet; ! perch validate . --since HEAD 2>&1"), "PodSecurityDefault")
+}
+
+func TestPullRequests_SignedMergeIsAccepted(t *testing.T) {
+	n := newSetupNode(t, buildSetupTools(t))
+	n.installPod()
+	n.sh(`ssh-keygen -q -t ed25519 -N '' -f signer; echo "ada@example.com $(cat signer.pub)" > signers
+cd fleet; git config gpg.format ssh; git config user.signingKey ../signer
+git commit -q -S --allow-empty -m signed; git push -q origin HEAD:main`)
+	n.perch("setup --no-start --allowed-signers signers --url "+n.url, 0, "signed by ada@example.com")
+	propose := func(branch string) string {
+		return strings.TrimSpace(n.sh("cd fleet; git switch -q -c " + branch + " origin/main; echo text > " + branch +
+			"; git add -A; git commit -q -S -m Propose; git rev-parse HEAD"))
+	}
+
+	// A merge button creates an unsigned merge of the signed commit.
+	n.sh("cd fleet; commit=" + propose("first") + "; git switch -q --detach origin/main; git merge -q --no-ff --no-edit $commit; git push -q origin HEAD:main")
+	says(t, n.checkResults(1)["signature"], "fail: ")
+
+	recipe := manual.Blocks(t, "docs/pull-requests.md", "Signed merges", "sh")[0]
+	n.sh("cd fleet\n" + strings.Replace(recipe, "REVIEWED_COMMIT", propose("second"), 1))
+	says(t, n.checkResults(0)["signature"], "pass: ")
+	says(t, n.sh("git -C fleet.git show main:second"), "text")
+}
+
 func TestWorkers_RunAPodAsDocumented(t *testing.T) {
 	const page, heading = "docs/workers.md", "Run a Pod on workers"
 	n := newSetupNode(t, buildSetupTools(t))

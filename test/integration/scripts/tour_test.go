@@ -22,6 +22,7 @@ var toured = map[string]map[string]string{
 		"Check a node":              "TestSetup_RunsAsInstallDocumentsIt",
 		"Try it without any change": "TestSetup_TrialChangesNothing",
 		"Downgrade perch":           "TestPackage_DowngradesToTheLastRelease",
+		"Remove perch":              "TestRemoval_LeavesNothingInTheCluster",
 	},
 	"docs/everyday-changes.md": {
 		"Push a change":                  "TestEverydayChanges_AreConfirmed",
