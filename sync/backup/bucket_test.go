@@ -31,8 +31,8 @@ type s3Server struct {
 	mutex sync.Mutex
 	// objects holds the contents by bucket and key, as in "bucket/prod/file".
 	objects map[string][]byte
-	// isWriteOnly denies everything but uploads, and lacksConditions refuses a conditional one.
-	isWriteOnly, lacksConditions bool
+	// isWriteOnly denies everything but uploads. Like many stores, this one ignores the conditions of an upload.
+	isWriteOnly bool
 }
 
 func newS3Server(t *testing.T) *s3Server {
@@ -51,16 +51,11 @@ func (s *s3Server) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	path := strings.TrimPrefix(request.URL.Path, "/")
-	isConditional := request.Header.Get("If-None-Match") == "*"
 	switch {
 	case !strings.Contains(request.Header.Get("Authorization"), "Credential="+testKeyID+"/"):
 		writeS3Error(w, http.StatusForbidden, "InvalidAccessKeyId", "The key does not exist.")
 	case request.Method != http.MethodPut && s.isWriteOnly:
 		writeS3Error(w, http.StatusForbidden, "AccessDenied", "Access Denied.")
-	case isConditional && s.lacksConditions:
-		writeS3Error(w, http.StatusNotImplemented, "NotImplemented", "A header is not supported.")
-	case isConditional && s.objects[path] != nil:
-		writeS3Error(w, http.StatusPreconditionFailed, "PreconditionFailed", "The object exists.")
 	case request.Method == http.MethodPut:
 		s.objects[path] = body
 		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(body))) //nolint:gosec // See the import.

@@ -121,15 +121,19 @@ func (o *operation) recordBackup(ctx context.Context, description archive.Descri
 	return nil
 }
 
-// recordRecipients notes that the newest backup is being encrypted with c, and reports whether another copy of it may have other
-// recipients.
-func (o *operation) recordRecipients(c Config) (mayDiffer bool) {
-	if hash := c.hashRecipients(); o.ledger.Recipients == hash || o.ledger.Recipients == (Config{}).hashRecipients() {
+// nameCopy returns the name for a copy of the newest backup that is encrypted with c. Only one set of recipients gets the name of
+// the backup, so that new recipients never replace a copy, and Git cannot make one unreadable. Nothing else can ensure that: the
+// credentials may not permit a list, a store may ignore a conditional write, and any URL may lead to the same files.
+func (o *operation) nameCopy(c Config) string {
+	hash := c.hashRecipients()
+	if o.ledger.Recipients == (Config{}).hashRecipients() { // The backup was taken without recipients, so it has no copy yet.
 		o.ledger.Recipients = hash
-		return false
 	}
-	o.ledger.Recipients = ""
-	return true
+	if o.ledger.Recipients == hash {
+		return o.record.Local.Last.Name
+	}
+	name, _ := archive.ParseName(o.record.Local.Last.Name) // perch has chosen the name.
+	return name.ForRecipients(hash).String()
 }
 
 // findOpenReset returns the newest reset that no operator has dealt with, or nil.
@@ -163,19 +167,19 @@ func (m *Manager) annotate(entries []Entry, ledger state.BackupLedger, proven []
 		entry.IsProven = !entry.HasFailed && isProven(entry.id, proven)
 	}
 	for _, reset := range ledger.Resets {
-		var count int
+		usable := backupSet{}
 		for i, entry := range entries {
 			if !isBefore(entry, reset) || entry.isForeign {
 				continue
 			}
-			entries[i].IsKept = entry.IsKept || count < minKeep || entry.id.String() == reset.Proven
+			entries[i].IsKept = entry.IsKept || usable.countOthers(entry) < minKeep || entry.id.Original().String() == reset.Proven
 			if !entry.HasFailed {
-				count++
+				usable.add(entry)
 			}
 		}
 	}
 }
 
 func isProven(name archive.Name, proven []state.Drill) bool {
-	return slices.ContainsFunc(proven, func(drill state.Drill) bool { return drill.Backup == name.String() })
+	return slices.ContainsFunc(proven, func(drill state.Drill) bool { return drill.Backup == name.Original().String() })
 }

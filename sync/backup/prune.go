@@ -28,7 +28,7 @@ func (m *Manager) removeExpired(
 ) (result pruneResult, err error) {
 	// Only a backup that the ledger has compared with its predecessor may displace others.
 	var entries []Entry
-	if last := ledger.Last; last != nil && last.Backup == current.String() {
+	if last := ledger.Last; last != nil && last.Backup == current.Original().String() {
 		entries, err = listStore(ctx, s)
 	}
 	m.annotate(entries, ledger, proven)
@@ -62,9 +62,8 @@ func (o *operation) recordPruning(place string, pruned pruneResult, err error) e
 // selectExpired returns the entries to remove, given all entries with the newest first. It never selects a backup of another
 // machine or cluster, the current or the newest one, the newest one that has passed a drill, or one that is kept.
 func selectExpired(entries []Entry, retention Retention, current archive.Name) (expired []Entry) {
-	// These count the backups before the present entry.
-	var newerTotal, newerUsable int
-	var hasProven bool
+	// These hold the backups before the present entry.
+	all, usable, proven := backupSet{}, backupSet{}, backupSet{}
 	for _, entry := range entries {
 		if entry.isForeign || !entry.id.HasSameOrigin(current) {
 			continue
@@ -74,22 +73,37 @@ func selectExpired(entries []Entry, retention Retention, current archive.Name) (
 			continue
 		}
 		// A backup that has failed displaces only others that have failed.
-		newer := newerUsable
+		newer := usable.countOthers(entry)
 		if entry.HasFailed {
-			newer = newerTotal
+			newer = all.countOthers(entry)
 		}
-		isNewestProven := !hasProven && entry.IsProven
-		hasProven = hasProven || isNewestProven
+		isNewestProven := entry.IsProven && proven.countOthers(entry) == 0
 		isTooMany := retention.maxCount() > 0 && newer >= retention.maxCount()
 		isTooOld := retention.Age.Duration > 0 && current.Time.Sub(entry.Time) > retention.Age.Duration && newer >= minKeep
 		isSpared := isNewestProven || entry.IsKept || entry.Time.Equal(current.Time)
 		if (isTooMany || isTooOld) && !isSpared {
 			expired = append(expired, entry)
 		}
-		newerTotal++
+		all.add(entry)
 		if !entry.HasFailed {
-			newerUsable++
+			usable.add(entry)
+		}
+		if entry.IsProven {
+			proven.add(entry)
 		}
 	}
 	return expired
+}
+
+// backupSet counts the variants of a backup once. Otherwise, Git could displace older backups by changing the recipients.
+type backupSet map[string]bool
+
+func (s backupSet) add(entry Entry) { s[entry.id.Original().String()] = true }
+
+// countOthers returns the number of backups other than that of entry.
+func (s backupSet) countOthers(entry Entry) int {
+	if s[entry.id.Original().String()] {
+		return len(s) - 1
+	}
+	return len(s)
 }

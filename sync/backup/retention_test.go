@@ -155,43 +155,109 @@ func TestManager_CopiesButDoesNotPruneWithADamagedLedger(t *testing.T) {
 }
 
 func TestManager_DoesNotReplaceACopyForNewRecipientsFromGit(t *testing.T) {
-	for name, test := range map[string]struct{ isWriteOnly, lacksConditions bool }{
-		"with the permission to list": {lacksConditions: true},
-		"with conditional writes":     {isWriteOnly: true},
+	// Each case makes the node forget that the store has the newest backup, and returns the URL of the same files.
+	for name, forget := range map[string]func(n *node, url string) string{
+		"the destination is added again": func(n *node, url string) string {
+			n.useGit(url+"/other", Retention{})
+			n.copyNewest()
+			n.useGit(url, Retention{})
+			return url
+		},
+		"its URL has another spelling": func(n *node, url string) string {
+			url = strings.NewReplacer("127.0.0.1", "localhost", "localhost", "127.0.0.1").Replace(url)
+			n.useGit(url, Retention{})
+			return url
+		},
+		"the node's own destination has lost a response": func(n *node, url string) string {
+			n.useOwnFile(url, Retention{})
+			n.editRecord(func(record *state.Backups) { record.Destinations = nil })
+			return url
+		},
+		"an earlier release has written the copy": func(n *node, url string) string {
+			n.dropNewLedgerFields()
+			n.editRecord(func(record *state.Backups) { record.Destinations = nil })
+			return url
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			n, server := newNode(t), newS3Server(t)
-			server.isWriteOnly = test.isWriteOnly
-			server.lacksConditions = test.lacksConditions
-			n.useGit(server.URL+"/bucket/prod", Retention{})
+			server.isWriteOnly = true
+			url := server.URL + "/bucket/prod"
+			n.useGit(url, Retention{})
 			n.takeMany(2)
-			before := server.readObjects()
-			n.changeRecipient()
-			n.useGit(server.URL+"/bucket/new", Retention{})
-			for _, destinations := range [][]Destination{n.Config.Destinations, {newGitDestination(t, server.URL+"/bucket/prod", Retention{})}} {
-				n.Config.Destinations = destinations
-				_, err := n.Copy(t.Context(), destinations)
+			for range 2 { // The second recipient must not replace the copy of the first one either.
+				before := server.readObjects()
+				n.changeRecipient()
+				url = forget(n, url)
+				location := n.copyNewest()
+
+				after := server.readObjects()
+				for path, data := range before {
+					if !bytes.Equal(after[path], data) {
+						t.Errorf("%s was replaced", path)
+					}
+				}
+				_, err := age.Decrypt(bytes.NewReader(after["bucket/prod"+strings.TrimPrefix(location, url)]), n.identity)
 				check(t, err)
-			}
-			server.wantHours("bucket/new", 2)
-			after := server.readObjects()
-			maps.DeleteFunc(after, func(path string, _ []byte) bool { return before[path] == nil })
-			if !maps.EqualFunc(before, after, bytes.Equal) {
-				t.Error("an earlier copy has changed")
+				if again := n.copyNewest(); again != location || !maps.EqualFunc(after, server.readObjects(), bytes.Equal) {
+					t.Errorf("the backup was copied again, to %s", again)
+				}
+				if due := (&Scheduler{Manager: n.Manager}).findDueTargets(*n.Record()); len(due) > 0 {
+					t.Error("the copy is still due")
+				}
 			}
 		})
 	}
-	t.Run("a store that allows neither still gets its copy", func(t *testing.T) {
-		n, server := newNode(t), newS3Server(t)
-		server.isWriteOnly = true
-		server.lacksConditions = true
-		n.take()
+}
+
+func TestManager_GivesACopyTheNameOfItsBackup(t *testing.T) {
+	n, server := newNode(t), newS3Server(t)
+	n.take()
+	first := n.Config.Recipients
+	n.changeRecipient()
+	n.useGit(server.URL+"/bucket/a", Retention{})
+	n.copyNewest()
+
+	n.Config.Recipients = first
+	n.useGit(server.URL+"/bucket/b", Retention{})
+	if location := n.copyNewest(); filepath.Base(location) != n.Record().Local.Last.Name+".age" {
+		t.Errorf("the copy for the first recipients is %s", location)
+	}
+	n.changeRecipient()
+	if name := filepath.Base(n.take()); server.readObjects()["bucket/b/"+name+".age"] == nil {
+		t.Errorf("the copy of the next backup is not named after %s", name)
+	}
+}
+
+func TestManager_CountsTheCopiesOfABackupOnce(t *testing.T) {
+	share := t.TempDir()
+	n := newSharingNode(t, share, 3)
+	n.takeMany(3)
+	var location string
+	for range 2 {
 		n.changeRecipient()
-		n.useGit(server.URL+"/bucket", Retention{})
-		_, err := n.Copy(t.Context(), n.Config.Destinations)
-		check(t, err)
-		server.wantHours("bucket", 1)
-	})
+		n.editRecord(func(record *state.Backups) { record.Destinations = nil })
+		location = n.copyNewest()
+	}
+	wantHours(t, share, 1, 2, 3, 3, 3)
+	_, err := n.ReadContents(t.Context(), filepath.Base(location), []age.Identity{n.identity})
+	check(t, err)
+
+	n.editRecord(func(record *state.Backups) { record.Proven = []state.Drill{{Backup: record.Local.Last.Name}} })
+	n.takeMany(3)
+	wantHours(t, share, 3, 3, 3, 4, 5, 6)
+	n.editRecord(func(record *state.Backups) { record.Proven = nil })
+	n.take()
+	wantHours(t, share, 5, 6, 7)
+}
+
+// copyNewest copies the newest backup to the node's only destination, and returns the location of the copy.
+func (n *node) copyNewest() string {
+	n.t.Helper()
+	locations, err := n.Copy(n.t.Context(), n.Config.Destinations)
+	check(n.t, err)
+	return locations[0]
 }
 
 func (n *node) changeRecipient() {

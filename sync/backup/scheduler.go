@@ -257,7 +257,7 @@ func (s *Scheduler) findDueTargets(record state.Backups) []*target {
 			hasJustFailed := time.Since(result.Failure.Time).Abs() < retryInterval && !newest.Time.After(result.Failure.Time)
 			return hasJustFailed && !t.isNew.Load()
 		default:
-			return result.Last != nil && result.Last.Name == newest.Name
+			return isCopyOf(result.Last, *newest)
 		}
 	})
 }

@@ -35,9 +35,7 @@ type transfer struct {
 	source store.Source
 	// isRetry is true if the ledger listed the copy before this transfer.
 	isRetry bool
-	// keepsExisting is true if the transfer must not replace a copy of the same backup.
-	keepsExisting bool
-	policy        pruningPolicy
+	policy  pruningPolicy
 	// ledger and proven are as they were at the start. Pruning by them has the same result as if nothing had run since.
 	ledger    state.BackupLedger
 	ledgerErr error
@@ -45,8 +43,6 @@ type transfer struct {
 
 	// hasBegun is true once the destination may have received the file, and isStored once it has verified it.
 	hasBegun, isStored bool
-	// isKept is true if the destination had a copy already, which has stayed.
-	isKept bool
 	// result is what the record will say about the destination.
 	result state.BackupTarget
 	pruned pruneResult
@@ -66,27 +62,32 @@ func (t *transfer) prepare(ctx context.Context, o *operation) (err error) {
 	rememberRetention(&o.ledger, t.destination, retention)
 	t.policy = newPruningPolicy(o.ledger, t.destination, retention)
 	// A retry after a failure to prune must not add another version to a bucket.
-	if last := t.result.Last; last == nil || last.Name != t.stored.Name || t.result.IsOnNode {
+	if isCopyOf(t.result.Last, t.stored) && !t.result.IsOnNode {
+		t.stored = *t.result.Last
+	} else {
 		if t.source, err = t.encryptToFile(ctx, o.workDir); err != nil {
 			return o.recordFailure(ctx, name, err)
 		}
+		t.stored.Name = o.nameCopy(t.config)
 		t.stored.SizeBytes = t.source.SizeBytes
 		t.stored.SHA256 = hex.EncodeToString(t.source.SHA256)
 		place := o.ledger.Place(name)
 		_, t.isRetry = place.Files[t.stored.Name]
-		// Otherwise Git could make a copy unreadable, by changing the recipients and adding its destination again.
-		mayDiffer := o.recordRecipients(t.config)
-		t.keepsExisting = t.destination.IsFromGit && mayDiffer && !slices.Contains(place.Failed, t.stored.Name)
-		if t.keepsExisting {
-			place.Add(t.stored.Name, 0) // The size depends on the recipients of the copy that stays.
-		} else {
-			place.Add(t.stored.Name, t.stored.SizeBytes)
-		}
+		place.Add(t.stored.Name, t.stored.SizeBytes)
 	}
 	_ = o.saveLedger() //nolint:errcheck // A copy matters more than its pruning, which reports the error.
 	t.ledger = o.ledger
 	t.ledgerErr = o.ledgerErr
 	return nil
+}
+
+// isCopyOf reports whether a copy, which may be nil, is one of a local backup.
+func isCopyOf(copied *state.StoredBackup, local state.StoredBackup) bool {
+	if copied == nil {
+		return false
+	}
+	name, _ := archive.ParseName(copied.Name) // perch has chosen the name.
+	return copied.Name == local.Name || name.Original().String() == local.Name
 }
 
 // run stores the copy, prunes the destination and records the result. It returns the location of the copy, if there is one.
@@ -129,14 +130,7 @@ func (t *transfer) put(ctx context.Context, target store.Store) (err error) {
 		}
 	}
 	t.hasBegun = true
-	write := target.Put
-	if t.keepsExisting && t.destination.S3 != nil {
-		write = t.destination.S3.Create
-	}
-	if err := write(ctx, name, t.source); t.keepsExisting && errors.Is(err, fs.ErrExist) {
-		t.isKept = true
-		t.stored.SHA256 = ""
-	} else if err != nil {
+	if err := target.Put(ctx, name, t.source); err != nil {
 		return err
 	}
 	if t.destination.S3 == nil {
@@ -152,11 +146,7 @@ func (t *transfer) put(ctx context.Context, target store.Store) (err error) {
 		t.result.OffNodeTime = lastOffNode
 	}
 	t.ledger.Place(target.String()).SetFailed(t.stored.Name, false)
-	if log := m.Log.WithFields(logrus.Fields{"file": name, "destination": target.String()}); t.isKept {
-		log.Info("kept the existing copy, which may have the earlier recipients")
-	} else {
-		log.WithField("sha256", t.stored.SHA256).Info("copied backup")
-	}
+	m.Log.WithFields(logrus.Fields{"file": name, "destination": target.String(), "sha256": t.stored.SHA256}).Info("copied backup")
 	return nil
 }
 
@@ -193,9 +183,6 @@ func (t *transfer) record(ctx context.Context, o *operation, err error) error {
 	}
 	if t.isStored {
 		place.SetFailed(t.stored.Name, false)
-		if _, isListed := place.Files[t.stored.Name]; isListed && !t.isKept {
-			place.Add(t.stored.Name, t.stored.SizeBytes)
-		}
 	} else if o.record.Destinations[name].Last == nil { // A drill has found the copy damaged in the meantime.
 		return o.recordPruning(name, t.pruned, err)
 	}

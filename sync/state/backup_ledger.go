@@ -26,7 +26,7 @@ type BackupLedger struct {
 	Machine string `json:"machine,omitempty"`
 	// Last describes etcd in the newest backup.
 	Last *EtcdPosition `json:"last,omitempty"`
-	// Recipients is a hash of the recipients of all copies of the newest backup. It is empty if those may differ.
+	// Recipients is a hash of the recipients of the copies that have the name of the newest backup. It is empty if they are unknown.
 	Recipients string `json:"recipients,omitempty"`
 	// Resets lists the unexplained losses of etcd's data, oldest first.
 	Resets []DataReset `json:"resets,omitempty"`

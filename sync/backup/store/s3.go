@@ -13,8 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"net/http"
 	"net/url"
 	"path"
 	"regexp"
@@ -200,25 +198,7 @@ func (s S3) Put(ctx context.Context, name string, source Source) error {
 	if err != nil {
 		return err
 	}
-	return b.put(ctx, name, source.File, source, false)
-}
-
-// Create is like Put, but returns fs.ErrExist instead of replacing a file. If the credentials may only write, that takes a store
-// with conditional writes (https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html).
-func (s S3) Create(ctx context.Context, name string, source Source) error {
-	entries, err := s.List(ctx)
-	isUnknown := errors.Is(err, ErrDenied)
-	if err != nil && !isUnknown {
-		return err
-	}
-	if slices.ContainsFunc(entries, func(entry Entry) bool { return entry.Name == name }) {
-		return fs.ErrExist
-	}
-	b, err := s.connect()
-	if err != nil {
-		return err
-	}
-	return b.put(ctx, name, source.File, source, isUnknown)
+	return b.put(ctx, name, source.File, source)
 }
 
 // Probe makes the requests of a copy with a small file, which it removes again if it may. It needs only the permission to write.
@@ -234,28 +214,19 @@ func (s S3) Probe(ctx context.Context, name string) error {
 	data := []byte("perch has written this file to test its access. It is not a backup, and may be deleted.\n")
 	md5Hash, sha256Hash := md5.Sum(data), sha256.Sum256(data) //nolint:gosec // See the import.
 	source := Source{SizeBytes: int64(len(data)), MD5: md5Hash[:], SHA256: sha256Hash[:]}
-	if err = b.put(ctx, name, bytes.NewReader(data), source, false); !errors.Is(err, ErrRefused) { // A failed upload may have arrived.
+	if err = b.put(ctx, name, bytes.NewReader(data), source); !errors.Is(err, ErrRefused) { // A failed upload may have arrived.
 		_ = b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}) //nolint:errcheck // A copy does not need that.
 	}
 	return err
 }
 
-// put uploads content, which has the size and the hashes in source. If isConditional is true, it asks the store to keep an existing
-// object, and then returns fs.ErrExist.
-func (b *bucket) put(ctx context.Context, name string, content io.ReaderAt, source Source, isConditional bool) error {
+// put uploads content, which has the size and the hashes in source.
+func (b *bucket) put(ctx context.Context, name string, content io.ReaderAt, source Source) error {
 	// The hash is signed as a whole, because not every store accepts a body in signed chunks.
 	options := minio.PutObjectOptions{ContentType: "application/octet-stream", DisableContentSha256: true}
-	if isConditional {
-		options.SetMatchETagExcept("*")
-	}
 	info, err := b.client.PutObject(ctx, b.name, b.prefix+name, io.NewSectionReader(content, 0, source.SizeBytes), source.SizeBytes,
 		base64.StdEncoding.EncodeToString(source.MD5), hex.EncodeToString(source.SHA256), options)
-	switch response := minio.ToErrorResponse(err); {
-	case isConditional && response.StatusCode == http.StatusPreconditionFailed:
-		return fs.ErrExist
-	case isConditional && (response.StatusCode == http.StatusNotImplemented || response.Code == minio.NotImplemented):
-		return b.put(ctx, name, content, source, false)
-	case err != nil:
+	if err != nil {
 		return b.simplifyBucketError(err, name)
 	}
 	// The ETag of an object that the store encrypts need not be its MD5.
