@@ -90,6 +90,10 @@ func newSettingsKeeper(a *Agent) *settingsKeeper {
 	if k.applier != nil {
 		k.record.AppliedID = k.applier.AppliedID()
 	}
+	// The cause may have ended with the last process, such as `perch once`, so this one warns only after its own probe.
+	if attempt := record.Attempt; attempt.State == state.SettingsFailing && attempt.ID == k.record.AppliedID {
+		k.record.Attempt = state.SettingsAttempt{}
+	}
 	return k
 }
 

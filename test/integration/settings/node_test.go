@@ -119,10 +119,14 @@ func (n *node) setToken(name string) { n.repo.Write("secrets/token", n.readFile(
 // push commits a fleet file with one entry of settings for all nodes, and any further sections. It returns the commit after
 // the agent has seen it.
 func (n *node) push(settings string, sections ...string) string {
-	n.repo.Write("perch.yaml", fleetHeader+"agents: [{nodeSelector: {}, "+settings+"}]\n"+strings.Join(sections, "\n"))
-	commit := n.repo.CommitAll("Change the settings")
+	commit := n.commitSettings(settings, sections...)
 	n.sync()
 	return commit
+}
+
+func (n *node) commitSettings(settings string, sections ...string) string {
+	n.repo.Write("perch.yaml", fleetHeader+"agents: [{nodeSelector: {}, "+settings+"}]\n"+strings.Join(sections, "\n"))
+	return n.repo.CommitAll("Change the settings")
 }
 
 // notifications returns the setting that sends each confirmation to the receiver.

@@ -104,6 +104,43 @@ func TestSettings_RetryAPortThatIsInUseAfterARestart(t *testing.T) {
 	n.awaitMetrics(address, true)
 }
 
+func TestSettings_ThatNeedTheServiceAreNotAppliedByOnce(t *testing.T) {
+	const recipients = "backup: {recipients: [age1c5hw0dajxpqea8lvml4q6y4kwf6gddy6h2dp4wnwf2njgchna3hsjhc0uj]}"
+	for name, test := range map[string]struct {
+		settings func(n *node) string
+		want     state.SettingsState
+	}{
+		"metrics": {func(n *node) string { return metricsOn(n.findFreeAddress()) }, state.SettingsFailing},
+		"notifications": {func(n *node) string {
+			return strings.Replace(n.notifications(), "[Confirmed]", "[Confirmed, Warning]", 1)
+		}, state.SettingsFailing},
+		"backups": {func(*node) string { return recipients }, state.SettingsApplied},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := startNode(t, identities)
+			n.agent.Stop(syscall.SIGTERM)
+			n.commitSettings(test.settings(n))
+			n.perch("once").Want(0)
+			got := n.readStatus().Settings
+			if got == nil || got.State != test.want || strings.Contains(got.Reason, "perch once") != (test.want == state.SettingsFailing) {
+				t.Fatalf("settings = %+v, want %s", got, test.want)
+			}
+
+			n.start()
+			n.awaitSettings(state.SettingsApplied, "")
+			if name != "notifications" {
+				return
+			}
+			n.wantNotification("a:2", "first-s3cr3t-token")
+			n.mutex.Lock()
+			defer n.mutex.Unlock()
+			if slices.ContainsFunc(n.received, func(text string) bool { return strings.Contains(text, "do not work") }) {
+				t.Errorf("the service has sent the warning that its start has ended: %q", n.received)
+			}
+		})
+	}
+}
+
 func TestSettings_AreStoredAgainAfterDamage(t *testing.T) {
 	for name, damage := range map[string]func(n *node) error{
 		"a credential is missing": func(n *node) error { return os.Remove(filepath.Join(n.dir, n.listSecretFiles("s3cr3t")[0])) },

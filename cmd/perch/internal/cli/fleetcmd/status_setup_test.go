@@ -3,6 +3,8 @@ package fleetcmd
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -12,6 +14,7 @@ import (
 
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/cli"
 	"github.com/perch-gitops/perch/cmd/perch/internal/dashboard/fleetview"
@@ -41,6 +44,20 @@ func newSetupSite(t *testing.T, nodes ...string) *waitSite {
 func (s *waitSite) syncWith(node string, settings ...string) {
 	s.t.Helper()
 	syncAgent(s.t, node, s.repo.Dir, s.kubeconfig, settings...)
+}
+
+// syncAsService is like syncWith, but adds the interval of the polls, which only the service publishes.
+func (s *waitSite) syncAsService(node string, settings ...string) {
+	s.t.Helper()
+	s.syncWith(node, settings...)
+	recorder := httptest.NewRecorder()
+	s.cluster.ServeHTTP(recorder, httptest.NewRequestWithContext(s.t.Context(), http.MethodGet, fakes.NodesPath+"/"+node, nil))
+	var object metav1.PartialObjectMetadata
+	if err := json.Unmarshal(recorder.Body.Bytes(), &object); err != nil {
+		s.t.Fatal(err)
+	}
+	overview := strings.Replace(object.Annotations["perch/overview"], "{", `{"pollGapSeconds": 30, `, 1)
+	s.patch(node, fmt.Sprintf(`{"metadata": {"annotations": {"perch/overview": %q}}}`, overview))
 }
 
 func (s *waitSite) printStatus(args ...string) string {
@@ -142,12 +159,14 @@ func TestStatus_SaysWhatIsLeftBeforeProduction(t *testing.T) {
 	}
 	t.Run("a commit status is no monitoring", func(t *testing.T) {
 		token := filepath.Join(t.TempDir(), "token")
-		s.syncWith("cp-1", "notifications: [{url: 'https://git.example.com/a/b', format: gitea, cluster: a, bearerTokenFile: "+token+"}]")
+		s.syncAsService("cp-1", "notifications: [{url: 'https://git.example.com/a/b', format: gitea, cluster: a, bearerTokenFile: "+token+"}]")
 		wantLine(t, "still needs monitoring and signed commits")
 	})
 	for _, setting := range []string{"metrics: {listen: '9435'}", "metrics: {textfile: $DIR/perch.prom}", "notifications: [{url: 'https://example.com'}]"} {
 		t.Run(setting, func(t *testing.T) {
 			s.syncWith("cp-1", setting)
+			wantLine(t, "still needs monitoring and signed commits")
+			s.syncAsService("cp-1", setting)
 			wantLine(t, "still needs signed commits")
 		})
 	}
@@ -161,7 +180,7 @@ func TestStatus_SaysWhatIsLeftBeforeProduction(t *testing.T) {
 			}
 		}
 		s.repo.Git("-c", "gpg.format=ssh", "-c", "user.signingKey="+dir+"/key", "commit", "-S", "--allow-empty", "-m", "Sign")
-		s.syncWith("cp-1", "metrics: {listen: '9435'}",
+		s.syncAsService("cp-1", "metrics: {listen: '9435'}",
 			"source: {url: "+s.repo.Dir+", verify: {mode: required, allowedSigners: "+dir+"/signers}}")
 		wantLine(t, "")
 		if production := s.readReport().Production; production != nil {

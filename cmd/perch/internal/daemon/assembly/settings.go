@@ -23,6 +23,10 @@ import (
 // applies the wanted settings again.
 const incompleteSettingsID = "incomplete"
 
+// errNeedsService is no refusal, because it ends when the service starts.
+var errNeedsService = errors.New("`perch once` serves no metrics and sends no notifications; " +
+	"run `systemctl enable --now perch`, or remove this node from their entry in `agents`")
+
 // settingsApplier connects the agent settings of the fleet file to the services of a node. It implements
 // agent.SettingsApplier.
 type settingsApplier struct {
@@ -119,8 +123,13 @@ func (s *settingsApplier) apply(git config.GitSettings, files map[string]render.
 
 func (s *settingsApplier) NewProbe() func(context.Context) (bool, error) {
 	c := s.node.effectiveConfig()
+	lacksMetrics := slices.Contains(c.FromGit, "metrics.listen") && s.node.metrics == nil
+	lacksNotifications := slices.Contains(c.FromGit, "notifications") && s.node.notifications == nil
 	return func(ctx context.Context) (bool, error) {
 		err := s.node.probeDestinations(ctx, c.Backup)
+		if err == nil && (lacksMetrics || lacksNotifications) {
+			return false, errNeedsService
+		}
 		return backup.IsRefusal(err), err
 	}
 }

@@ -3,10 +3,12 @@ package assembly
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/sirupsen/logrus/hooks/test"
 
 	"github.com/perch-gitops/perch/cmd/perch/internal/config"
+	"github.com/perch-gitops/perch/cmd/perch/internal/daemon/metrics"
 	"github.com/perch-gitops/perch/internal/testing/agenttest"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/internal/testing/gittest"
@@ -40,7 +43,11 @@ type settingsFixture struct {
 	// brokenImages holds the images that are unhealthy.
 	brokenImages map[string]bool
 	cluster      http.Handler
+	// host is the fixture's own loopback address, on which it serves the metrics.
+	host string
 }
+
+var nextSettingsHost atomic.Int32
 
 // newSettingsFixture returns a node that has applied its first commit.
 func newSettingsFixture(t *testing.T, sections ...string) *settingsFixture {
@@ -52,6 +59,7 @@ func newSettingsFixture(t *testing.T, sections ...string) *settingsFixture {
 
 func newEmptySettingsFixture(t *testing.T, sections ...string) *settingsFixture {
 	f := &settingsFixture{T: t, repo: gittest.New(t), cluster: fakes.NewCluster("cp-1"), brokenImages: map[string]bool{}}
+	f.host = fmt.Sprintf("127.95.%d.%d", os.Getpid()%250, nextSettingsHost.Add(1)%250)
 	f.repo.Write("kustomization.yaml", "resources: [pod.yaml]\n")
 	f.file = agenttest.WriteConfig(t, t.TempDir(), append(sections, "source: {url: "+f.repo.Dir+"}")...)
 	log, _ := test.NewNullLogger()
@@ -68,6 +76,9 @@ func newEmptySettingsFixture(t *testing.T, sections ...string) *settingsFixture 
 	}})
 	f.check(err)
 	t.Cleanup(func() { f.check(f.node.Close()) })
+	var servers sync.WaitGroup
+	f.node.serveMetrics(t.Context(), metrics.New("test"), &servers)
+	t.Cleanup(servers.Wait)
 	return f
 }
 
@@ -101,10 +112,15 @@ func (f *settingsFixture) load() config.AgentConfiguration {
 	return c
 }
 
+func (f *settingsFixture) loadPort() string {
+	f.Helper()
+	return strings.TrimPrefix(f.load().Metrics.Listen, f.host+":")
+}
+
 func (f *settingsFixture) push(image, port string) (commit string) {
 	f.repo.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: ., nodeSelector: {}}]\n"+
 		"rollout: {groups: [{name: canary, nodeNames: [other]}, {name: own, nodeNames: [cp-1]}, {name: later, nodeSelector: {}}]}\n"+
-		`agents: [{nodeSelector: {}, metrics: {listen: "`+port+"\"}}]\n")
+		`agents: [{nodeSelector: {}, metrics: {listen: "`+f.host+":"+port+"\"}}]\n")
 	f.repo.Write("pod.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: a, namespace: kube-system}\n"+
 		`spec: {containers: [{name: a, image: "`+image+"\"}]}\n")
 	return f.repo.CommitAll(image + " " + port)
@@ -118,7 +134,7 @@ func (f *settingsFixture) want(port string, want state.SettingsState, reason str
 	if got == nil || got.State != want || !strings.Contains(got.Reason, reason) {
 		f.Fatalf("settings = %+v, want %s: %s; the sync ended with %s, %v", got, want, reason, outcome, err)
 	}
-	if stored := f.load().Metrics.Listen; stored != port {
+	if stored := f.loadPort(); stored != port {
 		f.Fatalf("metrics.listen = %q, want %q", stored, port)
 	}
 }
@@ -147,7 +163,7 @@ func TestSettings_ObeyThePausesOfAnOperator(t *testing.T) {
 		f.isClusterDown.Store(false)
 		testutil.Await(t, time.Minute, "the backoff of the cluster ends", func() bool {
 			_, err := f.node.Agent.Sync(t.Context())
-			return err == nil && f.load().Metrics.Listen == "9002"
+			return err == nil && f.loadPort() == "9002"
 		})
 	})
 }
@@ -225,7 +241,7 @@ func TestSettings_AreNeverShownAsAppliedTooEarly(t *testing.T) {
 		stored, err := status.Read(f.load().State.Dir, "")
 		f.check(err)
 		for _, settings := range []*state.SettingsStatus{now.Settings, stored.Settings} {
-			if settings.Commit != commit || (settings.State == state.SettingsApplied && f.load().Metrics.Listen != "9002") {
+			if settings.Commit != commit || (settings.State == state.SettingsApplied && f.loadPort() != "9002") {
 				t.Errorf("the status of commit %s has the settings %+v", commit, settings)
 			}
 		}

@@ -92,10 +92,8 @@ func listRequirements(f fleet.Fleet) []requirement {
 		name:    "monitoring",
 		label:   "monitoring",
 		members: monitored,
-		isMet:   func(m fleet.Member) bool { return m.Overview.Setup.IsMonitored },
-		advise: func([]fleet.Member) string {
-			return "add metrics or notifications to `agents` in the fleet file" + checklistReference
-		},
+		isMet:   func(m fleet.Member) bool { return m.Overview.Setup.IsMonitored && runsAsService(m) },
+		advise:  adviseOnMonitoring,
 	}, {
 		name:    "signatures",
 		label:   "signed commits",
@@ -116,7 +114,17 @@ func hasOffNodeBackups(m fleet.Member, now time.Time) bool {
 	if !setup.HasBackupDestination || m.Backups == nil || m.Backups.Copy.IsZero() {
 		return false
 	}
-	return setup.HasBackupSchedule || now.Sub(m.Backups.Copy) < maxUnscheduledCopyAge
+	return (setup.HasBackupSchedule && runsAsService(m)) || now.Sub(m.Backups.Copy) < maxUnscheduledCopyAge
+}
+
+// runsAsService is false for `perch once`, which serves no metrics, sends no notifications and follows no backup schedule.
+func runsAsService(m fleet.Member) bool { return m.Overview.PollGapSeconds > 0 }
+
+func adviseOnMonitoring(lacking []fleet.Member) string {
+	if configured := filter(lacking, func(m fleet.Member) bool { return m.Overview.Setup.IsMonitored }); len(configured) > 0 {
+		return "run `systemctl enable --now perch` on " + formatMembers(configured) + ", because `perch once` does no monitoring"
+	}
+	return "add metrics or notifications to `agents` in the fleet file" + checklistReference
 }
 
 func adviseOnBackups(lacking []fleet.Member) string {

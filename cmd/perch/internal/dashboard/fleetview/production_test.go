@@ -15,6 +15,7 @@ func newProductionFleet() fleet.Fleet {
 	for _, name := range []string{"cp-1", "cp-2", "w-1"} {
 		var m fleet.Member
 		m.Name = name
+		m.Overview.PollGapSeconds = 30
 		m.Overview.Setup = &fleet.Setup{RequiresSignatures: true, CanBackUp: true}
 		if m.IsControlPlane = name != "w-1"; m.IsControlPlane {
 			m.Overview.Setup = &fleet.Setup{Recipients: []string{"age1"}, RequiresSignatures: true, IsMonitored: true,
@@ -66,6 +67,17 @@ func TestReport_SaysWhatProductionLacks(t *testing.T) {
 				members[second].Backups.Copy = members[second].Backups.Copy.Add(-maxUnscheduledCopyAge)
 			},
 			summary: "still needs off-node backups (cp-2)", next: "set backup.schedule in the agent configuration of cp-2",
+		},
+		"perch once does no monitoring": {
+			change:  func(members []fleet.Member) { members[second].Overview.PollGapSeconds = 0 },
+			summary: "still needs monitoring (cp-2)", next: "run `systemctl enable --now perch` on cp-2",
+		},
+		"perch once follows no schedule": {
+			change: func(members []fleet.Member) {
+				members[second].Overview.PollGapSeconds = 0
+				members[second].Backups.Copy = members[second].Backups.Copy.Add(-maxUnscheduledCopyAge)
+			},
+			summary: "still needs off-node backups (cp-2) and monitoring (cp-2)", next: "run `perch etcd backup` on cp-2",
 		},
 		"a node leaves etcd to another tool": {
 			change: func(members []fleet.Member) {
