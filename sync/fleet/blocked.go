@@ -13,10 +13,29 @@ import (
 // avoid the commit even if it is not known to be the cause.
 func newestBlock(node status.Node) *rule.Block {
 	block := findNewestBlock(node)
-	if block != nil && node.ControlPlane != nil {
+	if block == nil {
+		return nil
+	}
+	if node.ControlPlane != nil {
 		block.FailedOnWorker = ""
 	}
+	block.Culprits = findCulprits(node, block.Digest)
 	return block
+}
+
+// findCulprits returns the commits that have led to a revision. The block carries them, because it may outlast the node.
+func findCulprits(node status.Node, digest string) lifecycle.Culprits {
+	if commitOrEmpty(node.Confirmed) == "" { // A new node has no commit with which to compare its first one.
+		return lifecycle.Culprits{}
+	}
+	causes := node.FindCauses(state.Origin{Digest: digest})
+	if change := node.InProgress; causes.IsZero() && change != nil && change.To.Digest == digest {
+		causes.Commits = []state.Cause{{Commit: change.To.Commit}}
+	}
+	if causes.IsZero() {
+		return lifecycle.Culprits{}
+	}
+	return causes.Culprits()
 }
 
 // findNewestBlock implements newestBlock for a worker.

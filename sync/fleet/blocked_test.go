@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -103,7 +104,8 @@ func TestOthersAreToldThatAChangeRollsBack(t *testing.T) {
 	}
 	change.Rollback = &state.Rollback{Reason: "etcd does not start", Blamed: true, Time: noon}
 	want := rule.Block{Commit: "c2", Digest: "d2", Reason: "etcd does not start", Time: noon, FailedOnWorker: "c2"}
-	if got := condemnedIn(stored, nil); got == nil || *got != want {
+	want.Culprits.Commits = []string{"c2"}
+	if got := condemnedIn(stored, nil); !reflect.DeepEqual(got, &want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 	change.Rollback.DegradedReason = "the old one does not start either"

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,8 +9,8 @@ import (
 	"github.com/perch-gitops/perch/internal/sanitize"
 )
 
-// Culprits identifies the commits that have made a change, if the node applied several at once. It is zero if the applied
-// commit is the only one. It holds nothing but abbreviated hashes, so it may be published.
+// Culprits identifies the commits that have made a change, because a node may apply several at once.
+// It holds nothing but abbreviated hashes, so it may be published.
 type Culprits struct {
 	// Commits lists them, newest first.
 	Commits []string `json:"commits,omitempty"`
@@ -22,15 +23,29 @@ var hashOrRangePattern = regexp.MustCompile(`^[0-9a-f]{1,12}(\.\.[0-9a-f]{1,12})
 // maxCulprits exceeds the number of commits that a node compares.
 const maxCulprits = 100
 
-// FormatRevert returns the command, in backquotes, that undoes the change to a commit. It ignores anything but hashes,
-// because another node may have published the value, and a person pastes the result into a shell.
+// FormatRevert returns the command, in backquotes, that undoes the change to a commit.
 func (c Culprits) FormatRevert(commit string) string {
-	isMalformed := func(hash string) bool { return !hashOrRangePattern.MatchString(hash) || strings.Contains(hash, ".") }
-	switch {
-	case hashOrRangePattern.MatchString(c.Range): // It may include the work of other teams, so it is not reverted as a whole.
-		return "`git revert` with the culprit from `git log " + c.Range + "`"
-	case len(c.Commits) == 0, len(c.Commits) > maxCulprits, slices.ContainsFunc(c.Commits, isMalformed):
-		return "`git revert " + sanitize.ShortHash(commit) + "`"
+	if log := c.LogCommand(); log != "" {
+		return "`git revert` with the culprit from `" + log + "`"
 	}
-	return "`git revert " + strings.Join(c.Commits, " ") + "`"
+	return "`" + cmp.Or(c.RevertCommand(), "git revert "+sanitize.ShortHash(commit)) + "`"
+}
+
+// RevertCommand returns the command that reverts Commits, or an empty string. Like LogCommand, it ignores anything but hashes,
+// because another node may have published the value, and a person pastes the result into a shell.
+func (c Culprits) RevertCommand() string {
+	isMalformed := func(hash string) bool { return !hashOrRangePattern.MatchString(hash) || strings.Contains(hash, ".") }
+	if len(c.Commits) == 0 || len(c.Commits) > maxCulprits || slices.ContainsFunc(c.Commits, isMalformed) {
+		return ""
+	}
+	return "git revert " + strings.Join(c.Commits, " ")
+}
+
+// LogCommand returns the command that lists Range, or an empty string. A range may include the work of other teams, so it is not
+// reverted as a whole.
+func (c Culprits) LogCommand() string {
+	if !hashOrRangePattern.MatchString(c.Range) {
+		return ""
+	}
+	return "git log " + c.Range
 }

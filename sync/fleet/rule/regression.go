@@ -3,19 +3,15 @@ package rule
 import (
 	"fmt"
 	"slices"
-
-	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
 // Regression records that a Pod began to fail after a node had confirmed a revision. The Commit of its Block is the newest
-// commit that renders this revision on the node.
+// commit that renders this revision on the node. Its Culprits is zero if Origin is the only one.
 type Regression struct {
 	Block
 	// Origin is the commit after which the Pod began to fail, and Previous is the one that the node ran before.
 	Origin   string `json:"origin"`
 	Previous string `json:"previous,omitempty"`
-	// Culprits is that of the change to Origin.
-	Culprits lifecycle.Culprits `json:"culprits,omitzero"`
 	// IsBlocking is true if the node's group has reached maxUnavailable, so that no node of any group may start the commit.
 	IsBlocking bool `json:"blocking,omitempty"`
 	// IsPending is true if the commit may have fixed the Pod, which has neither failed again nor recovered yet.

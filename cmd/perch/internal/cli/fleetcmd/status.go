@@ -261,6 +261,9 @@ func (s Status) printVerdict(printField func(label, value string, color terminal
 	if v.Node != "" && v.RemoteCommand == "" {
 		next += " on " + v.Node
 	}
+	if v.Node == "" && v.Remedy != "" { // Otherwise, the advice for the node has it.
+		next += ", then " + v.Remedy
+	}
 	printField("Next", next, terminal.NoColor)
 }
 

@@ -79,18 +79,18 @@ func TestWaitResult_NamesNodesWithManualEdits(t *testing.T) {
 
 func TestWaitResult_PointsToTheOverrideOfARehearsal(t *testing.T) {
 	commit := strings.Repeat("a", 40)
-	for block, want := range map[rule.Block]bool{
+	for block, want := range map[*rule.Block]bool{
 		{Commit: commit, Rehearsed: true}:                 true,
 		{Commit: commit, Rehearsed: true, Replaced: true}: false,
 		{Commit: commit}: false,
 	} {
-		f := fleet.Fleet{Members: []fleet.Member{{Node: rule.Node{Name: "cp-1", Blocked: &block}}}}
+		f := fleet.Fleet{Members: []fleet.Member{{Node: rule.Node{Name: "cp-1", Blocked: block}}}}
 		never := func(string) bool { return false }
 		result := newWaitResult(f, fleet.JudgeCommit(f, commit, never), never)
 		if text := strings.Join(result.formatLines(), "\n"); result.Failure == nil || strings.Contains(text, "override") != want {
 			t.Errorf("%+v: got %s", block, text)
 		}
-		if clause := (fleetview.BlockedCommit{Node: "cp-1", Block: block}).PointToOverride(); strings.Contains(clause, "perch status cp-1") != want {
+		if clause := (fleetview.BlockedCommit{Node: "cp-1", Block: *block}).PointToOverride(); strings.Contains(clause, "perch status cp-1") != want {
 			t.Errorf("%+v: the fleet's status adds %q", block, clause)
 		}
 	}

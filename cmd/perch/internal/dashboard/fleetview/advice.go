@@ -1,9 +1,11 @@
 package fleetview
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -43,5 +45,19 @@ func (c BlockedCommit) describeRemedy() string {
 	case !c.Until.IsZero() && !c.Replaced:
 		return "the node will retry automatically; if the commit is the cause, push a fix or a revert"
 	}
-	return fmt.Sprintf("push a fix or a revert; if the commit was not the cause, run `perch retry --fleet --commit %.12s --reason …`", c.Commit)
+	return "push a fix or a revert; " + c.describeRetry()
+}
+
+// adviseWithoutNode returns the next command and the remedy for the block of a node that has left the fleet. Any new commit would
+// get past that block, so a revert of the wrong one would bring the change to the other nodes.
+func (c BlockedCommit) adviseWithoutNode() (command, remedy string) {
+	if revert := c.Culprits.RevertCommand(); revert != "" {
+		return revert, "push the revert; " + c.describeRetry()
+	}
+	log := cmp.Or(c.Culprits.LogCommand(), "git log "+sanitize.ShortHash(cmp.Or(c.FailedOnWorker, c.Commit)))
+	return log + " --stat", "revert the commit that has changed that node's Pods, and push; " + c.describeRetry()
+}
+
+func (c BlockedCommit) describeRetry() string {
+	return fmt.Sprintf("if the commit was not the cause, run `perch retry --fleet --commit %.12s --reason …`", c.Commit)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -31,7 +30,7 @@ type Verdict struct {
 	Node string `json:"node,omitempty"`
 	// RemoteCommand, if not empty, does the same as Command without a login to Node.
 	RemoteCommand string `json:"remoteCommand,omitempty"`
-	// Remedy says what ends the block of a commit, since Command only shows its cause.
+	// Remedy says what ends the block of a commit, since Command alone does not.
 	Remedy string `json:"remedy,omitempty"`
 }
 
@@ -232,7 +231,8 @@ func (j judge) findBlockedCommit() Verdict {
 		failed := cmp.Or(c.FailedOnWorker, c.Commit)
 		reason := fmt.Sprintf("%s %s on node %s", j.DescribeCommit(failed), c.Verb(), c.Node)
 		if !newJudge(j.Report).hasNode(c.Node) {
-			return Verdict{State: VerdictNeedsAttention, Reason: reason + ", which has left the fleet", Command: "git revert " + sanitize.ShortHash(failed)}
+			command, remedy := c.adviseWithoutNode()
+			return Verdict{State: VerdictNeedsAttention, Reason: reason + ", which has left the fleet", Command: command, Remedy: remedy}
 		}
 		return Verdict{State: VerdictNeedsAttention, Reason: reason, Command: "perch status", Node: c.Node, Remedy: c.describeRemedy()}
 	}
