@@ -38,6 +38,8 @@ func (o *others) IsReachable(context.Context) bool { return true }
 
 func (o *others) HasLostSlot(context.Context) bool { return false }
 
+func (o *others) IsKubeletProven(context.Context, string) bool { return true }
+
 func (o *others) MayHoldSlot() bool { return o.holds }
 
 func (s *site) others() *others {

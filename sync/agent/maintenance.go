@@ -18,7 +18,10 @@ import (
 const (
 	// maintenanceRetryInterval is the time between two attempts to enter a maintenance, or to return from one.
 	maintenanceRetryInterval = 5 * time.Second
-	// slowRecoveryTime is how long after a release the node is checked that often, and not just once a minute.
+	// For earlyRecoveryTime after a release, the node is checked every earlyRecoveryInterval, because its kubelet may only need seconds.
+	earlyRecoveryTime     = 30 * time.Second
+	earlyRecoveryInterval = time.Second
+	// slowRecoveryTime is how long after a release the node is checked more often than once a minute.
 	slowRecoveryTime = 10 * time.Minute
 	maxProblemBytes  = 500
 )
@@ -148,18 +151,28 @@ func (k *maintenanceKeeper) checkRecovery(ctx context.Context) {
 	next.HasSlot = previous.HasSlot && !k.fleet.HasLostSlot(ctx)
 	checkCtx, cancel := k.requests.withCancel(ctx)
 	defer cancel(nil)
-	problem := k.rollout.CheckRecovered(checkCtx, previous, rollout.Options{Fleet: rollout.NoFleet{}, Caller: k.newCaller(false)})
-	k.nextCheck = time.Now().Add(maintenanceRetryInterval)
-	if time.Since(k.releasedAt) > slowRecoveryTime {
-		k.nextCheck = time.Now().Add(housekeepingInterval)
-	}
+	problem := k.rollout.CheckRecovered(checkCtx, &next, k.fleet.IsKubeletProven, rollout.Options{Fleet: rollout.NoFleet{}, Caller: k.newCaller(false)})
+	k.nextCheck = time.Now().Add(selectRecoveryInterval(time.Since(k.releasedAt)))
 	next.Problem = sanitize.Message(errorText(problem), maxProblemBytes)
-	isUnchanged := problem != nil && next.HasSlot == previous.HasSlot && normalizeMessage(next.Problem) == normalizeMessage(previous.Problem)
+	hasSameProblem := problem != nil && normalizeMessage(next.Problem) == normalizeMessage(previous.Problem)
+	isUnchanged := hasSameProblem && next.HasSlot == previous.HasSlot && next.Before == previous.Before
 	if checkCtx.Err() != nil || isUnchanged {
 		return
 	}
 	k.recordRecovery(next, problem == nil)
 	k.fleet.report(ctx)
+}
+
+// selectRecoveryInterval returns the time between two checks of a node that has not recovered since its release.
+func selectRecoveryInterval(sinceRelease time.Duration) time.Duration {
+	switch {
+	case sinceRelease < earlyRecoveryTime:
+		return earlyRecoveryInterval
+	case sinceRelease <= slowRecoveryTime:
+		return maintenanceRetryInterval
+	default:
+		return housekeepingInterval
+	}
 }
 
 func (k *maintenanceKeeper) recordRecovery(maintenance state.Maintenance, hasRecovered bool) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/perch-gitops/perch/internal/sanitize"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
+	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/status"
 )
 
@@ -58,4 +59,43 @@ func (c *Cluster) HasLostSlot(ctx context.Context) bool {
 	}
 	slots, err := client.listSlots(ctx)
 	return err == nil && !slices.ContainsFunc(slots, func(slot rule.Slot) bool { return slot.Holder == c.config.Node })
+}
+
+// IsKubeletProven reports whether this node holds a slot, and another node of its group and role has finished its turn with a
+// version of the kubelet, and no node of the group has trouble with that version. It returns false if the cluster does not respond.
+func (c *Cluster) IsKubeletProven(ctx context.Context, version string) (isProven bool) {
+	err := c.query(ctx, func(ctx context.Context, client *apiClient) error {
+		slots, err := client.listSlots(ctx)
+		ownSlot := rule.FindHeldSlot(c.config.Node, slots)
+		if err != nil || ownSlot == nil { // Nodes without slots may all have got the kubelet at the same moment.
+			return err
+		}
+		members, err := client.listNodes(ctx, setSelector(LabelGroup, ownSlot.Group))
+		isProven = hasProvenKubelet(c.config.Node, version, members, slots)
+		return err
+	})
+	return err == nil && isProven
+}
+
+// hasProvenKubelet relies on a node in maintenance keeping its slot until it has passed its soak.
+func hasProvenKubelet(node, version string, members []Member, slots []rule.Slot) (isProven bool) {
+	i := slices.IndexFunc(members, func(m Member) bool { return m.Name == node })
+	if i < 0 {
+		return false
+	}
+	own := members[i]
+	for _, m := range members {
+		if m.Name == node || m.KubeletVersion != version {
+			continue
+		}
+		if !m.Ready || len(m.FailingPods) > 0 || m.Outcome == lifecycle.Degraded {
+			return false
+		}
+		hasSameRole := m.IsControlPlane == own.IsControlPlane && m.IsEtcdHost == own.IsEtcdHost
+		isWatched := m.WatchesPods && !m.IsAgentStopped
+		if hasSameRole && isWatched && rule.FindHeldSlot(m.Name, slots) == nil {
+			isProven = true
+		}
+	}
+	return isProven
 }

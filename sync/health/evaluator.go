@@ -27,6 +27,8 @@ type evaluator struct {
 	soak time.Duration
 	// skipsSoak is true if a later health check follows, which waits for the unreported Pods.
 	skipsSoak bool
+	// shortSoak is zero once a soak has been interrupted.
+	shortSoak time.Duration
 	// unhealthyTimeout limits observedFor while the node is unhealthy.
 	unhealthyTimeout time.Duration
 	// timeoutHint names the setting from which that timeout results, if there is one.
@@ -59,6 +61,7 @@ func elapsedBetween(last, now time.Time) time.Duration {
 func newEvaluator(config Config, desired DesiredState, now time.Time) *evaluator {
 	e := &evaluator{
 		soak:              max(config.Soak, desired.MinSoak),
+		shortSoak:         desired.ShortSoak,
 		unhealthyTimeout:  config.Deadline + desired.TerminationTimeout,
 		unobservedTimeout: defaultUnobservedTimeout,
 		timeoutHint:       " (see health.deadline)",
@@ -109,11 +112,15 @@ func (e *evaluator) evaluate(restarts int32, problem error, now time.Time) (done
 		e.restarts = restarts
 	}
 	e.healthyCount++
-	hasSoaked := e.healthyCount >= minHealthyObservations && e.healthyFor >= e.soak
+	isLongEnough := e.healthyFor >= e.soak || (e.shortSoak > 0 && e.healthyFor >= e.shortSoak)
+	hasSoaked := e.healthyCount >= minHealthyObservations && isLongEnough
 	return hasSoaked && (e.unreported == nil || e.skipsSoak), nil
 }
 
 func (e *evaluator) resetSoak() {
+	if e.healthyCount > 0 {
+		e.shortSoak = 0
+	}
 	e.healthyFor = 0
 	e.healthyCount = 0
 }

@@ -155,3 +155,38 @@ func TestEvaluator_SkipsOnlyTheSoakOnRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestEvaluator_AllowsAShortSoakUntilOneIsInterrupted(t *testing.T) {
+	// Each letter is one second: h is healthy, u is unhealthy, d is a kubelet that is down, and r is a restart. Health follows.
+	for name, test := range map[string]struct {
+		soak        time.Duration
+		story       string
+		wantSeconds int
+	}{
+		"the Pods are healthy":               {30 * time.Second, "", 5},
+		"the Pods have yet to become ready":  {30 * time.Second, "duu", 8},
+		"a Pod becomes unready":              {30 * time.Second, "hhu", 33},
+		"the kubelet stops responding":       {30 * time.Second, "hhd", 33},
+		"a container restarts":               {30 * time.Second, "hhr", 33},
+		"the configured soak is the shorter": {3 * time.Second, "", 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			start := time.Now()
+			e := newEvaluator(Config{Deadline: time.Minute, Soak: test.soak}, DesiredState{ShortSoak: 5 * time.Second}, start)
+			problems := map[rune]error{'u': errors.New("unready"), 'd': &kubelet.UnavailableError{Err: errors.New("no response")}}
+			var restarts int32
+			for seconds, letter := range test.story + strings.Repeat("h", 60) {
+				if letter == 'r' {
+					restarts++
+				}
+				if done, err := e.evaluate(restarts, problems[letter], start.Add(time.Duration(seconds)*time.Second)); done {
+					if err != nil || seconds != test.wantSeconds {
+						t.Errorf("got %v after %d seconds, want success after %d", err, seconds, test.wantSeconds)
+					}
+					return
+				}
+			}
+			t.Error("the soak has not ended")
+		})
+	}
+}

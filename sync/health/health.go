@@ -38,6 +38,8 @@ type DesiredState struct {
 	MinSoak time.Duration
 	// EarlyProbes, if not nil, lets a Pod count as healthy before the kubelet has run its startup probe.
 	EarlyProbes *EarlyProbes
+	// ShortSoak, if not zero, suffices in place of a longer soak, unless the Pods have been healthy and then were not.
+	ShortSoak time.Duration
 
 	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
 	TerminationTimeout time.Duration

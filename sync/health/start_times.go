@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -17,11 +18,36 @@ type ContainerStart struct {
 
 // StartTimes returns the oldest running container of each Pod, by file name. It omits Pods without a running container.
 func (n *Node) StartTimes(ctx context.Context, manifests render.Manifests) (map[string]ContainerStart, error) {
-	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	running, err := n.listRunningContainers(ctx, manifests)
 	if err != nil {
 		return nil, err
 	}
 	startTimes := map[string]ContainerStart{}
+	for file, containers := range running {
+		startTimes[file] = slices.MinFunc(containers, func(a, b ContainerStart) int { return a.Time.Compare(b.Time) })
+	}
+	return startTimes, nil
+}
+
+// ListContainerIDs returns the sorted IDs of all running containers of the given Pods.
+func (n *Node) ListContainerIDs(ctx context.Context, manifests render.Manifests) (ids []string, err error) {
+	running, err := n.listRunningContainers(ctx, manifests)
+	for _, containers := range running {
+		for _, container := range containers {
+			ids = append(ids, container.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids, err
+}
+
+// listRunningContainers returns the running containers by file name. It omits Pods without any.
+func (n *Node) listRunningContainers(ctx context.Context, manifests render.Manifests) (map[string][]ContainerStart, error) {
+	sandboxes, err := n.client.ListReadySandboxes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	running := map[string][]ContainerStart{}
 	for _, manifest := range manifests {
 		for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
 			containers, err := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
@@ -29,15 +55,13 @@ func (n *Node) StartTimes(ctx context.Context, manifests render.Manifests) (map[
 				return nil, err
 			}
 			for _, container := range containers {
-				createdAt := time.Unix(0, container.CreatedAt)
-				oldest, isKnown := startTimes[manifest.File]
-				if container.State == criv1.ContainerState_CONTAINER_RUNNING && (!isKnown || createdAt.Before(oldest.Time)) {
-					startTimes[manifest.File] = ContainerStart{ID: container.Id, Time: createdAt}
+				if container.State == criv1.ContainerState_CONTAINER_RUNNING {
+					running[manifest.File] = append(running[manifest.File], ContainerStart{ID: container.Id, Time: time.Unix(0, container.CreatedAt)})
 				}
 			}
 		}
 	}
-	return startTimes, nil
+	return running, nil
 }
 
 // ProbeAPIServer reports whether the kubelet and the API server in a Pod pass /healthz, and when the latter has started. That

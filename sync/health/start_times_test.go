@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"time"
 
@@ -46,6 +47,25 @@ func TestNode_ProbeAPIServer(t *testing.T) {
 				t.Errorf("ProbeAPIServer() = %v, %t, want %t", startedAt, isHealthy, tt.want)
 			}
 		})
+	}
+}
+
+func TestNode_ListsAllRunningContainers(t *testing.T) {
+	newContainer := func(id, name string, createdAt int64, state criv1.ContainerState) *criv1.Container {
+		return &criv1.Container{Id: id, CreatedAt: createdAt, State: state, Labels: map[string]string{kubelet.LabelContainerName: name}}
+	}
+	n := newTestNode(t, &fakeKubelet{}, &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: []*criv1.Container{
+		newContainer("init-1", "init", 1, criv1.ContainerState_CONTAINER_EXITED),
+		newContainer("main-1", "main", 2, criv1.ContainerState_CONTAINER_RUNNING),
+		newContainer("helper-1", "helper", 3, criv1.ContainerState_CONTAINER_EXITED),
+		newContainer("helper-2", "helper", 4, criv1.ContainerState_CONTAINER_RUNNING),
+	}}, Config{})
+	pods := wanted(t, "")
+	if ids, err := n.ListContainerIDs(t.Context(), pods); err != nil || !slices.Equal(ids, []string{"helper-2", "main-1"}) {
+		t.Errorf("ListContainerIDs() = %q, %v; want both running containers", ids, err)
+	}
+	if starts, err := n.StartTimes(t.Context(), pods); err != nil || starts[pods[0].File].ID != "main-1" {
+		t.Errorf("StartTimes() = %v, %v; want the older one", starts, err)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
-	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
@@ -68,6 +67,7 @@ func (r *Rollout) PrepareMaintenance(ctx context.Context, maintenance *state.Mai
 			return err
 		}
 		maintenance.UnkeptPods = r.keepPods(ctx, scan.Pods())
+		maintenance.Before = r.findProgramsBefore(ctx, scan.Pods())
 		stops = slices.DeleteFunc(stops, func(stop stopgate.Stop) bool { return !stop.StopsEtcd() || maintenance.UnkeptPods[stop.Name] == "" })
 	}
 	return r.passMaintenanceGate(ctx, stops, false)
@@ -146,7 +146,8 @@ func newMaintenanceWaitError(check, format string, args ...any) error {
 
 // CheckRecovered returns nil if the Pods that were healthy before a maintenance have stayed healthy for the soak, and etcd's members
 // are part of a quorum. A new kubelet may replace the containers that it finds, so it must have started completely.
-func (r *Rollout) CheckRecovered(ctx context.Context, maintenance state.Maintenance, o Options) error {
+// If the soak fails, CheckRecovered clears maintenance.Before, so that the next soak is a whole one.
+func (r *Rollout) CheckRecovered(ctx context.Context, maintenance *state.Maintenance, isKubeletProven KubeletCheck, o Options) error {
 	defer r.waiter.useCaller(o.Caller)()
 	if change := r.store.State().InProgress; change != nil {
 		return fmt.Errorf("the change to revision %s has not finished", change.To.Short())
@@ -184,5 +185,5 @@ func (r *Rollout) CheckRecovered(ctx context.Context, maintenance state.Maintena
 	if len(expected) == 0 {
 		return nil
 	}
-	return r.waiter.waitForHealth(ctx, health.DesiredState{Running: expected, Timeout: recoveryTimeout})
+	return r.soakAfterMaintenance(ctx, maintenance, scan.Pods(), isKubeletProven)
 }

@@ -47,6 +47,8 @@ type Node interface {
 	ProbeAPIServer(ctx context.Context, installed render.Manifest) (startedAt time.Time, isHealthy bool)
 	// IsContainerDown reports whether a container of a Pod is known not to be running.
 	IsContainerDown(ctx context.Context, installed render.Manifest, container string) bool
+	// ListContainerIDs returns the sorted IDs of all running containers of the given Pods.
+	ListContainerIDs(ctx context.Context, installed render.Manifests) ([]string, error)
 	// FindFullDisk returns a directory in which the kubelet or the runtime has no room to start a Pod, or an empty string.
 	FindFullDisk(ctx context.Context) string
 	// KillContainers kills a Pod's containers, which the kubelet then restarts.
@@ -105,6 +107,11 @@ func (UncheckedNode) ReadKubeletView(context.Context, render.Manifests) *kubeapi
 // VolumesInUse implements Node.
 func (UncheckedNode) VolumesInUse(context.Context) ([]string, error) {
 	return nil, mounts.ErrUseUnknown
+}
+
+// ListContainerIDs implements Node.
+func (UncheckedNode) ListContainerIDs(context.Context, render.Manifests) ([]string, error) {
+	return nil, nil
 }
 
 // FindFullDisk implements Node.

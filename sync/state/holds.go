@@ -51,10 +51,19 @@ type Maintenance struct {
 	KeepsPods bool `json:"keepsPods,omitempty"`
 	// UnkeptPods holds, by namespace/name, why a new kubelet may restart a Pod nevertheless.
 	UnkeptPods map[string]string `json:"unkeptPods,omitempty"`
+	// Before is what ran when the node was first held with KeepsPods. It is nil if that is unknown, or once a soak has failed.
+	Before *NodePrograms `json:"before,omitempty"`
 	// Problem explains why a released node has not recovered yet.
 	Problem string `json:"problem,omitempty"`
 	// Rollback is the hold of an earlier `perch rollback`, which returns when the node is released.
 	Rollback *Hold `json:"rollback,omitempty"`
+}
+
+// NodePrograms identifies the kubelet of a node, and the containers of its static Pods.
+type NodePrograms struct {
+	KubeletVersion string `json:"kubelet"`
+	// Containers holds the sorted IDs of the running containers.
+	Containers []string `json:"containers"`
 }
 
 // IsRecovering reports whether the node is released from a maintenance that has not ended yet, and nobody has held it since.

@@ -69,6 +69,8 @@ var targets = []target{
 		"mayBeUrgent", "changesProgram", "listUntested",
 		// The endpoint and lockouts
 		"checkAccessIsBack", "allowsEndpointLoss", "omitClientsOfMovedServer",
+		// Soaks after a maintenance
+		"soakAfterMaintenance", "findNewKubelet", "findProgramsBefore",
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
 	}},
@@ -122,7 +124,7 @@ var targets = []target{
 		"holdsBack", "isBlockLifted", "hasSucceededSince", "DecideRestart", "checkSoakTime", "describeTrouble",
 	}},
 	{dir: "sync/route", conditions: []string{"selectVoters", "isFinished", "countVotes", "mayBeNewWorker", "hasPeerPassed"}},
-	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun", "HasConfirmingPeer", "listWrites", "selectSlot"}},
+	{dir: "sync/fleet", conditions: []string{"revertsLostMember", "listUnusedLeases", "mayRun", "HasConfirmingPeer", "listWrites", "selectSlot", "hasProvenKubelet"}},
 	{dir: "sync/rehearsal", testedBy: []string{"sync/rehearsal", "sync/rollout"}, conditions: []string{
 		"judgeTimeouts", "listSlow", "haveFinishedWithin", "excuseFailure", "isTimeout", "findBaselineShortage", "testArguments",
 		"judgeAdmission", "isBackendRefusal", "judgeStartTest", "listWorkingClients",
