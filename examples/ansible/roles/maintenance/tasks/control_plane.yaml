@@ -10,16 +10,18 @@
   ansible.builtin.command:
     argv: ["{{ maintenance_perch_program }}", status, --output=json]
   register: maintenance_status
-  until: >-
-    maintenance_status.stdout != ''
-    and (maintenance_status.stdout | from_json).kubernetes | default({}) == {'version': maintenance_version[1:], 'upgrade': 'final'}
-    and (maintenance_status.stdout | from_json).inFlight is none
-    and (maintenance_status.stdout | from_json).newest.barrier is not defined
-  retries: "{{ maintenance_timeout_seconds | int // 5 }}"
-  delay: 5
+  until: is_confirmed
+  retries: "{{ maintenance_timeout_seconds | int // 2 }}"
+  delay: 2
   changed_when: false
   check_mode: false
-  when: maintenance_is_control_plane and maintenance_has_perch
+  # The inspection has just read the status, which usually shows the confirmation already.
+  when: maintenance_is_control_plane and maintenance_has_perch and not is_confirmed
+  vars:
+    is_confirmed: "{{ maintenance_status.stdout != ''
+      and (maintenance_status.stdout | from_json).kubernetes | default({}) == {'version': maintenance_version[1:], 'upgrade': 'final'}
+      and (maintenance_status.stdout | from_json).inFlight is none
+      and (maintenance_status.stdout | from_json).newest.barrier is not defined }}"
 
 # kubeadm records the version before its last phases. So an earlier run has finished these steps only if a node has also had its turn.
 - name: Run kubeadm for the cluster

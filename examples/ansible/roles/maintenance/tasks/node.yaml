@@ -60,6 +60,7 @@
   ansible.builtin.slurp:
     src: /proc/sys/kernel/random/boot_id
   register: maintenance_boot_id
+  when: maintenance_action == 'reboot'
 
 # Until the kubelet reports, its Node is still ready from before.
 - name: Wait for the Node
