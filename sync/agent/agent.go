@@ -42,6 +42,8 @@ type Agent struct {
 	dataSource DataSource
 	dirWatcher DirWatcher
 	heartbeat  func(within time.Duration)
+	// syncRequests is nil until Run is called.
+	syncRequests <-chan struct{}
 
 	fleet        *fleetLink
 	barriers     *barrierGate

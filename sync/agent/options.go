@@ -48,7 +48,8 @@ func (c caller) CheckCurrent(ctx context.Context, next state.Revision) error {
 	return c.checkCurrent(ctx, next)
 }
 
-func (c caller) IsAlone() bool { return c.isAlone() }
+func (c caller) IsAlone() bool         { return c.isAlone() }
+func (c caller) IsSyncRequested() bool { return len(c.agent.syncRequests) > 0 }
 func (c caller) CheckWhileBlocked(ctx context.Context) time.Time {
 	return c.agent.checkWhileBlocked(ctx)
 }
@@ -96,7 +97,8 @@ func (s restartSlots) AcquireSlot(ctx context.Context, _ state.Revision, restart
 // toSlotWait turns a request to try again into the wait of a preflight check.
 func toSlotWait(err error) error {
 	if retry, ok := errors.AsType[*rule.RetryAfterError](err); ok {
-		return &rollout.PreflightError{Wait: state.Wait{Check: lifecycle.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}}
+		wait := state.Wait{Check: lifecycle.CheckSlot, Reason: retry.Reason, RetryAt: time.Now().Add(retry.After)}
+		return &rollout.PreflightError{Wait: wait, IsNextInQueue: retry.IsNextInQueue}
 	}
 	return err
 }

@@ -21,6 +21,7 @@ const (
 // and when the manifest directory changes. Errors are logged and recorded, and none of them ends the loop.
 func (a *Agent) Run(ctx context.Context, schedule PollSchedule, syncRequests <-chan struct{}) {
 	a.isDaemon = true
+	a.syncRequests = syncRequests
 	defer a.gitSettings.stopProbe()
 	if a.node != Unobserved {
 		a.pods.since = state.Now()

@@ -13,7 +13,7 @@ import (
 	"github.com/perch-gitops/perch/sync/status"
 )
 
-// AnnotationProgress holds the Progress of a control-plane node or an etcd host. No agent reads it, and the next status removes it.
+// AnnotationProgress holds the Progress of a control-plane node or an etcd host. The next status removes it.
 const AnnotationProgress = "perch/progress"
 
 const (

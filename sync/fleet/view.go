@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/lists"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -44,10 +46,13 @@ func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Reque
 	v.lastDecision = rule.Decision{Group: v.lastDecision.Group}
 	if v.Loaded&rule.PartMembers != 0 {
 		// No other part is relevant until a slot has been released.
+		holders := v.listHolders()
 		if err := c.readPart(ctx, client, want, rule.PartSlots); err != nil {
 			return v.lastDecision, err
 		}
-		if d := rule.Decide(want, &v.Fleet); d.IsFull {
+		// The cached members still have the previous holder in the queue, so a server would not know that it is next.
+		hasOutdatedQueue := want.IsControlPlane && !slices.Equal(holders, v.listHolders())
+		if d := rule.Decide(want, &v.Fleet); d.IsFull && !hasOutdatedQueue {
 			v.lastDecision = d
 			return d, nil
 		}
@@ -83,6 +88,10 @@ func (c *Cluster) decide(ctx context.Context, client *apiClient, want rule.Reque
 			return d, err
 		}
 	}
+}
+
+func (v *view) listHolders() []string {
+	return lists.Map(v.Groups[v.group].Slots, func(slot rule.Slot) string { return slot.Holder })
 }
 
 // invalidate discards the part that last stopped the node, and the parts that must be fresh before it may proceed.
@@ -136,4 +145,7 @@ func (v *view) adjustRetryDelay(want rule.Request) {
 		v.progressedAt = v.Now
 	}
 	wait.After = min(max(v.Now.Sub(v.progressedAt)/4, minPrecedingGroupInterval), maxPrecedingGroupInterval)
+	if want.IsControlPlane && v.Now.Sub(v.progressedAt) < rule.EagerTimeout {
+		wait.After = minPrecedingGroupInterval
+	}
 }

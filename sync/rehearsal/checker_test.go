@@ -203,6 +203,18 @@ func wantResult(t *testing.T, result Result, verdict temppod.Verdict, message st
 	}
 }
 
+func TestRehearser_TellsIfItHasMissedTheCluster(t *testing.T) {
+	for _, isDown := range []bool{false, true} {
+		r, c := newScriptedCluster(t)
+		if isDown {
+			c.writeFile("kubelet.conf", "")
+		}
+		if result := runChecks(t, r, c.newChange(parse(t, apiServerYAML, "--v=2", "--v=3"))); result.HasMissedCluster != isDown {
+			t.Errorf("HasMissedCluster = %t, want %t: %s", result.HasMissedCluster, isDown, result.Message)
+		}
+	}
+}
+
 func TestRehearser_RefusesOnlyRegressions(t *testing.T) {
 	const denied, slow = CheckNewTokens, CheckScheduling
 	for name, tt := range map[string]struct {

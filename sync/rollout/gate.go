@@ -28,7 +28,39 @@ const (
 	// quorumRetryInterval is the delay before a waiting revision checks the quorum again. An election takes only seconds,
 	// whereas the next poll may be a day away.
 	quorumRetryInterval = 30 * time.Second
+	// eagerRetryInterval replaces the intervals for the peers and the quorum during the first eagerWaitTimeout of a commit's wait.
+	eagerRetryInterval = 2 * time.Second
+	eagerWaitTimeout   = 5 * time.Minute
 )
+
+// eagerWait shortens the first retries of a commit that takes a rollout slot. Its wait for a server usually ends within the
+// turn of the previous node.
+type eagerWait struct {
+	// commit is empty unless the last check has delayed a commit.
+	commit string
+	since  time.Time
+}
+
+// retryAt returns the time of the next check for a plan that has to wait.
+func (w *eagerWait) retryAt(p *plan, interval time.Duration) time.Time {
+	if p.kind != state.KindUpdate || !p.needsSlot() {
+		return time.Now().Add(interval)
+	}
+	if w.commit != p.next.Commit {
+		*w = eagerWait{commit: p.next.Commit, since: time.Now()}
+	}
+	if time.Since(w.since) < eagerWaitTimeout {
+		interval = eagerRetryInterval
+	}
+	return time.Now().Add(interval)
+}
+
+// end records that a plan does not have to wait. A drift repair runs between the checks of a commit, and ends nothing.
+func (w *eagerWait) end(p *plan) {
+	if p.kind == state.KindUpdate {
+		*w = eagerWait{}
+	}
+}
 
 // newStop describes the Pod that a change replaces or removes.
 func newStop(change manifestdir.Change) stopgate.Stop {
@@ -114,21 +146,23 @@ func (pf *preflight) checkPeers(ctx context.Context, p *plan) error {
 	err := pf.gate.CheckPeers(ctx, p.findFirstStop())
 	last, isLast := errors.AsType[*stopgate.LastServerError](err)
 	if !isLast && !errors.As(err, new(*stopgate.UnreadyError)) {
+		pf.peersWait.end(p)
 		return err
 	}
 	reason := fmt.Sprintf("%s is waiting because it interrupts this node's API server and %v", p.subject(), err)
 	if !isLast {
-		return newPeersWaitError(reason, peersRetryInterval)
+		retryAt := pf.peersWait.retryAt(p, peersRetryInterval)
+		return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckPeers, RetryAt: retryAt, Reason: reason}}
 	}
 	command := "perch sync"
 	if p.kind == state.KindRestart {
 		command = "perch restart"
 	}
-	return newPeersWaitError(reason+"; "+last.Advise(command), lastServerRetryInterval)
+	return newLastServerWaitError(reason + "; " + last.Advise(command))
 }
 
-func newPeersWaitError(reason string, retryInterval time.Duration) error {
-	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckPeers, RetryAt: time.Now().Add(retryInterval), Reason: reason}}
+func newLastServerWaitError(reason string) error {
+	return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckPeers, RetryAt: time.Now().Add(lastServerRetryInterval), Reason: reason}}
 }
 
 // awaitTimeSlice makes a change without a rollout slot wait for its time slice, because all nodes may have received it at
@@ -158,10 +192,13 @@ func (pf *preflight) checkQuorum(ctx context.Context, p *plan) error {
 			err = fmt.Errorf("%w; %s", err, lifecycle.EtcdFixAdvice)
 		}
 		if err != nil {
-			return newEtcdWaitError(fmt.Sprintf("%s is waiting because it changes Pod %s, and continues automatically once etcd can spare it: %v",
-				p.subject(), member.Old, err))
+			reason := fmt.Sprintf("%s is waiting because it changes Pod %s, and continues automatically once etcd can spare it: %v",
+				p.subject(), member.Old, err)
+			retryAt := pf.quorumWait.retryAt(p, quorumRetryInterval)
+			return &PreflightError{Wait: state.Wait{Check: lifecycle.CheckEtcd, RetryAt: retryAt, Reason: reason}}
 		}
 	}
+	pf.quorumWait.end(p)
 	return nil
 }
 

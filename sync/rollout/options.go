@@ -42,6 +42,8 @@ type Fleet interface {
 	FindRegression(ctx context.Context) (string, error)
 	// IsConfirmedByPeer reports whether another node with the same role is known to have changed to a revision's commit.
 	IsConfirmedByPeer(ctx context.Context, next state.Revision) bool
+	// IsHolderSoaking reports whether a node whose slot AcquireSlot is waiting for soaks the named Pods of the same commit.
+	IsHolderSoaking(ctx context.Context, pods []string) bool
 }
 
 // NoFleet is the Fleet of a change that ignores the agents of other nodes.
@@ -67,6 +69,9 @@ func (NoFleet) FindRegression(context.Context) (string, error) { return "", nil 
 // IsConfirmedByPeer implements Fleet.
 func (NoFleet) IsConfirmedByPeer(context.Context, state.Revision) bool { return false }
 
+// IsHolderSoaking implements Fleet.
+func (NoFleet) IsHolderSoaking(context.Context, []string) bool { return false }
+
 // Caller is the agent for which a change runs.
 type Caller interface {
 	// CheckCurrent returns an error if a revision was superseded while it was waiting.
@@ -74,6 +79,8 @@ type Caller interface {
 	// IsAlone reports whether an operator has requested that the node not wait for its peers. Package safeguard declares
 	// which checks this waives. The result can change in the middle of a change.
 	IsAlone() bool
+	// IsSyncRequested reports whether an operator or a webhook is waiting for the next sync.
+	IsSyncRequested() bool
 	// CheckWhileBlocked is called while the change blocks. It checks the stand-ins and the Pods that are starting if that is
 	// due, and returns the time of the next check, or zero if there are none.
 	CheckWhileBlocked(ctx context.Context) time.Time
@@ -92,6 +99,9 @@ func (NoCaller) CheckCurrent(context.Context, state.Revision) error { return nil
 
 // IsAlone implements Caller.
 func (NoCaller) IsAlone() bool { return false }
+
+// IsSyncRequested implements Caller.
+func (NoCaller) IsSyncRequested() bool { return false }
 
 // CheckWhileBlocked implements Caller.
 func (NoCaller) CheckWhileBlocked(context.Context) time.Time { return time.Time{} }

@@ -112,7 +112,7 @@ func (pf *preflight) checksBeforeSlot() []preflightCheck {
 // checksWithSlot returns the steps whose results the change of another node would outdate.
 func (pf *preflight) checksWithSlot() []preflightCheck {
 	return slices.Concat(
-		[]preflightCheck{{row: safeguard.Slot, run: pf.acquireSlot, hasSideEffects: true}},
+		[]preflightCheck{{row: safeguard.Slot, run: pf.acquireSlotOrRehearse, hasSideEffects: true}},
 		// If two nodes have acquired slots concurrently, at least one of them now sees the other's desired versions.
 		pf.skew.listChecks(0),
 		[]preflightCheck{

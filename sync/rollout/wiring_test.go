@@ -75,6 +75,9 @@ type changeHooks struct {
 	FindRegression func(context.Context) (string, error)
 	CheckCurrent   func(context.Context, state.Revision) error
 	IsAlone        func() bool
+
+	IsHolderSoaking func(pods []string) bool
+	IsSyncRequested func() bool
 }
 
 func (h changeHooks) options() rollout.Options {
@@ -117,6 +120,14 @@ func (a hookedAgent) FindRegression(ctx context.Context) (string, error) {
 
 func (a hookedAgent) IsConfirmedByPeer(context.Context, state.Revision) bool {
 	return a.hooks.HasConfirmingPeer
+}
+
+func (a hookedAgent) IsHolderSoaking(_ context.Context, pods []string) bool {
+	return a.hooks.IsHolderSoaking != nil && a.hooks.IsHolderSoaking(pods)
+}
+
+func (a hookedAgent) IsSyncRequested() bool {
+	return a.hooks.IsSyncRequested != nil && a.hooks.IsSyncRequested()
 }
 
 func (a hookedAgent) CheckCurrent(ctx context.Context, next state.Revision) error {

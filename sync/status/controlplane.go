@@ -53,6 +53,9 @@ type Lease struct {
 	Name      string `json:"name"`
 }
 
+// StepSoaking is the step of a node whose new Pods are healthy. The next node in the queue reads it, and rehearses meanwhile.
+const StepSoaking = "soaking"
+
 // Activity is a step of a change. It never quotes an error, because anyone who can read Nodes sees it.
 type Activity struct {
 	Step string `json:"step"`

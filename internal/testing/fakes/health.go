@@ -157,6 +157,9 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 		} else {
 			healthyFor += checkInterval
 		}
+		if problem == nil && want.OnObserved != nil { // The fake does not tell which Pods are healthy beside an unhealthy one.
+			want.OnObserved(want.Running, true)
+		}
 		isClusterWorking, err := k.checkCluster(ctx, want, problem == nil)
 		hasSoaked := problem == nil && (healthyFor > max(soakDuration, want.MinSoak) || want.SkipsSoak)
 		if err != nil || (hasSoaked && isClusterWorking) {

@@ -77,6 +77,17 @@ func (l *slotQueue) nodesAhead(self *Node) []string {
 	return l.names[:sort.Search(len(l.nodes), func(i int) bool { return compareQueueOrder(l.nodes[i], *self, l.apiClients) >= 0 })]
 }
 
+// canPrepareTurn reports whether a node without any ahead of it may count on the next slot. An earlier node that waits for the
+// holder's servers has left the queue, but is about to return. A node that is retrying the commit ignores the queue.
+func (l *slotQueue) canPrepareTurn(self *Node) bool {
+	isReturning := func(node Node) bool {
+		waitsForServer := node.WaitingFor == lifecycle.CheckEtcd || node.WaitingFor == lifecycle.CheckPeers
+		hasLeftQueue := waitsForServer && node.DesiredCommit == l.commit && !l.isEligible(node)
+		return hasLeftQueue && FindHeldSlot(node.Name, l.Slots) == nil && compareQueueOrder(node, *self, l.apiClients) < 0
+	}
+	return !self.IsWorker() && !self.IsBackingOff(l.commit) && !slices.ContainsFunc(l.Members, isReturning)
+}
+
 // compareQueueOrder sorts unhealthy nodes first, since changing them costs the least availability. Next come the nodes
 // whose API server has the fewest agents as clients. Ties are broken by name.
 func compareQueueOrder(a, b Node, apiClients map[string]int) int {

@@ -17,14 +17,23 @@ const (
 	maxHoldTimeEstimate   = time.Minute
 )
 
+// EagerTimeout is how long after a sign of progress the nodes with etcd or an API server ask more often. They are few, and
+// each turn would otherwise begin seconds late.
+const EagerTimeout = 5 * time.Minute
+
 // retryDelay returns the retry delay for a node with the given number of nodes ahead of it.
 func (l *slotQueue) retryDelay(ahead int) time.Duration {
+	frontLimit, limit := maxFrontRetryDelay, maxRetryDelay
+	isRecent := func(slot Slot) bool { return slot.Holder != "" && l.fleet.Now.Sub(slot.Since).Abs() < EagerTimeout }
+	if l.skipsWorkers && slices.ContainsFunc(l.Slots, isRecent) {
+		frontLimit, limit = minRetryDelay, maxFrontRetryDelay
+	}
 	holdTime := l.medianHoldTime()
 	rounds := ahead / l.maxUnavailable
 	if rounds == 0 {
-		return min(max(holdTime/retriesPerHoldTime, minRetryDelay), maxFrontRetryDelay)
+		return min(max(holdTime/retriesPerHoldTime, minRetryDelay), frontLimit)
 	}
-	return min(max(holdTime*time.Duration(rounds), minRetryDelay), maxRetryDelay)
+	return min(max(holdTime*time.Duration(rounds), minRetryDelay), limit)
 }
 
 // medianHoldTime returns the median time for which the slots have been held, which is about half the duration of a

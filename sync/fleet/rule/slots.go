@@ -39,7 +39,11 @@ func (l *slotQueue) assignSlot(self *Node, d *Decision) error {
 	capacity := l.maxUnavailable - len(unavailable.names)
 	if capacity <= 0 {
 		d.IsFull = unavailable.isFull
-		return newRetryAfterError(l.retryDelay(len(ahead)), "commit %.12s is waiting for a rollout slot: %s, and maxUnavailable of group %q is %d", l.commit, unavailable.description, l.group, l.maxUnavailable)
+		reason := fmt.Sprintf("commit %.12s is waiting for a rollout slot: %s, and maxUnavailable of group %q is %d",
+			l.commit, unavailable.description, l.group, l.maxUnavailable)
+		needsOneRelease := unavailable.isFull && capacity == 0
+		isNext := needsOneRelease && len(ahead) == 0 && l.canPrepareTurn(self)
+		return &RetryAfterError{Reason: reason, After: l.retryDelay(len(ahead)), IsNextInQueue: isNext}
 	}
 	if len(ahead) >= capacity {
 		d.Ahead = ahead[:capacity:capacity]

@@ -67,6 +67,8 @@ var targets = []target{
 		// Rehearsals that did not finish
 		"planAttempt", "recordAttempt", "selectUnfinished", "checkFinished", "predictWait", "findUnfinished", "mustFinish",
 		"mayBeUrgent", "changesProgram", "listUntested",
+		// Early rehearsals
+		"isNextInQueue", "canRehearseEarly", "takeEarlyAttempt",
 		// The endpoint and lockouts
 		"checkAccessIsBack", "allowsEndpointLoss", "omitClientsOfMovedServer",
 		// Soaks after a maintenance

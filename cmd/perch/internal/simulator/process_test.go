@@ -26,6 +26,7 @@ type process struct {
 	leftovers       []string     // These are the temporary files that the agent found at its start.
 	rehearsal       rehearsalRun // This is the last one.
 	attempt         rehearsalAttempt
+	earlyTurn       earlyTurn
 	// isWritingTemporaryPod is true if the last write to the manifest directory belongs to a rehearsal.
 	isWritingTemporaryPod bool
 }

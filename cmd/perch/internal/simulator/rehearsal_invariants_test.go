@@ -34,6 +34,8 @@ type rehearsalRun struct {
 	ctx      context.Context
 	started  time.Time
 	from, to state.Origin
+	// isEarly is true if the rehearsal began without a slot, during the soak of another node.
+	isEarly bool
 	// isNodeFull is true if the kubelet had no room for another Pod at the start.
 	isNodeFull bool
 	// isComplete is true if the rehearsal was not canceled before its verdict, and the kubelet was running until then.
@@ -126,7 +128,7 @@ func (p *process) classifyWrite(path string) string {
 }
 
 // checkRehearsalStart checks that a node rehearses only a new commit that it would be allowed to begin, and only once,
-// unless it has waited after an attempt that did not finish.
+// unless it has waited after an attempt that did not finish. An early rehearsal needs no slot, and may be repeated in the turn.
 func (p *process) checkRehearsalStart(ctx context.Context) {
 	if p.isDead() {
 		return
@@ -148,13 +150,16 @@ func (p *process) checkRehearsalStart(ctx context.Context) {
 	}
 	p.rehearsal = run
 	if previous.mayContinue && previous.ctx == ctx {
+		p.rehearsal.isEarly = previous.isEarly
 		return
 	}
+	soakingNodes := p.takeEarlyTurn(run.to.Commit)
+	p.rehearsal.isEarly = len(soakingNodes) > 0
 	etcd, _ := n.kubelet.RunningManifest("etcd.yaml")
 
 	n.mutex.Lock()
 	n.lackedEtcd = n.lackedEtcd || etcd.Pod == nil
-	mayRepeat := len(n.pardoned) > 0 || !n.refused.Before(previous.started)
+	mayRepeat := previous.isEarly || len(n.pardoned) > 0 || !n.refused.Before(previous.started)
 	isHeldByFile := !n.held.IsZero()
 	hasWaitedForLock := time.Since(n.planEndsAt) < time.Second
 	n.mutex.Unlock()
@@ -185,7 +190,7 @@ func (p *process) checkRehearsalStart(ctx context.Context) {
 		w.fault("rehearsed once: node %s rehearses revision %s again", n.name, run.to.Short())
 	}
 	// The rules for slots, groups and the blocks of other nodes are those of a change.
-	n.isNext(state.Transaction{From: run.from, To: run.to, Started: run.started.Truncate(time.Second)})
+	n.isNext(state.Transaction{From: run.from, To: run.to, Started: run.started.Truncate(time.Second)}, soakingNodes...)
 }
 
 // wasLostBeforePublishing reports whether a node was lost while it still held the slot of a failed rehearsal. It publishes
