@@ -40,6 +40,8 @@ type DesiredState struct {
 	EarlyProbes *EarlyProbes
 	// ShortSoak, if not zero, suffices in place of a longer soak, unless the Pods have been healthy and then were not.
 	ShortSoak time.Duration
+	// FailsOnExit is the file of an etcd whose first crash ends the check. It may be empty.
+	FailsOnExit string
 
 	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
 	TerminationTimeout time.Duration
@@ -306,6 +308,9 @@ func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (
 		return 0, err
 	}
 	healthy, problem := n.checkPods(ctx, o, desired.Running)
+	if critical := desired.Running.Of(desired.FailsOnExit); critical != nil && o.healthy.Of(critical.File) == nil {
+		problem = cmp.Or(n.findEtcdCrash(ctx, *critical), problem)
+	}
 	o.heartbeat()
 	// List the sandboxes after the Pods, so that they are at least as recent as the Pod status.
 	sandboxes, err := n.client.ListReadySandboxes(ctx)

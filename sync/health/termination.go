@@ -80,13 +80,19 @@ const sandboxPollInterval = 100 * time.Millisecond
 // replaceAndAwaitSandbox is ReplaceAndAwaitTermination for a kubelet without the Pods API, and asks the runtime instead.
 func (n *Node) replaceAndAwaitSandbox(ctx context.Context, watch *kubelet.PodWatch, old render.Manifest, write func() error) (bool, error) {
 	before := n.listSandboxesIfTerminable(ctx, old)
-	if err := write(); err != nil || len(before) == 0 {
+	if len(before) == 0 {
+		return false, write()
+	}
+	var stoppedAt time.Time
+	stopWatch := wait.Go(ctx, func(ctx context.Context) { stoppedAt = n.awaitSandboxStop(ctx, old) }) // The write may take long.
+	err := write()
+	stopWatch()
+	if err != nil {
 		return false, err
 	}
 	isSuccessor := func(sandbox *criv1.PodSandbox) bool {
 		return !slices.ContainsFunc(before, func(known *criv1.PodSandbox) bool { return known.Id == sandbox.Id })
 	}
-	var stoppedAt time.Time
 	for wait.Sleep(ctx, sandboxPollInterval) {
 		n.config.Heartbeat()
 		isCleanedUp := !stoppedAt.IsZero() && time.Since(stoppedAt) >= CleanupDelay
@@ -106,6 +112,16 @@ func (n *Node) replaceAndAwaitSandbox(ctx context.Context, watch *kubelet.PodWat
 		}
 	}
 	return false, nil //nolint:nilerr // The write has succeeded, and only its effect is unobserved.
+}
+
+// awaitSandboxStop returns the time at which a Pod has no ready sandbox, or zero if the context ends first.
+func (n *Node) awaitSandboxStop(ctx context.Context, manifest render.Manifest) time.Time {
+	for wait.Sleep(ctx, sandboxPollInterval) {
+		if ready, err := n.client.ListReadySandboxes(ctx); err == nil && len(n.filterSandboxes(manifest, ready)) == 0 {
+			return time.Now()
+		}
+	}
+	return time.Time{}
 }
 
 // listSandboxesIfTerminable returns all sandboxes with a Pod's name, or nil unless the Pod's own is the only ready one and the

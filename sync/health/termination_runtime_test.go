@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -68,5 +69,27 @@ func TestReplaceAndAwaitTermination_AsksTheRuntimeWithoutPodsAPI(t *testing.T) {
 				t.Errorf("got %t, %v after %d writes, want %t after one", got, err, writes.Load(), test.wants)
 			}
 		})
+	}
+}
+
+func TestReplaceAndAwaitTermination_CountsTheCleanupDelayDuringALongWrite(t *testing.T) {
+	t.Parallel()
+	var isWritten atomic.Bool
+	n := newTestNode(t, nil, &runtime{listSandboxes: func() []*criv1.PodSandbox {
+		if isWritten.Load() {
+			return nil
+		}
+		return []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}
+	}}, Config{})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	got, err := n.ReplaceAndAwaitTermination(ctx, wanted(t, "")[0], func() error {
+		isWritten.Store(true)
+		time.Sleep(2 * CleanupDelay)
+		time.AfterFunc(CleanupDelay, cancel) // A delay that began only now would end later.
+		return nil
+	})
+	if !got || err != nil {
+		t.Errorf("got %t, %v, want the termination", got, err)
 	}
 }

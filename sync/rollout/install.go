@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
-	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
@@ -146,6 +145,7 @@ func (ins *installer) install(ctx context.Context, in installation) error {
 func (ins *installer) applyChanges(ctx context.Context, in installation, checker *healthChecker, changes []manifestdir.Change, attempt int) (postponedWrites, error) {
 	var errs []error
 	var postponed postponedWrites
+	var batch []manifestdir.Change
 	for i, change := range changes {
 		var err error
 		if in.IsRollingBack() {
@@ -163,7 +163,15 @@ func (ins *installer) applyChanges(ctx context.Context, in installation, checker
 		}
 		change.UsesReserve = in.IsRollingBack() || in.Kind == state.KindRevert
 		change.UID = ins.updater.findUpdatableUID(ctx, in, change)
-		err = ins.applyChange(ctx, in.Change, change, attempt)
+		batch = append(batch, change)
+		if ins.canBatchWithNext(ctx, in, change, changes[i+1:]) {
+			continue
+		}
+		err = ins.applyBatch(ctx, in, batch, attempt)
+		batch = nil
+		if in.HasInterruptedServer {
+			ins.refreshStamps(changes[i+1:])
+		}
 		switch {
 		case err != nil && in.IsRollingBack():
 			errs = append(errs, err)
@@ -205,100 +213,6 @@ func (ins *installer) prepareWrite(ctx context.Context, in installation, change 
 		return ledger.ErrPodPinned
 	}
 	return context.Cause(ctx) // The result of a canceled check is meaningless.
-}
-
-var actionMessages = map[manifestdir.Action]string{
-	manifestdir.Add:     "added the manifest",
-	manifestdir.Replace: "replaced the manifest",
-	manifestdir.Remove:  "removed the manifest",
-}
-
-// applyChange applies one change to the manifest directory. After an old Pod has terminated, the kubelet delays its
-// successor by 10 to 15 seconds. The manifest is therefore rewritten with a new attempt at the moment when the old Pod
-// terminates, which makes the kubelet start the new Pod immediately. A valid manifest is in place throughout, and a crash
-// between the two writes only brings back the delay.
-//
-// Nothing is written if the node was upgraded or repaired manually, or the file now defines another Pod. That is checked just before
-// the rename, because earlier steps may have taken minutes.
-func (ins *installer) applyChange(ctx context.Context, t *ledger.Change, change manifestdir.Change, attempt int) error {
-	precondition := func() error {
-		if upgrades := ins.repairer.FindConcurrentUpgrades(t); len(upgrades) > 0 {
-			return upgraderepair.NewConcurrentError(upgrades)
-		}
-		return cmp.Or(ins.edits.checkNoNewEdit(change), ins.checkFileAvailable(t, change))
-	}
-	servers := ins.listInterruptible(ctx, t, change)
-	write := func() error {
-		if ins.edits.checkNoNewEdit(change) == nil {
-			ins.edits.saveBeforeWrite(change)
-		}
-		if err := ins.dir.ApplyIf(change, attempt, precondition); err != nil {
-			return err
-		}
-		if change.UID != "" {
-			ins.mirrors.isCurrent = false
-			ins.log.WithField("pod", change.Pod()).Info("updated the manifest: the kubelet replaces containers of the running Pod")
-		} else {
-			ins.interrupt(ctx, servers)
-			ins.log.WithField("pod", change.Pod()).Info(actionMessages[change.Action])
-		}
-		ins.waiter.reportWrite(change, t.IsRollingBack())
-		ins.waiter.ReportProgress(actionMessages[change.Action] + " of " + change.Pod() + "; waiting until the node is healthy" + ins.timeoutSuffix())
-		return nil
-	}
-	replacesPod := change.Action == manifestdir.Replace && change.Old != nil && change.UID == ""
-	if !replacesPod {
-		return write()
-	}
-	ctx, cancel := context.WithTimeout(ctx, longestGracePeriod(render.Manifests{*change.Old})+terminationDelay)
-	defer cancel()
-	terminated, err := ins.waiter.waitForTermination(ctx, *change.Old, write)
-	if err != nil || !terminated {
-		return err
-	}
-	if err := rewriteManifest(ins.dir, change, attempt+1); err != nil { // The first write remains in effect.
-		ins.log.WithError(err).WithField("pod", change.Pod()).Warn("failed to rewrite the manifest; the kubelet will start the new Pod with a delay")
-	}
-	return nil
-}
-
-// checkFileAvailable returns an error if a file that the change adds now defines another Pod.
-func (ins *installer) checkFileAvailable(t *ledger.Change, change manifestdir.Change) error {
-	if change.New == nil || t.FromManifests.Of(change.File) != nil {
-		return nil
-	}
-	scan, err := ins.dir.Scan()
-	if err != nil {
-		return err
-	}
-	if found := scan.Pods().Of(change.File); found != nil && found.String() != change.New.String() {
-		return &ledger.BlamelessError{Reason: fmt.Sprintf("Pod %s was added to %s during the change, but that file is needed for Pod %s; move it out of the manifest directory",
-			found, ins.dir.Path()+"/"+change.File, change.New)}
-	}
-	return nil
-}
-
-// rewriteManifest writes a manifest again, unless the file has been modified since the last write.
-func rewriteManifest(dir *manifestdir.Dir, change manifestdir.Change, attempt int) error {
-	err := dir.ApplyIf(change, attempt, func() error {
-		scan, err := dir.Scan()
-		if err == nil && !manifestset.Contains(scan.Pods(), *change.New) {
-			return errDirectoryChanged
-		}
-		return err
-	})
-	if errors.Is(err, errDirectoryChanged) {
-		return nil
-	}
-	return err
-}
-
-// timeoutSuffix returns the part of a progress message that states the health timeout.
-func (ins *installer) timeoutSuffix() string {
-	if ins.settings.HealthTimeout == 0 {
-		return ""
-	}
-	return ", which may take " + duration.HumanDuration(ins.settings.HealthTimeout)
 }
 
 // installTarget installs the target of a change, and stops at the first Pod that does not become healthy. The rollback

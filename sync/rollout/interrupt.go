@@ -11,19 +11,20 @@ import (
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/manifestdir"
-	"github.com/perch-gitops/perch/sync/rollout/ledger"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
-// This file kills an API server while its etcd is replaced. It cannot serve requests without etcd. While it is listening, however,
-// the kubelet waits 34 seconds for it to delete etcd's mirror Pod before starting the new containers, and etcd waits 7 seconds
-// for its connections to close. By default, a kill needs evidence that the API server comes back as it was.
+// This file decides whether an API server is interrupted while its etcd is replaced. It cannot serve requests without etcd.
+// While it is listening, however, the kubelet waits 34 seconds for it to delete etcd's mirror Pod before starting the new
+// containers, and etcd waits 7 seconds for its connections to close. By default, an interruption needs evidence that the API
+// server comes back as it was.
 
 const (
 	// backoffResetDuration is how long a container must have run for the kubelet to restart it at once. Otherwise, a kill could
-	// keep it down for five minutes (HasExpiredFunc in NewMainKubelet, pkg/kubelet/kubelet.go).
+	// keep it down for five minutes (HasExpiredFunc in NewMainKubelet, pkg/kubelet/kubelet.go). A new Pod has no backoff.
 	backoffResetDuration = 10 * time.Minute
-	// maxRehearsalAge is how long a rehearsal justifies a kill. The wait for the peers lies between them.
+	// maxRehearsalAge is how long a rehearsal justifies an interruption. The wait for the peers lies between them.
 	maxRehearsalAge = 5 * time.Minute
 )
 
@@ -35,7 +36,7 @@ func (pf *preflight) rehearseInterruption(ctx context.Context, p *plan) error {
 	if !isAutomatic || server == nil || !pf.replacesOnlyEtcd(ctx, p, *server) {
 		return nil
 	}
-	startedAt, canRestart := canRestartAtOnce(ctx, pf.node, *server)
+	startedAt, canRestart := canRestartAtOnce(ctx, pf.node, *server, p.next.Manifests.Of(server.File) != nil)
 	// A kill must not load a changed CA or key before its turn.
 	loadsNewFiles := p.writtenManifests().Of(server.File) == nil && hasNewerHostFiles(*server, startedAt)
 	if !canRestart || loadsNewFiles || !manifestset.Contains(p.from.Manifests, *server) {
@@ -66,70 +67,119 @@ func (pf *preflight) replacesOnlyEtcd(ctx context.Context, p *plan, server rende
 }
 
 // stopsOnlyEtcd reports whether an API server certainly has no other endpoint than the member that a change stops.
-func stopsOnlyEtcd(change manifestdir.Change, manifest render.Manifest) bool {
+func stopsOnlyEtcd(change manifestdir.Change, server render.Manifest) bool {
+	return newStop(change).StopsEtcd() && isOnlyEtcd(*change.Old, server)
+}
+
+func isOnlyEtcd(etcd, manifest render.Manifest) bool {
 	server, _ := controlplane.Find(manifest.Pod, controlplane.APIServer)
-	if !newStop(change).StopsEtcd() || len(server.EtcdServers()) != 1 {
+	if !manifestset.RunsEtcd(etcd) || len(server.EtcdServers()) != 1 {
 		return false
 	}
 	target, _ := controlplane.ParseEndpoint(server.EtcdServers()[0]) // No listener has the zero value.
-	member, _ := controlplane.Find(change.Old.Pod, controlplane.Etcd)
+	member, _ := controlplane.Find(etcd.Pod, controlplane.Etcd)
 	listeners, _ := member.Listeners()
 	return slices.ContainsFunc(listeners, func(l controlplane.Listener) bool {
 		return l.Endpoint == target || (target.IsLoopback() && l.MayAccept(target))
 	})
 }
 
-// canRestartAtOnce reports whether an API server works, and the kubelet would restart it without a backoff or a pull. A kill
-// would also hit a sidecar, whose start no rehearsal shows.
-func canRestartAtOnce(ctx context.Context, node Node, server render.Manifest) (startedAt time.Time, canRestart bool) {
-	if spec := server.Pod.Spec; len(controlplane.LongRunningContainers(spec)) > 1 || spec.RestartPolicy == corev1.RestartPolicyNever {
-		return startedAt, false
-	}
-	if missing, err := node.FindMissingImages(ctx, render.Manifests{server}); err != nil || len(missing) > 0 {
+// canRestartAtOnce reports whether an API server works, and the kubelet would restart it without a backoff or a pull.
+func canRestartAtOnce(
+	ctx context.Context, node Node, server render.Manifest, getsNewPod bool,
+) (startedAt time.Time, canRestart bool) {
+	if !isRestartable(ctx, node, server) {
 		return startedAt, false
 	}
 	startedAt, isHealthy := node.ProbeAPIServer(ctx, server)
-	return startedAt, isHealthy && time.Since(startedAt) > backoffResetDuration
+	return startedAt, isHealthy && (getsNewPod || time.Since(startedAt) > backoffResetDuration)
+}
+
+// isRestartable reports whether the kubelet would restart an API server without a pull. An interruption would also hit a
+// sidecar, whose start no rehearsal shows.
+func isRestartable(ctx context.Context, node Node, server render.Manifest) bool {
+	if spec := server.Pod.Spec; len(controlplane.LongRunningContainers(spec)) > 1 || spec.RestartPolicy == corev1.RestartPolicyNever {
+		return false
+	}
+	missing, err := node.FindMissingImages(ctx, render.Manifests{server})
+	return err == nil && len(missing) == 0
 }
 
 func hasNewerHostFiles(m render.Manifest, since time.Time) bool {
 	return slices.ContainsFunc(statHostFiles(m), func(info os.FileInfo) bool { return info.ModTime().After(since) })
 }
 
-// listInterruptible returns the API servers to kill once a change is written. They are healthy only until then.
-func (ins *installer) listInterruptible(ctx context.Context, t *ledger.Change, change manifestdir.Change) render.Manifests {
-	if change.Action != manifestdir.Replace || change.UID != "" || !manifestset.RunsEtcd(*change.New) {
-		return nil
+// planInterruption returns the API servers to interrupt once a Pod is replaced. They are healthy only until then.
+func (ins *installer) planInterruption(ctx context.Context, in installation, change manifestdir.Change) (planned interruption) {
+	if !manifestset.RunsEtcd(*change.New) {
+		return planned
 	}
 	scan, _ := ins.dir.Scan() // The next step reports the error.
-	return slices.DeleteFunc(scan.Pods(), func(m render.Manifest) bool {
-		return !controlplane.HasComponent(m.Pod, controlplane.APIServer) || !ins.canInterrupt(ctx, t, change, m)
-	})
+	for _, server := range scan.Pods() {
+		if !controlplane.HasComponent(server.Pod, controlplane.APIServer) || !ins.canInterrupt(ctx, in, change, server) {
+			continue
+		}
+		if ins.canReplaceServer(in, server) {
+			planned.replaced = append(planned.replaced, server)
+		} else {
+			planned.killed = append(planned.killed, server)
+		}
+	}
+	return planned
 }
 
-func (ins *installer) canInterrupt(ctx context.Context, t *ledger.Change, change manifestdir.Change, server render.Manifest) bool {
+// canReplaceServer reports whether an API server's file is perch's to write, and the kubelet would act on that write.
+func (ins *installer) canReplaceServer(in installation, server render.Manifest) bool {
+	isKnown := manifestset.Contains(in.FromManifests, server) || manifestset.Contains(in.ToManifests, server)
+	return isKnown && in.ToManifests.Of(server.File) != nil && !ins.isHeld(server) && in.unobservableErr == nil
+}
+
+func (ins *installer) isHeld(m render.Manifest) bool {
+	_, isHeld := ins.store.Holds().Pods[m.String()]
+	return isHeld
+}
+
+func (ins *installer) canInterrupt(ctx context.Context, in installation, change manifestdir.Change, server render.Manifest) bool {
 	if setting := ins.settings.InterruptAPIServer; setting != nil {
 		_, wouldNotReturn := ins.store.State().StartFailures.Find(server)
 		return *setting && !wouldNotReturn
 	}
-	start := t.RehearsedStart
+	start := in.RehearsedStart
 	isRehearsed := start.Digest == server.Digest && start.HostFiles == hashHostFiles(server) && time.Since(start.Time) < maxRehearsalAge
-	_, isHeld := ins.store.Holds().Pods[server.String()]
-	if !isRehearsed || isHeld || t.IsRollingBack() || !stopsOnlyEtcd(change, server) {
+	member := *change.Old
+	if in.IsRollingBack() { // The mistake may be that the failed member listens elsewhere.
+		member = *change.New
+	}
+	if !isRehearsed || ins.isHeld(server) || !isOnlyEtcd(member, server) {
+		return false
+	}
+	getsNewPod := ins.canReplaceServer(in, server)
+	if in.IsRollingBack() && (!in.HasInterruptedServer || !getsNewPod) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The restart lock expires soon.
 	defer cancel()
-	_, canRestart := canRestartAtOnce(ctx, ins.node, server)
+	if in.IsRollingBack() && ins.waiter.hasJustSeenUnhealthy(render.Manifests{*change.Old, server}) {
+		return isRestartable(ctx, ins.node, server) // The server has nothing to lose, and a new Pod ends its crash backoff.
+	}
+	_, canRestart := canRestartAtOnce(ctx, ins.node, server, getsNewPod)
 	return canRestart
 }
 
-func (ins *installer) interrupt(ctx context.Context, servers render.Manifests) {
-	for _, server := range servers {
-		if err := ins.node.KillContainers(ctx, server); err != nil {
-			ins.log.WithError(err).WithField("pod", server.String()).Warn("failed to interrupt the API server; etcd will be down for longer")
-			continue
-		}
-		ins.log.WithField("pod", server.String()).Info("interrupted the API server to speed up the restart of etcd")
+// findNewOnlyEtcd returns the file of a member that a commit has just replaced, and without which the node's API server cannot
+// serve. Its first exit fails the change: etcd depends on no other Pod, and the kubelet may need 34 seconds for each restart.
+// After a crash of the agent, the exit may be that of a reboot, and a version that may have migrated the data has no way back.
+func (in installation) findNewOnlyEtcd(running, installed render.Manifests) string {
+	server := manifestset.FindAPIServer(installed)
+	if server == nil || in.IsResumed || in.Kind != state.KindUpdate {
+		return ""
 	}
+	for _, m := range running {
+		isReplaced := m.Stamp.Attempt > in.baseAttempt && m.Stamp.UID == "" && !manifestset.Contains(in.FromManifests, m)
+		wasHealthy := in.FromManifests.Of(m.File) != nil && in.Baseline[m.File] == ""
+		if isReplaced && wasHealthy && isOnlyEtcd(m, *server) && !in.IsIrreversible(m) {
+			return m.File
+		}
+	}
+	return ""
 }

@@ -137,7 +137,6 @@ func TestRollout_InterruptsOnlyASuitableAPIServer(t *testing.T) {
 
 func TestRollout_InterruptsNoAPIServerThatMayNotReturn(t *testing.T) {
 	for name, obstacle := range map[string]func(*interruptionHost){
-		"it is young":               func(h *interruptionHost) { h.startedAt = time.Now().Add(-9 * time.Minute) },
 		"it is unhealthy":           func(h *interruptionHost) { h.isUnhealthy = true },
 		"its image needs a pull":    func(h *interruptionHost) { h.missing = []images.Missing{{Cause: images.CausePullAlways}} },
 		"its image is unknown":      func(h *interruptionHost) { h.imageErr = errors.New("the runtime is down") },
@@ -213,10 +212,10 @@ func TestRollout_InterruptsTheAPIServerOnlyForSomeChanges(t *testing.T) {
 			next.Source = state.SourceOperator
 			h.wantKills(next, 0, 0)
 		},
-		"not again for an automatic rollback": func(h *interruptionHost) {
+		"again for an automatic rollback": func(h *interruptionHost) {
 			h.judge = unhealthyWith("web:2")
 			h.mustApply(h.tuneEtcd("web:1", "web:2"), lifecycle.RolledBack)
-			h.wantKills(h.edit(), 0, 1)
+			h.wantKills(h.edit(), 0, 2)
 		},
 		"for a restart": func(h *interruptionHost) {
 			_ = h.restartPods(rollout.Restart{Pods: []string{"kube-system/etcd"}}, lifecycle.Confirmed)

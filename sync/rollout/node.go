@@ -26,7 +26,7 @@ type Node interface {
 	// UnhealthyPods maps the file name of each currently unhealthy Pod in set to the reason.
 	UnhealthyPods(ctx context.Context, set render.Manifests) (map[string]string, error)
 	// ReplaceAndAwaitTermination calls write, which replaces a Pod's manifest, and reports whether it observed the old Pod
-	// terminate.
+	// terminate. write may take long, because it may replace further Pods.
 	ReplaceAndAwaitTermination(ctx context.Context, old render.Manifest, write func() error) (bool, error)
 	// UpdatableUID returns the UID of the Pod that runs from a manifest, or an error if the kubelet would not update that
 	// Pod in place.
@@ -49,6 +49,8 @@ type Node interface {
 	IsContainerDown(ctx context.Context, installed render.Manifest, container string) bool
 	// ListContainerIDs returns the sorted IDs of all running containers of the given Pods.
 	ListContainerIDs(ctx context.Context, installed render.Manifests) ([]string, error)
+	// ReadPhase returns how far the runtime has got with the Pod that has a manifest's name.
+	ReadPhase(ctx context.Context, installed render.Manifest) health.PodPhase
 	// FindFullDisk returns a directory in which the kubelet or the runtime has no room to start a Pod, or an empty string.
 	FindFullDisk(ctx context.Context) string
 	// KillContainers kills a Pod's containers, which the kubelet then restarts.
@@ -119,6 +121,11 @@ func (UncheckedNode) FindFullDisk(context.Context) string { return "" }
 
 // IsContainerDown implements Node.
 func (UncheckedNode) IsContainerDown(context.Context, render.Manifest, string) bool { return false }
+
+// ReadPhase implements Node.
+func (UncheckedNode) ReadPhase(context.Context, render.Manifest) health.PodPhase {
+	return health.PodUnknown
+}
 
 // StopPod implements Node.
 func (UncheckedNode) StopPod(context.Context, render.Manifest) error { return nil }

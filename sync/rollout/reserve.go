@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// writesPerManifest is how often a rollback writes a manifest; see applyChange.
+	// writesPerManifest is how often a rollback writes a manifest; see write.go.
 	writesPerManifest = 2
 	// stampBytes covers the annotations that a write adds.
 	stampBytes = 4 << 10

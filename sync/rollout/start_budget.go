@@ -40,6 +40,9 @@ func (ins *installer) newStartBudget(in installation) *startBudget {
 	if old == nil || server == nil || !isRehearsed || hasOperatorChosen || in.Baseline[old.File] != "" {
 		return nil
 	}
+	if old.Digest == server.Digest { // An interruption writes the same server again, which then depends on the new etcd.
+		return nil
+	}
 	component, _ := controlplane.Find(server.Pod, controlplane.APIServer)
 	if health.StartupAllowance(component.Container) > ins.settings.HealthTimeout {
 		return nil

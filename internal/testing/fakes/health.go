@@ -157,8 +157,12 @@ func (k *Kubelet) Wait(ctx context.Context, want health.DesiredState) error {
 		} else {
 			healthyFor += checkInterval
 		}
-		if problem == nil && want.OnObserved != nil { // The fake does not tell which Pods are healthy beside an unhealthy one.
-			want.OnObserved(want.Running, true)
+		if want.OnObserved != nil {
+			isUnhealthy := func(m render.Manifest) bool { return k.checkPod(m) != nil }
+			want.OnObserved(slices.DeleteFunc(slices.Clone(want.Running), isUnhealthy), problem == nil)
+		}
+		if critical := want.Running.Of(want.FailsOnExit); critical != nil && k.ReadPhase(ctx, *critical) == health.PodExited {
+			return &health.UnhealthyError{Reason: fmt.Sprintf("pod %s has crashed", critical), Output: TerminationMessage, IsPermanent: true}
 		}
 		isClusterWorking, err := k.checkCluster(ctx, want, problem == nil)
 		hasSoaked := problem == nil && (healthyFor > max(soakDuration, want.MinSoak) || want.SkipsSoak)
@@ -243,7 +247,7 @@ func (k *Kubelet) ReplaceAndAwaitTermination(ctx context.Context, old render.Man
 	case <-ctx.Done():
 		return false, nil
 	case <-time.After(terminationDelay + k.ExtraDelay):
-		return k.CheckReachable(ctx, nil) == nil, nil
+		return k.CheckReachable(ctx, nil) == nil && !k.hasSandbox(old.File), nil
 	}
 }
 

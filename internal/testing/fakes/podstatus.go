@@ -1,6 +1,7 @@
 package fakes
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
 )
 
 // RunningManifest returns the manifest from which the container of a file's Pod was created, and an error if that
@@ -55,6 +57,39 @@ func (k *Kubelet) CheckServing(file string) error {
 		return nil
 	}
 	return err
+}
+
+// BehaviorExits is a value of BehaviorVariable with which a container exits as soon as it has started.
+const BehaviorExits = "exits:bad"
+
+// ReadPhase fakes health.Node.ReadPhase.
+func (k *Kubelet) ReadPhase(_ context.Context, manifest render.Manifest) health.PodPhase {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	k.syncPods()
+	switch p, now := k.pods[manifest.File], time.Now(); {
+	case p == nil || p.isRejected:
+		return health.PodAbsent
+	case now.Before(p.predecessorServesUntil):
+		return health.PodRunning
+	case now.Before(p.predecessorEndsAt):
+		return health.PodExited
+	case now.Before(p.startsAt):
+		return health.PodAbsent
+	case now.Before(p.restartsAt) || behaviorOf(p.containerManifest.Pod.Spec.Containers[0]) == BehaviorExits:
+		return health.PodExited
+	default:
+		return health.PodRunning
+	}
+}
+
+// hasSandbox reports whether the kubelet has started the Pod that a file defines now.
+func (k *Kubelet) hasSandbox(file string) bool {
+	k.mutex.Lock()
+	defer k.mutex.Unlock()
+	k.syncPods()
+	p := k.pods[file]
+	return p != nil && !p.isRejected && !time.Now().Before(p.startsAt)
 }
 
 // behaviorOf returns the behavior that a container's environment or image selects; see BehaviorVariable.

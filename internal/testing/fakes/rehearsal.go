@@ -186,12 +186,15 @@ func (k *Kubelet) ExitedContainers(_ context.Context, manifest render.Manifest) 
 	return exits, nil
 }
 
-// KillContainers implements temppod.Node. It does not model killing the containers of other than temporary Pods.
+// KillContainers implements temppod.Node. Of other than temporary Pods, it models only the kill of one that is being replaced.
 func (k *Kubelet) KillContainers(_ context.Context, manifest render.Manifest) error {
 	k.mutex.Lock()
 	defer k.mutex.Unlock()
 	if p := k.temporaryPods[manifest.File]; p != nil && time.Now().Before(p.killedAt) {
 		p.killedAt = time.Now()
+	}
+	if p := k.pods[manifest.File]; p != nil {
+		p.predecessorServesUntil = time.Time{}
 	}
 	return nil
 }

@@ -228,7 +228,7 @@ func (l *Ledger) CanRollBack(t *Change) bool {
 
 // NewAttempt returns a perch/attempt that no file on this node has had, so that the Pod gets a new UID. With a reused
 // UID, the kubelet would list a terminating Pod as Running and Ready. The following number is reserved for the second
-// write in applyChange, which saves an fsync on etcd's disk.
+// write of a replaced Pod, which saves an fsync on etcd's disk.
 func (l *Ledger) NewAttempt(scan manifestdir.Scan, changes int) (int, error) {
 	if changes == 0 {
 		return 0, nil

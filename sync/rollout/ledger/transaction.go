@@ -33,6 +33,8 @@ type Change struct {
 	StopMeter func() health.Downtime
 	// RehearsedStart is the zero value unless the change may kill the API server. It is not stored, so a crash ends that permission.
 	RehearsedStart RehearsedStart
+	// HasInterruptedServer is true once the change has replaced the API server's Pod for the sake of its etcd.
+	HasInterruptedServer bool
 }
 
 // RehearsedStart identifies a manifest and the versions of its host files, with which a Pod has started in a rehearsal.

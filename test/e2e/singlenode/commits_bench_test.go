@@ -96,8 +96,6 @@ type commitResult struct {
 	// decision is the time from the sync request to the refusal, the wait, the start of the rollback, or the confirmation.
 	decision time.Duration
 	downtime time.Duration
-	// serverAge is how long the API server had run before the commit.
-	serverAge time.Duration
 	// load is the machine's highest one-minute load average during the sync.
 	load float64
 	// hasRepeatedRehearsal is true if the commit has waited because a rehearsal did not finish.
@@ -115,12 +113,12 @@ func (c commitResult) needsWarning() bool {
 }
 
 func (c commitResult) String() string {
-	return fmt.Sprintf("| %-42s | %-8s | %-12s | %6.1f s | %10.1f s | %12.0f s | %4.1f |",
-		c.name, c.validation, c.verdict, c.decision.Seconds(), c.downtime.Seconds(), c.serverAge.Seconds(), c.load)
+	return fmt.Sprintf("| %-42s | %-8s | %-12s | %6.1f s | %10.1f s | %4.1f |",
+		c.name, c.validation, c.verdict, c.decision.Seconds(), c.downtime.Seconds(), c.load)
 }
 
 func printResults(title string, results []commitResult) {
-	fmt.Printf("\n| %-42s | validate | Node         | Decision | API downtime | API server age | Load |\n|---|---|---|---|---|---|---|\n", title)
+	fmt.Printf("\n| %-42s | validate | Node         | Decision | API downtime | Load |\n|---|---|---|---|---|---|\n", title)
 	var costly, announced int
 	for _, result := range results {
 		fmt.Println(result)

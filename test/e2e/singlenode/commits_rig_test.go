@@ -37,7 +37,13 @@ type commitBench struct {
 
 func newCommitBench(t *testing.T, name string) (*rig, *commitBench) {
 	t.Helper()
-	r := newRig(t, node.Options{Name: name}, shortSoak)
+	return newCommitBenchWith(t, node.Options{Name: name})
+}
+
+func newCommitBenchWith(t *testing.T, options node.Options) (*rig, *commitBench) {
+	t.Helper()
+	name := options.Name
+	r := newRig(t, options, shortSoak)
 	r.fit = fleet.FitWithOwnProbes
 	t.Cleanup(func() {
 		if err := os.RemoveAll(visibleDir(r)); err != nil {
@@ -140,7 +146,7 @@ func (b *commitBench) measure(r *rig, commit benchCommit) commitResult {
 	writer := startWriter(r, b.endpoint)
 	servers := listServingContainers(r)
 	oldWarnings := r.status().LastSync.Warnings
-	result := commitResult{benchCommit: commit, serverAge: time.Since(time.Unix(0, r.runningContainer(apiServerPod).CreatedAt))}
+	result := commitResult{benchCommit: commit}
 
 	commit.edit(r)
 	r.pushed(commit.name)

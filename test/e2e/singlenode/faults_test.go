@@ -44,7 +44,7 @@ func etcdWithAnInterruptedAPIServer(r *rig) {
 	r.start()
 	commit := r.pushed("a flag of etcd, and the API server is interrupted for it")
 	r.until(4*time.Minute, "it is confirmed", func() bool { return r.confirmed(commit) })
-	r.onlyChanged(before, "etcd")
+	r.onlyChanged(before, "etcd", "kube-apiserver")
 	r.apiServerIsBack()
 }
 
@@ -64,7 +64,7 @@ func badEtcdFlag(r *rig) {
 	commit := r.pushed("a bad etcd flag")
 	r.awaitRollback(5*time.Minute, commit)
 	r.apiServerIsBack()
-	for _, name := range []string{"kube-scheduler", "kube-controller-manager", "kube-apiserver", "app"} {
+	for _, name := range []string{"kube-scheduler", "kube-controller-manager", "app"} {
 		if after := r.uidsByPod(); after[name] != before[name] {
 			r.Errorf("Pod %s was replaced", name)
 		}
@@ -191,7 +191,8 @@ func powerCutBetweenTwoRenames(r *rig) {
 	r.start()
 	commit := r.pushed("etcd and the API server change, and the power goes")
 	r.written("etcd.yaml", before)
-	if r.manifests()["kube-apiserver.yaml"] != before["kube-apiserver.yaml"] {
+	const flag = "--event-ttl=2h" // An interruption writes the API server's manifest again, but without it.
+	if strings.Count(r.manifests()["kube-apiserver.yaml"], flag) != strings.Count(before["kube-apiserver.yaml"], flag) {
 		r.Fatal("this is not between the renames")
 	}
 	r.reboot()

@@ -75,6 +75,7 @@ var targets = []target{
 		"soakAfterMaintenance", "findNewKubelet", "findProgramsBefore",
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
+		"isOnlyEtcd", "isRestartable", "canReplaceServer", "findNewOnlyEtcd", "canBatchWithNext",
 	}},
 	{dir: "sync/rollout/safeguard", testedBy: []string{"sync/rollout", "sync/agent"}, conditions: []string{"AppliesTo", "IsWaived"}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
@@ -139,7 +140,7 @@ var targets = []target{
 		"findClientPanic", "ImplicatesManifest", "classifyError", "needsMoreTime", "leavesHostNetwork", "mayDifferInStart", "needsMountPoint",
 		"HasStartTest", "placeOnLoopback", "needSameSocket", "isRejectedName", "findCollision", "replaceSigningFlags",
 	}},
-	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting"}},
+	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting", "findEtcdCrash"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "cmd/perch/internal/node/restore", conditions: []string{"locateData", "buildData", "runDrill", "installFiles", "newUndoJournal"}},
 	{dir: "sync/agent", conditions: []string{

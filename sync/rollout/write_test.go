@@ -1,0 +1,88 @@
+package rollout_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/perch-gitops/perch/internal/kubeapi"
+	"github.com/perch-gitops/perch/render"
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// pullingNode lacks the image of one Pod until it has been pulled for a write.
+type pullingNode struct {
+	node
+	lacks *string
+}
+
+func (n pullingNode) FindMissingImages(_ context.Context, set render.Manifests) ([]images.Missing, error) {
+	if set.Of(*n.lacks) == nil {
+		return nil, nil
+	}
+	return []images.Missing{{}}, nil
+}
+
+func TestRollout_WritesBothClientsBeforeItWaitsForEither(t *testing.T) {
+	const manager, scheduler = "kube-controller-manager", "kube-scheduler"
+	for name, tt := range map[string]struct {
+		lacks   string
+		isBad   bool
+		outcome lifecycle.Outcome
+		want    string
+	}{
+		"in a change":                    {outcome: lifecycle.Confirmed, want: "+manager +scheduler -scheduler -manager"},
+		"unless the second needs a pull": {lacks: scheduler + ".yaml", outcome: lifecycle.Confirmed, want: "+manager -manager pull +scheduler -scheduler"},
+		"but not in its rollback": {
+			isBad: true, outcome: lifecycle.RolledBack,
+			want: "+manager +scheduler -scheduler -manager +manager -manager +scheduler -scheduler",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.mustApply(newPacedRevision(t, "c1", []pacedPod{{name: manager}, {name: scheduler}}), lifecycle.Confirmed)
+			var steps []string
+			var lacks string
+			m.Node = pullingNode{node{of: m}, &lacks}
+			m.rebuild()
+			m.Images = func(context.Context, render.Manifests) error {
+				if lacks != "" {
+					steps = append(steps, "pull")
+				}
+				lacks = ""
+				return nil
+			}
+			firstAttempts := map[string]int{}
+			m.Ending = func(_ context.Context, old render.Manifest, write func() error) (bool, error) {
+				name := old.Name[strings.LastIndex(old.Name, "-")+1:]
+				steps = append(steps, "+"+name)
+				err := write()
+				steps = append(steps, "-"+name)
+				firstAttempts[old.File] = m.read(old.File).Stamp.Attempt
+				return true, err
+			}
+			m.ReadKubeletView = func(context.Context, render.Manifests) *kubeapi.KubeletView {
+				lacks = tt.lacks // The kubelet has removed the image since the preflight checks.
+				return nil
+			}
+			m.judge = func(context.Context, health.DesiredState) error {
+				if tt.isBad && !m.Store.State().InProgress.IsRollingBack() {
+					return errors.New("the Pods do not start")
+				}
+				return nil
+			}
+			m.mustApply(newPacedRevision(t, "c2", []pacedPod{{name: manager, isChanged: true}, {name: scheduler, isChanged: true}}), tt.outcome)
+			if got := strings.Join(steps, " "); got != tt.want {
+				t.Errorf("got the steps %q, want %q", got, tt.want)
+			}
+			for file, first := range firstAttempts {
+				if m.read(file).Stamp.Attempt == first {
+					t.Errorf("%s was not written again after its old Pod had terminated", file)
+				}
+			}
+		})
+	}
+}
