@@ -11,6 +11,7 @@ func Comparisons() []Shard {
 		shard("plain-rollout", "TestClients_DuringManualUpgrade"),
 		shard("plain-failure", "TestClients_DuringPlainNodeFailure"),
 		shard("plain-upgrade", "TestPlaybook_UpgradesWithoutPerch", buildComponents+" kubernetes-1.36", buildComponents+" addons"),
+		shard("etcd-change", "TestClients_DuringChangeOfEtcd"),
 		shard("readme-path", "TestREADME_CostsOfItsPath"),
 		shard("readme-upgrade", "TestPlaybook_UpgradesWithOnlyFastRestarts", buildComponents+" kubernetes-1.36", buildComponents+" addons"),
 		shard("probe-pace", "TestPace_OfGoodCommits"),
