@@ -192,6 +192,12 @@ func (n *Node) RuntimeConn() *grpc.ClientConn { return n.client.RuntimeConn() }
 // KubeletVersion returns the version of the running kubelet, such as v1.37.2.
 func (n *Node) KubeletVersion(ctx context.Context) (string, error) { return n.client.Version(ctx) }
 
+// KubeletProcess returns the process of the running kubelet, or the zero value if it is unknown.
+func (n *Node) KubeletProcess() kubelet.Process {
+	process, _ := n.client.FindProcess() // The result is then the zero value.
+	return process
+}
+
 // ErrKubeletInitializing indicates that the kubelet has not reached its API server since it started. In that state it
 // starts new Pods but does not terminate old ones.
 var ErrKubeletInitializing = kubelet.ErrInitializing

@@ -33,9 +33,6 @@ const (
 	PodRunning
 )
 
-// terminatedExitCode is the exit code of a program that SIGTERM has ended.
-const terminatedExitCode = 128 + int32(syscall.SIGTERM)
-
 // ReadPhase returns the phase of the Pod with a manifest's name, whatever its version.
 func (n *Node) ReadPhase(ctx context.Context, manifest render.Manifest) PodPhase {
 	n.config.Heartbeat()
@@ -63,8 +60,8 @@ func (n *Node) ReadPhase(ctx context.Context, manifest render.Manifest) PodPhase
 	return phase
 }
 
-// findEtcdCrash returns a permanent error if the etcd that runs from a manifest has crashed. One that was asked to stop, as in
-// a shutdown of the machine, has not. Errors are ignored, because the next observation asks again.
+// findEtcdCrash returns a permanent error if the etcd that runs from a manifest has crashed. Errors are ignored,
+// because the next observation asks again.
 func (n *Node) findEtcdCrash(ctx context.Context, manifest render.Manifest) error {
 	n.config.Heartbeat()
 	member, _ := controlplane.Find(manifest.Pod, controlplane.Etcd)
@@ -79,11 +76,19 @@ func (n *Node) findEtcdCrash(ctx context.Context, manifest render.Manifest) erro
 			continue
 		}
 		exit, _ := n.client.ContainerExit(ctx, containers[name].Id)
-		if exit.Code == 0 || exit.Code == terminatedExitCode {
+		if !isCrash(exit) {
 			continue
 		}
 		err := fmt.Errorf("pod %s, container %s has crashed with exit code %d, and the API server cannot work without it", manifest, name, exit.Code)
 		return &permanentError{&exitedError{error: err, podUID: types.UID(sandbox.Labels[kubelet.LabelPodUID]), container: name}}
 	}
 	return nil
+}
+
+// isCrash reports whether a container has failed by itself, rather than been stopped by an operator or a shutdown.
+func isCrash(exit kubelet.Exit) bool {
+	const signalOffset = 128
+	signal := syscall.Signal(exit.Code - signalOffset)
+	wasStopped := exit.Code == 0 || signal == syscall.SIGTERM || signal == syscall.SIGKILL
+	return !wasStopped || exit.Reason == "OOMKilled"
 }

@@ -50,20 +50,22 @@ func TestNode_FailsAtTheFirstCrashOfEtcd(t *testing.T) {
 		file    string
 		sandbox *criv1.PodSandbox
 		code    int32
+		reason  string
 		want    bool
 	}{
-		"it has crashed":            {"etcd.yaml", own, 1, true},
-		"it was killed":             {"etcd.yaml", own, 137, true},
-		"it has stopped":            {"etcd.yaml", own, 0, false},
-		"SIGTERM has ended it":      {"etcd.yaml", own, 143, false},
-		"its predecessor has ended": {"etcd.yaml", old, 137, false},
-		"the check is patient":      {"", own, 1, false},
+		"it has crashed":            {"etcd.yaml", own, 1, "", true},
+		"it has run out of memory":  {"etcd.yaml", own, 137, "OOMKilled", true},
+		"it was killed":             {"etcd.yaml", own, 137, "Error", false},
+		"it has stopped":            {"etcd.yaml", own, 0, "", false},
+		"SIGTERM has ended it":      {"etcd.yaml", own, 143, "", false},
+		"its predecessor has ended": {"etcd.yaml", old, 1, "", false},
+		"the check is patient":      {"", own, 1, "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pods := wanted(t, `, "command": ["etcd"]`)
 			container := newNamedContainer(pods[0].Pod.Spec.Containers[0].Name, criv1.ContainerState_CONTAINER_EXITED)
-			cri := &runtime{sandboxes: []*criv1.PodSandbox{tt.sandbox}, containers: []*criv1.Container{container}, exitCode: tt.code}
+			cri := &runtime{sandboxes: []*criv1.PodSandbox{tt.sandbox}, containers: []*criv1.Container{container}, exitCode: tt.code, exitReason: tt.reason}
 			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{})
 			err := n.Wait(t.Context(), DesiredState{Running: pods, FailsOnExit: tt.file, Timeout: time.Millisecond})
 			unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](err)

@@ -36,7 +36,8 @@ func (pf *preflight) rehearseInterruption(ctx context.Context, p *plan) error {
 	if !isAutomatic || server == nil || !pf.replacesOnlyEtcd(ctx, p, *server) {
 		return nil
 	}
-	startedAt, canRestart := canRestartAtOnce(ctx, pf.node, *server, p.next.Manifests.Of(server.File) != nil)
+	getsNewPod := p.next.Manifests.Of(server.File) != nil && !needsItsPod(*server)
+	startedAt, canRestart := canRestartAtOnce(ctx, pf.node, *server, getsNewPod)
 	// A kill must not load a changed CA or key before its turn.
 	loadsNewFiles := p.writtenManifests().Of(server.File) == nil && hasNewerHostFiles(*server, startedAt)
 	if !canRestart || loadsNewFiles || !manifestset.Contains(p.from.Manifests, *server) {
@@ -114,24 +115,54 @@ func (ins *installer) planInterruption(ctx context.Context, in installation, cha
 	if !manifestset.RunsEtcd(*change.New) {
 		return planned
 	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The restart lock expires soon.
+	defer cancel()
+	member := *change.Old
+	if in.IsRollingBack() { // The mistake may be that the failed member listens elsewhere.
+		member = *change.New
+	}
 	scan, _ := ins.dir.Scan() // The next step reports the error.
 	for _, server := range scan.Pods() {
-		if !controlplane.HasComponent(server.Pod, controlplane.APIServer) || !ins.canInterrupt(ctx, in, change, server) {
+		if !controlplane.HasComponent(server.Pod, controlplane.APIServer) || !ins.mayInterrupt(in, member, server) {
 			continue
 		}
-		if ins.canReplaceServer(in, server) {
+		getsNewPod := isOnlyEtcd(member, server) && ins.canReplaceServer(in, server) && ins.canKubeletReplacePods(ctx, in, scan.Pods())
+		switch {
+		case ins.settings.InterruptAPIServer == nil && !ins.wouldReturnAtOnce(ctx, in, change, server, getsNewPod):
+		case getsNewPod:
 			planned.replaced = append(planned.replaced, server)
-		} else {
+		default:
 			planned.killed = append(planned.killed, server)
 		}
 	}
 	return planned
 }
 
-// canReplaceServer reports whether an API server's file is perch's to write, and the kubelet would act on that write.
+// canReplaceServer reports whether an API server's file is perch's to write, and a new Pod would be like the old one.
 func (ins *installer) canReplaceServer(in installation, server render.Manifest) bool {
 	isKnown := manifestset.Contains(in.FromManifests, server) || manifestset.Contains(in.ToManifests, server)
-	return isKnown && in.ToManifests.Of(server.File) != nil && !ins.isHeld(server) && in.unobservableErr == nil
+	return isKnown && in.ToManifests.Of(server.File) != nil && !ins.isHeld(server) && !needsItsPod(server)
+}
+
+// needsItsPod reports whether a new Pod would lose an emptyDir, or run other containers that no rehearsal has started.
+func needsItsPod(server render.Manifest) bool {
+	spec := server.Pod.Spec
+	hasEmptyDir := slices.ContainsFunc(spec.Volumes, func(v corev1.Volume) bool { return v.EmptyDir != nil })
+	return hasEmptyDir || len(spec.Containers)+len(spec.InitContainers) > 1
+}
+
+// canKubeletReplacePods reports whether the kubelet has reached an API server. Until then, it would neither restart the killed
+// container nor start the new Pod (deletePod in pkg/kubelet/kubelet.go). That cannot be asked quickly while the server is down,
+// so the change remembers the kubelet's process.
+func (ins *installer) canKubeletReplacePods(ctx context.Context, in installation, installed render.Manifests) bool {
+	if in.unobservableErr != nil {
+		return false
+	}
+	if in.HasInterruptedServer {
+		return ins.node.KubeletProcess() == in.Kubelet
+	}
+	in.Kubelet = ins.node.KubeletProcess()
+	return ins.node.CheckReachable(ctx, installed) == nil
 }
 
 func (ins *installer) isHeld(m render.Manifest) bool {
@@ -139,26 +170,24 @@ func (ins *installer) isHeld(m render.Manifest) bool {
 	return isHeld
 }
 
-func (ins *installer) canInterrupt(ctx context.Context, in installation, change manifestdir.Change, server render.Manifest) bool {
+// mayInterrupt reports whether the agent configuration or a rehearsal permits an interruption for the sake of a member.
+func (ins *installer) mayInterrupt(in installation, member, server render.Manifest) bool {
 	if setting := ins.settings.InterruptAPIServer; setting != nil {
 		_, wouldNotReturn := ins.store.State().StartFailures.Find(server)
 		return *setting && !wouldNotReturn
 	}
 	start := in.RehearsedStart
 	isRehearsed := start.Digest == server.Digest && start.HostFiles == hashHostFiles(server) && time.Since(start.Time) < maxRehearsalAge
-	member := *change.Old
-	if in.IsRollingBack() { // The mistake may be that the failed member listens elsewhere.
-		member = *change.New
-	}
-	if !isRehearsed || ins.isHeld(server) || !isOnlyEtcd(member, server) {
-		return false
-	}
-	getsNewPod := ins.canReplaceServer(in, server)
+	return isRehearsed && !ins.isHeld(server) && isOnlyEtcd(member, server)
+}
+
+// wouldReturnAtOnce repeats the checks that preceded the rehearsal. A rollback only repeats the interruption of its change.
+func (ins *installer) wouldReturnAtOnce(
+	ctx context.Context, in installation, change manifestdir.Change, server render.Manifest, getsNewPod bool,
+) bool {
 	if in.IsRollingBack() && (!in.HasInterruptedServer || !getsNewPod) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The restart lock expires soon.
-	defer cancel()
 	if in.IsRollingBack() && ins.waiter.hasJustSeenUnhealthy(render.Manifests{*change.Old, server}) {
 		return isRestartable(ctx, ins.node, server) // The server has nothing to lose, and a new Pod ends its crash backoff.
 	}

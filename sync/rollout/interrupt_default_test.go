@@ -27,11 +27,12 @@ type interruptionHost struct {
 	// pods holds the manifests of the first commit, by file name.
 	pods map[string]string
 
-	startedAt   time.Time
-	isUnhealthy bool
-	missing     []images.Missing
-	imageErr    error
-	kills       int
+	startedAt     time.Time
+	isUnhealthy   bool
+	missing       []images.Missing
+	imageErr      error
+	kills         int
+	kubeletStarts int
 }
 
 type interruptionNode struct {

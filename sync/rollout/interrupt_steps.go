@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/perch-gitops/perch/render"
@@ -28,7 +29,7 @@ const (
 type interruption struct {
 	// replaced holds the servers that get a new Pod.
 	replaced render.Manifests
-	// killed holds those whose files perch must not write. The kubelet restarts their containers at once.
+	// killed holds those that must keep their Pods. The kubelet restarts their containers at once.
 	killed render.Manifests
 }
 
@@ -46,7 +47,7 @@ func (ins *installer) interrupt(ctx context.Context, t *ledger.Change, planned i
 
 // replaceServer gives an API server a new Pod and kills the old one. It reports whether it has done both.
 func (ins *installer) replaceServer(ctx context.Context, t *ledger.Change, server render.Manifest) bool {
-	err := ins.renewAttempt(server)
+	err := ins.renewAttempt(t, server)
 	if err == nil {
 		t.HasInterruptedServer = true
 		err = ins.node.KillContainers(ctx, server)
@@ -85,7 +86,7 @@ func (ins *installer) resumeServers(ctx context.Context, t *ledger.Change, membe
 			case memberPhase == health.PodRunning && phase == health.PodRunning:
 				continue
 			case memberPhase == health.PodRunning && time.Since(absentSince[server.File]) >= health.CleanupDelay:
-				ins.resumeServer(server)
+				ins.resumeServer(t, server)
 				continue
 			case memberPhase == health.PodAbsent && phase == health.PodRunning: // The kubelet's delay has ended too early.
 				if !ins.replaceServer(ctx, t, server) {
@@ -100,9 +101,9 @@ func (ins *installer) resumeServers(ctx context.Context, t *ledger.Change, membe
 	}
 }
 
-func (ins *installer) resumeServer(server render.Manifest) {
+func (ins *installer) resumeServer(t *ledger.Change, server render.Manifest) {
 	log := ins.log.WithField("pod", server.String())
-	if err := ins.renewAttempt(server); err != nil {
+	if err := ins.renewAttempt(t, server); err != nil {
 		log.WithError(err).Warn("failed to rewrite the manifest; the kubelet will start the API server with a delay")
 		return
 	}
@@ -111,7 +112,10 @@ func (ins *installer) resumeServer(server render.Manifest) {
 
 // renewAttempt writes an installed manifest again, so that the kubelet replaces its Pod. It leaves the reserved disk space
 // to the rollback.
-func (ins *installer) renewAttempt(m render.Manifest) error {
+func (ins *installer) renewAttempt(t *ledger.Change, m render.Manifest) error {
+	if ins.node.KubeletProcess() != t.Kubelet { // See canKubeletReplacePods.
+		return errors.New("the kubelet has restarted")
+	}
 	scan, err := ins.dir.Scan()
 	if err != nil {
 		return err

@@ -209,13 +209,14 @@ func TestRollout_LeavesAnInterruptedAPIServerToTheKubeletAfterACrash(t *testing.
 
 func TestRollout_InterruptsNoAPIServerInARollbackThatMayNotReturn(t *testing.T) {
 	for name, obstacle := range map[string]func(*interruptionHost){
-		"its health is unknown": func(h *interruptionHost) { h.isUnhealthy = true },
-		"its image needs a pull":                  func(h *interruptionHost) { h.missing = []images.Missing{{}} },
-		"it would load a newer key":               func(h *interruptionHost) { h.setHostFile("{}", 0) },
-		"its rehearsal is old":                    func(*interruptionHost) { time.Sleep(6 * time.Minute) },
+		"its health is unknown":     func(h *interruptionHost) { h.isUnhealthy = true },
+		"its image needs a pull":    func(h *interruptionHost) { h.missing = []images.Missing{{}} },
+		"it would load a newer key": func(h *interruptionHost) { h.setHostFile("{}", 0) },
+		"its rehearsal is old":      func(*interruptionHost) { time.Sleep(6 * time.Minute) },
 		"the kubelet is down": func(h *interruptionHost) {
 			h.answers = func(context.Context) error { return errors.New("the kubelet is down") }
 		},
+		"the kubelet has restarted": func(h *interruptionHost) { h.kubeletStarts++ },
 		"it is held": func(h *interruptionHost) {
 			h.hold(func(holds *state.Holds) { holds.Pods = map[string]state.Hold{"kube-system/kube-apiserver": {}} })
 		},

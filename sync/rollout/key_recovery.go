@@ -57,7 +57,11 @@ func (k *encryptionKeeper) loadInquiry(t *ledger.Change) *keyInquiry {
 		return &keyInquiry{}
 	}
 	scan, _ := k.dir.Scan() // After an error, any API server may have run.
-	servers := k.listDroppedServers(t.Transaction, *remaining, scan.Pods())
+	var servers []droppedServer
+	isOnlyInterrupted := t.HasInterruptedServer && !t.HasChangedEncryption && len(t.ReplacedDigests) == 0
+	if !isOnlyInterrupted { // An interruption raises the attempt of the same server.
+		servers = k.listDroppedServers(t.Transaction, *remaining, scan.Pods())
+	}
 	subject := fmt.Sprint(t.Started.Unix(), t.Attempt, t.To.Digest, remaining.Digest, len(servers))
 	if k.inquiry == nil || k.inquiry.subject != subject {
 		k.inquiry = k.newInquiry(servers, *remaining, manifestset.Union(set, scan.Pods()))

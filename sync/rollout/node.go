@@ -9,6 +9,7 @@ import (
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/rollout/mounts"
 	"github.com/perch-gitops/perch/sync/rollout/pulls"
 )
@@ -37,6 +38,8 @@ type Node interface {
 	Evidence() string
 	// KubeletVersion returns the version of the running kubelet, such as "v1.37.2", or an empty string if it is unknown.
 	KubeletVersion(ctx context.Context) (string, error)
+	// KubeletProcess returns the process of the running kubelet, or the zero value if it is unknown.
+	KubeletProcess() kubelet.Process
 	// APIServerVersion returns the version that the API server in a Pod reports, or an empty string if it is not queried.
 	APIServerVersion(ctx context.Context, inPlace render.Manifest) (string, error)
 	// FindURLConflicts returns the Pods in set that the kubelet's staticPodURL also defines.
@@ -121,6 +124,9 @@ func (UncheckedNode) FindFullDisk(context.Context) string { return "" }
 
 // IsContainerDown implements Node.
 func (UncheckedNode) IsContainerDown(context.Context, render.Manifest, string) bool { return false }
+
+// KubeletProcess implements Node.
+func (UncheckedNode) KubeletProcess() kubelet.Process { return kubelet.Process{} }
 
 // ReadPhase implements Node.
 func (UncheckedNode) ReadPhase(context.Context, render.Manifest) health.PodPhase {

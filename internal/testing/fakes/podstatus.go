@@ -11,6 +11,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
 // RunningManifest returns the manifest from which the container of a file's Pod was created, and an error if that
@@ -82,6 +83,9 @@ func (k *Kubelet) ReadPhase(_ context.Context, manifest render.Manifest) health.
 		return health.PodRunning
 	}
 }
+
+// KubeletProcess fakes health.Node.KubeletProcess for a kubelet whose process cannot be found.
+func (k *Kubelet) KubeletProcess() kubelet.Process { return kubelet.Process{} }
 
 // hasSandbox reports whether the kubelet has started the Pod that a file defines now.
 func (k *Kubelet) hasSandbox(file string) bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
@@ -35,6 +36,8 @@ type Change struct {
 	RehearsedStart RehearsedStart
 	// HasInterruptedServer is true once the change has replaced the API server's Pod for the sake of its etcd.
 	HasInterruptedServer bool
+	// Kubelet is the process that was able to replace that Pod.
+	Kubelet kubelet.Process
 }
 
 // RehearsedStart identifies a manifest and the versions of its host files, with which a Pod has started in a rehearsal.

@@ -21,7 +21,7 @@ func (s story) finishesForwardAfterACrash(r *rig) {
 	first, second := s.first+".yaml", s.second+".yaml"
 	r.written(first, before)
 	r.kill()
-	if r.manifests()[second] != before[second] {
+	if r.digestOf(r.manifests()[second]) != r.digestOf(before[second]) { // An interruption writes the same manifest again.
 		r.Fatal("the second file is written too: this was not between the renames")
 	}
 	r.git.away.Store(true)

@@ -191,8 +191,7 @@ func powerCutBetweenTwoRenames(r *rig) {
 	r.start()
 	commit := r.pushed("etcd and the API server change, and the power goes")
 	r.written("etcd.yaml", before)
-	const flag = "--event-ttl=2h" // An interruption writes the API server's manifest again, but without it.
-	if strings.Count(r.manifests()["kube-apiserver.yaml"], flag) != strings.Count(before["kube-apiserver.yaml"], flag) {
+	if r.digestOf(r.manifests()["kube-apiserver.yaml"]) != r.digestOf(before["kube-apiserver.yaml"]) {
 		r.Fatal("this is not between the renames")
 	}
 	r.reboot()

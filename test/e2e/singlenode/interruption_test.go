@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/test/framework/node"
 )
 
@@ -38,6 +39,15 @@ func TestInterruption_Downtime(t *testing.T) {
 			r.sub("Rename", b.renameEtcdManifest)
 		})
 	}
+}
+
+// digestOf returns the digest of a manifest, which the new attempt of an interruption does not change.
+func (r *rig) digestOf(text string) string {
+	manifest, err := render.Parse("pod.yaml", []byte(text))
+	if err != nil {
+		r.Fatal(err)
+	}
+	return manifest.Digest
 }
 
 func tunesEtcd(serial int) func(*rig) {

@@ -74,8 +74,9 @@ var targets = []target{
 		// Soaks after a maintenance
 		"soakAfterMaintenance", "findNewKubelet", "findProgramsBefore",
 		// Kills and soaks
-		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "canInterrupt", "isRepairPending",
+		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "mayInterrupt", "isRepairPending",
 		"isOnlyEtcd", "isRestartable", "canReplaceServer", "findNewOnlyEtcd", "canBatchWithNext",
+		"needsItsPod", "canKubeletReplacePods", "wouldReturnAtOnce",
 	}},
 	{dir: "sync/rollout/safeguard", testedBy: []string{"sync/rollout", "sync/agent"}, conditions: []string{"AppliesTo", "IsWaived"}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},
@@ -140,7 +141,7 @@ var targets = []target{
 		"findClientPanic", "ImplicatesManifest", "classifyError", "needsMoreTime", "leavesHostNetwork", "mayDifferInStart", "needsMountPoint",
 		"HasStartTest", "placeOnLoopback", "needSameSocket", "isRejectedName", "findCollision", "replaceSigningFlags",
 	}},
-	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting", "findEtcdCrash"}},
+	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting", "findEtcdCrash", "isCrash"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "cmd/perch/internal/node/restore", conditions: []string{"locateData", "buildData", "runDrill", "installFiles", "newUndoJournal"}},
 	{dir: "sync/agent", conditions: []string{

@@ -29,7 +29,9 @@ type ManifestEvent struct {
 
 // manifest is the last seen version of a file.
 type manifest struct {
-	writtenAt time.Time
+	// isRollback is true if this version has restored the one before the last.
+	isRollback bool
+	writtenAt  time.Time
 	// command and previousCommand identify this version and the one before.
 	command, previousCommand string
 }
@@ -40,6 +42,9 @@ func (r *Recorder) ListManifestEvents() []ManifestEvent {
 	defer r.mutex.Unlock()
 	return slices.Clip(r.manifestEvents)
 }
+
+// interruptionDelay is how long after a write of etcd perch may write the same API server again to interrupt it.
+const interruptionDelay = 30 * time.Second
 
 func (r *Recorder) watchManifests(ctx context.Context, m *testbed.Machine) {
 	known := map[string]manifest{}
@@ -62,7 +67,10 @@ func (r *Recorder) watchManifests(ctx context.Context, m *testbed.Machine) {
 				continue
 			}
 			isRollback := command != old.command && command == old.previousCommand && r.bed.LastPush().Before(old.writtenAt)
-			current := manifest{writtenAt: info.ModTime(), command: command}
+			etcd := known[filepath.Join(filepath.Dir(file), testbed.Etcd+".yaml")]
+			isInterruption := pod == testbed.APIServer && command == old.command && info.ModTime().Sub(etcd.writtenAt) < interruptionDelay
+			isRollback = isRollback || (isInterruption && etcd.isRollback)
+			current := manifest{writtenAt: info.ModTime(), command: command, isRollback: isRollback}
 			if !isRollback { // The write after a rollback is a retry.
 				current.previousCommand = old.command
 			}
