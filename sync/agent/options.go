@@ -21,7 +21,7 @@ func (a *Agent) rolloutOptions(req *request, checkCurrent func(context.Context, 
 		Caller:      caller{agent: a, checkCurrent: checkCurrent, isAlone: isAlone},
 	}
 	if a.fleet.isEnabled() && !req.skipSlot {
-		options.Fleet = changeSlots{Neighbors: a.fleet, link: a.fleet}
+		options.Fleet = changeSlots{Neighbors: a.fleet, link: a.fleet, isDaemon: a.isDaemon}
 	}
 	return options
 }
@@ -61,7 +61,13 @@ func (c caller) PublishRollback(ctx context.Context) func() {
 // changeSlots implements rollout.Fleet for a new revision.
 type changeSlots struct {
 	Neighbors
-	link *fleetLink
+	link     *fleetLink
+	isDaemon bool
+}
+
+// IsHolderSoaking starts no early rehearsal in a single sync, because the result would end with the process.
+func (s changeSlots) IsHolderSoaking(ctx context.Context, pods []string) bool {
+	return s.isDaemon && s.Neighbors.IsHolderSoaking(ctx, pods)
 }
 
 func (changeSlots) HasSlots() bool { return true }

@@ -106,7 +106,7 @@ func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCl
 		return content, reference, err
 	}
 	info, err := store.Stat(ctx, reference)
-	_, isName := archive.ParseName(reference)
+	id, isName := archive.ParseName(reference)
 	switch {
 	case err == nil && info.IsDir():
 		return nil, reference, errors.New("it is a directory; pass a backup in it, or the file member/snap/db of etcd's data")
@@ -123,6 +123,13 @@ func (m *Manager) open(ctx context.Context, reference string) (content io.ReadCl
 			name = strings.TrimSuffix(name, archive.EncryptedExtension) + archive.EncryptedExtension
 		}
 		content, err := s.Open(ctx, name)
+		if errors.Is(err, fs.ErrNotExist) {
+			entries, _ := listStore(ctx, s) // The backup is then reported as not found.
+			if i := slices.IndexFunc(entries, func(e Entry) bool { return e.id.Variant != "" && e.id.Original() == id }); i >= 0 {
+				name = entries[i].Name
+				content, err = s.Open(ctx, name)
+			}
+		}
 		if err == nil {
 			return content, s.String() + "/" + name, nil
 		}

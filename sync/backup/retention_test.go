@@ -230,6 +230,19 @@ func TestManager_GivesACopyTheNameOfItsBackup(t *testing.T) {
 	}
 }
 
+func TestManager_OpensACopyForOtherRecipientsByTheNameOfItsBackup(t *testing.T) {
+	n := newNode(t)
+	local := n.take()
+	n.changeRecipient()
+	n.Config.Destinations = []Destination{{Directory: t.TempDir()}}
+	if location := n.copyNewest(); filepath.Base(location) == filepath.Base(local)+".age" {
+		t.Fatalf("the copy %s has the plain name", location)
+	}
+	check(t, os.Remove(local))
+	_, err := n.ReadContents(t.Context(), filepath.Base(local), []age.Identity{n.identity})
+	check(t, err)
+}
+
 func TestManager_CountsTheCopiesOfABackupOnce(t *testing.T) {
 	share := t.TempDir()
 	n := newSharingNode(t, share, 3)

@@ -162,7 +162,7 @@ func (ins *installer) canKubeletReplacePods(ctx context.Context, in installation
 		return ins.node.KubeletProcess() == in.Kubelet
 	}
 	in.Kubelet = ins.node.KubeletProcess()
-	return ins.node.CheckReachable(ctx, installed) == nil
+	return in.Kubelet.PID != 0 && ins.node.CheckReachable(ctx, installed) == nil
 }
 
 func (ins *installer) isHeld(m render.Manifest) bool {

@@ -55,7 +55,7 @@ func (n interruptionNode) FindMissingImages(_ context.Context, set render.Manife
 func runInterruption(t *testing.T, name string, edits []string, test func(*interruptionHost)) {
 	t.Helper()
 	runOnBrokenHost(t, name, func(base *brokenHost) {
-		h := &interruptionHost{brokenHost: base, startedAt: time.Now().Add(-time.Hour)}
+		h := &interruptionHost{brokenHost: base, startedAt: time.Now().Add(-time.Hour), kubeletStarts: 1}
 		edit := strings.NewReplacer(edits...).Replace
 		h.pods = map[string]string{
 			"kube-apiserver.yaml": edit(h.runtime.APIServerYAML(fakes.HostFileFlag + ", '--etcd-servers=https://localhost:2379', --v=1")),

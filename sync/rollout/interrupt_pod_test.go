@@ -47,6 +47,10 @@ func TestRollout_ReplacesNoAPIServerUnderAnInitializingKubelet(t *testing.T) {
 		h.beforeWrite((*interruptionHost).restartKubeletWithoutServer)
 		h.wantSameServerPod()
 	})
+	runInterruption(t, "or one whose restart would go unnoticed", nil, func(h *interruptionHost) {
+		h.kubeletStarts = 0
+		h.wantSameServerPod()
+	})
 	runTimedInterruption(t, "if it restarts during the interruption", func(h *timedHost) {
 		var stamp render.Stamp
 		h.onKill = func() {

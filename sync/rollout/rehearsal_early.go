@@ -32,6 +32,8 @@ const (
 	turnWatchInterval = time.Second
 	// turnPollInterval is how often it looks for a newer commit.
 	turnPollInterval = 30 * time.Second
+	// turnPollTimeout limits such a poll, during which the node does not ask for the slot. The node's turn polls again.
+	turnPollTimeout = 5 * time.Second
 )
 
 // earlyRehearsal remembers the last rehearsal that began without a slot.
@@ -88,7 +90,11 @@ func (pf *preflight) canRehearseEarly(ctx context.Context, p *plan) bool {
 }
 
 func (pf *preflight) checksBeforeEarlyRehearsal() []preflightCheck {
-	poll := preflightCheck{row: safeguard.StillDesired, run: checkStillDesired, hasSideEffects: true}
+	poll := preflightCheck{row: safeguard.StillDesired, hasSideEffects: true, run: func(ctx context.Context, p *plan) error {
+		ctx, cancel := context.WithTimeout(ctx, turnPollTimeout)
+		defer cancel()
+		return checkStillDesired(ctx, p)
+	}}
 	return append([]preflightCheck{poll}, pf.operatorChecks()...)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/perch-gitops/perch/internal/testing/fakes"
+	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/nodeselect"
 	"github.com/perch-gitops/perch/sync/guard"
 	"github.com/perch-gitops/perch/sync/lifecycle"
@@ -90,6 +91,23 @@ func TestRollout_RehearsesEarlyOnlyBehindASoak(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRollout_KeepsItsPlaceInTheQueueWhileGitHangs(t *testing.T) {
+	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+		m.queueBehindSoak()
+		var longest time.Duration
+		m.CheckCurrent = func(ctx context.Context, _ state.Revision) error {
+			startedAt := time.Now()
+			wait.Sleep(ctx, 10*time.Minute)
+			longest = max(longest, time.Since(startedAt))
+			return nil // The agent goes on with the commit that it has.
+		}
+		m.wantOnlySlotWait(checkedWeb(t, "c2", ""))
+		if longest == 0 || longest > 10*time.Second {
+			t.Errorf("the longest poll took %s, want a few seconds", longest)
+		}
+	})
 }
 
 func TestRollout_RehearsesAChangeOfTheEncryptionInItsTurn(t *testing.T) {

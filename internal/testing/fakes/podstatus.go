@@ -84,8 +84,8 @@ func (k *Kubelet) ReadPhase(_ context.Context, manifest render.Manifest) health.
 	}
 }
 
-// KubeletProcess fakes health.Node.KubeletProcess for a kubelet whose process cannot be found.
-func (k *Kubelet) KubeletProcess() kubelet.Process { return kubelet.Process{} }
+// KubeletProcess fakes health.Node.KubeletProcess for a kubelet that keeps its process.
+func (k *Kubelet) KubeletProcess() kubelet.Process { return kubelet.Process{PID: 1} }
 
 // hasSandbox reports whether the kubelet has started the Pod that a file defines now.
 func (k *Kubelet) hasSandbox(file string) bool {

@@ -113,7 +113,9 @@ func TestVerdict_AsksTheCluster(t *testing.T) {
 			}
 			page, _ := chromedp.Run(tab, chromedp.Evaluate[string]("document.body.innerText")) // The next try may succeed.
 			for _, step := range []string{"rehearsing", "restarting", "soaking"} {
-				if !seen[step] && strings.Contains(page, "1 of 3 nodes up to date") && strings.Contains(page, " is "+step) {
+				// The second node may rehearse before its turn, which it does not publish.
+				isDue := step == "rehearsing" || strings.Contains(page, "1 of 3 nodes up to date")
+				if !seen[step] && isDue && strings.Contains(page, " is "+step) {
 					seen[step] = true
 					c.checkLayouts(tab, step)
 				}
