@@ -32,7 +32,7 @@ func (n *simNode) carries(p *process, pod string, stalled time.Duration) {
 	if hold, held := state.ReadHolds(n.state(), "").Pods["kube-system/"+pod]; held && hold.Since.Before(inProgress.Started) {
 		n.world.fault("held: node %s changes Pod %s, which is held", n.name, pod)
 	}
-	if inProgress.From.Digest == inProgress.To.Digest {
+	if inProgress.From.Digest == inProgress.To.Digest || n.isInterruption(*inProgress, pod) {
 		return
 	}
 	if pod == "etcd" && len(inProgress.ReplacedDigests) == 0 { // what mends a node waits for no copy
