@@ -50,6 +50,12 @@ func ListShutdownFlags(servers int) []ShutdownFlag {
 	return slices.DeleteFunc(slices.Clone(ShutdownFlags), func(f ShutdownFlag) bool { return servers < 2 && f.Name == shutdownDelayFlag })
 }
 
+// ShutdownDelay returns how long an API server keeps serving after it was told to stop. An invalid value counts as none.
+func (c Component) ShutdownDelay() time.Duration {
+	delay, _ := time.ParseDuration(c.Get(shutdownDelayFlag))
+	return delay
+}
+
 // SettingProblem is a setting that exposes the restart of a component to clients.
 type SettingProblem struct {
 	// Pod is the affected Pod, as namespace/name.

@@ -3,8 +3,10 @@ package rollout
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -23,6 +25,10 @@ const (
 	interruptionTimeout = 30 * time.Second
 	// interruptionInterval is the time between two observations during an interruption.
 	interruptionInterval = 100 * time.Millisecond
+	// drainMargin is the time beyond its shutdown delay in which an API server gets its signal, and finishes its requests.
+	drainMargin = time.Second
+	// maxDrain leaves enough of the restart lock for other nodes to see that etcd has stopped.
+	maxDrain = 4 * time.Second
 )
 
 // interruption holds the API servers that are stopped right after a write.
@@ -31,6 +37,30 @@ type interruption struct {
 	replaced render.Manifests
 	// killed holds those that must keep their Pods. The kubelet restarts their containers at once.
 	killed render.Manifests
+	// drained lists the files of the replaced servers that have got their new Pods before the write.
+	drained []string
+}
+
+// drainServers lets the clients of the servers move to other nodes before etcd stops. A server leaves the endpoints of the
+// kubernetes Service only while its etcd works (Controller.Stop in pkg/controlplane/controller/kubernetesservice), and load
+// balancers remove it during its shutdown delay. Nodes without slots may rely on time slices, which leave no time for this.
+func (ins *installer) drainServers(ctx context.Context, in installation, planned *interruption) {
+	if in.IsRollingBack() || !in.options.Fleet.HasSlots() {
+		return
+	}
+	var longest time.Duration
+	for _, server := range planned.replaced {
+		component, _ := controlplane.Find(server.Pod, controlplane.APIServer)
+		// The interruption reports the error.
+		if delay := component.ShutdownDelay(); delay > 0 && ins.renewAttempt(in.Change, server) == nil {
+			in.HasInterruptedServer = true
+			planned.drained = append(planned.drained, server.File)
+			longest = max(longest, delay+drainMargin)
+		}
+	}
+	if longest > 0 {
+		ins.waiter.Sleep(ctx, min(longest, maxDrain))
+	}
 }
 
 // interrupt stops the servers. Failures only make the outage longer, so they do not fail the change.
@@ -39,7 +69,11 @@ func (ins *installer) interrupt(ctx context.Context, t *ledger.Change, planned i
 		ins.logInterruption(server, ins.node.KillContainers(ctx, server))
 	}
 	for _, server := range planned.replaced {
-		if ins.node.ReadPhase(ctx, server) != health.PodAbsent { // Otherwise its Pod still waits, and a new attempt would start it.
+		switch {
+		case ins.node.ReadPhase(ctx, server) == health.PodAbsent: // Its Pod still waits, and a new attempt would start it.
+		case slices.Contains(planned.drained, server.File):
+			ins.logInterruption(server, ins.node.KillContainers(ctx, server))
+		default:
 			ins.replaceServer(ctx, t, server)
 		}
 	}

@@ -48,6 +48,9 @@ func (ins *installer) applyBatch(ctx context.Context, in installation, batch []m
 		return ins.writeChange(ctx, in.Change, batch[0], attempt, interruption{})
 	}
 	interrupted := ins.planInterruption(ctx, in, batch[0]) // A change of etcd is alone in its batch.
+	if ins.drainServers(ctx, in, &interrupted); len(interrupted.drained) > 0 && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	var err error
 	ins.waiter.RunBlocking(ctx, func() { err = ins.replacePods(ctx, in.Change, batch, attempt, interrupted) })
 	if err == nil {
