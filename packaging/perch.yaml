@@ -71,7 +71,7 @@ source:
 # runtime:
 #   endpoint: unix:///run/containerd/containerd.sock
 #   pullImages: true                       # Pre-pull images before a change. Set to false to let the kubelet pull, for example with credential provider plugins.
-#   interruptAPIServer: false              # Whether to kill the API server when its etcd is replaced, which cuts downtime from a minute to seconds. By default it is unset, and perch does so only for a single member, after a rehearsal.
+#   interruptAPIServer: false              # Whether to kill the API server when its etcd is replaced, which cuts downtime from a minute to seconds. By default it is unset, and perch does so only for an API server's only member, after a rehearsal.
 #   stopStuck: false                       # Set to true to stop an old Pod's sandbox 30s after its grace period expires, instead of only reporting it.
 # etcd:                                    # Before changing this node's member, perch checks that the others keep quorum and takes a snapshot.
 #   mode: full                             # Set to "none" to skip both the check and the snapshot.
