@@ -59,7 +59,7 @@ func TestCluster_SeesOnlyTheSoakOfTheSameChange(t *testing.T) {
 			c := newCluster(t, "a", "b")
 			a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
 			goes(t, a.Cluster.Acquire(t.Context(), asServer(in(cp, tt.held)), false))
-			b.waitAsServer(t, in(cp, c1))
+			_ = b.waitAsServer(t, in(cp, c1)) // Only the request matters.
 			c.publishStep("a", "soaking", time.Now())
 			tt.edit(c)
 			if got := b.IsHolderSoaking(t.Context(), []string{tt.pod}); got != tt.want {
@@ -93,7 +93,7 @@ func TestCluster_NoticesThatItHasBecomeNext(t *testing.T) {
 	a, b := c.agent("a", t.TempDir()), c.agent("b", t.TempDir())
 	last, worker := c.agent("c", t.TempDir()), c.agent("w", t.TempDir())
 	goes(t, a.Cluster.Acquire(t.Context(), asServer(in(cp, c1)), false))
-	b.waitAsServer(t, in(cp, c1))
+	_ = b.waitAsServer(t, in(cp, c1)) // Only the request matters.
 	if last.waitAsServer(t, in(cp, c1)).IsNextInQueue {
 		t.Error("node c is next, although node b is ahead")
 	}

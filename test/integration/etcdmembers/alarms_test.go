@@ -67,10 +67,11 @@ func TestRemoveMember_FindsTheDamagedLeader(t *testing.T) {
 			}
 			leader.put(t, "/b", "other")
 			eventually(t, "etcd raises the alarm", func() error {
-				if len(local.status(t).Errors) > 0 {
-					return nil
+				// The damage comes first, because a check during the compaction may already have raised a false alarm.
+				if err := leader.damageValue("intact-value"); err != nil || len(local.status(t).Errors) == 0 {
+					return errors.Join(errors.New("no alarm"), err)
 				}
-				return errors.Join(errors.New("no alarm"), leader.damageValue("intact-value"))
+				return nil
 			})
 
 			perch, config := agenttest.Perch(), "--config="+local.writeAgentConfig(t)
