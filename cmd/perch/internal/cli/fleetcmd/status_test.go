@@ -26,6 +26,7 @@ func aFleet(change func(*fleet.Fleet)) fleet.Fleet {
 	f.Identity = fleet.Identity{Context: "production", Server: "https://192.0.2.10:6443", Paths: []string{"."}}
 	for i := range f.Members {
 		f.Members[i].Overview.Setup = &fleet.Setup{RequiresSignatures: true, IsMonitored: true}
+		f.Members[i].Overview.PollGapSeconds = 60
 	}
 	first := &f.Members[2]
 	first.Commit, first.RunningSince, first.Since, first.WaitingFor = golden.NewRevision.Commit, golden.TimeAgo(5*time.Minute), golden.TimeAgo(5*time.Minute), ""
