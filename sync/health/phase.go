@@ -67,22 +67,21 @@ func (n *Node) findEtcdCrash(ctx context.Context, manifest render.Manifest) erro
 	member, _ := controlplane.Find(manifest.Pod, controlplane.Etcd)
 	name := member.Container.Name
 	sandboxes, _ := n.client.ListReadySandboxes(ctx)
-	for _, sandbox := range n.filterSandboxes(manifest, sandboxes) {
-		if !isSandboxOf(sandbox, manifest) {
-			continue
-		}
-		containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandbox.Id})
-		if containers[name].GetState() != criv1.ContainerState_CONTAINER_EXITED {
-			continue
-		}
-		exit, _ := n.client.ContainerExit(ctx, containers[name].Id)
-		if !isCrash(exit) {
-			continue
-		}
-		err := fmt.Errorf("pod %s, container %s has crashed with exit code %d, and the API server cannot work without it", manifest, name, exit.Code)
-		return &permanentError{&exitedError{error: err, podUID: types.UID(sandbox.Labels[kubelet.LabelPodUID]), container: name}}
+	sandboxes = n.filterSandboxes(manifest, sandboxes)
+	// A kubelet that has restarted may start the member beside its predecessor, which still has the ports.
+	if len(sandboxes) != 1 || !isSandboxOf(sandboxes[0], manifest) {
+		return nil
 	}
-	return nil
+	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandboxes[0].Id})
+	if containers[name].GetState() != criv1.ContainerState_CONTAINER_EXITED {
+		return nil
+	}
+	exit, _ := n.client.ContainerExit(ctx, containers[name].Id)
+	if !isCrash(exit) {
+		return nil
+	}
+	err := fmt.Errorf("pod %s, container %s has crashed with exit code %d, and the API server cannot work without it", manifest, name, exit.Code)
+	return &permanentError{&exitedError{error: err, podUID: types.UID(sandboxes[0].Labels[kubelet.LabelPodUID]), container: name}}
 }
 
 // isCrash reports whether a container has failed by itself, rather than been stopped by an operator or a shutdown.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,27 +46,28 @@ func TestNode_ReadPhase(t *testing.T) {
 
 func TestNode_FailsAtTheFirstCrashOfEtcd(t *testing.T) {
 	t.Parallel()
-	own, old := sandboxOf("u2", "d2", "2"), sandboxOf("u1", "d1", "1")
+	own, old := []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, []*criv1.PodSandbox{sandboxOf("u1", "d1", "1")}
 	for name, tt := range map[string]struct {
-		file    string
-		sandbox *criv1.PodSandbox
-		code    int32
-		reason  string
-		want    bool
+		file      string
+		sandboxes []*criv1.PodSandbox
+		code      int32
+		reason    string
+		want      bool
 	}{
-		"it has crashed":            {"etcd.yaml", own, 1, "", true},
-		"it has run out of memory":  {"etcd.yaml", own, 137, "OOMKilled", true},
-		"it was killed":             {"etcd.yaml", own, 137, "Error", false},
-		"it has stopped":            {"etcd.yaml", own, 0, "", false},
-		"SIGTERM has ended it":      {"etcd.yaml", own, 143, "", false},
-		"its predecessor has ended": {"etcd.yaml", old, 1, "", false},
-		"the check is patient":      {"", own, 1, "", false},
+		"it has crashed":             {"etcd.yaml", own, 1, "", true},
+		"it has run out of memory":   {"etcd.yaml", own, 137, "OOMKilled", true},
+		"it was killed":              {"etcd.yaml", own, 137, "Error", false},
+		"it has stopped":             {"etcd.yaml", own, 0, "", false},
+		"SIGTERM has ended it":       {"etcd.yaml", own, 143, "", false},
+		"its predecessor has ended":  {"etcd.yaml", old, 1, "", false},
+		"its predecessor still runs": {"etcd.yaml", slices.Concat(own, old), 1, "", false},
+		"the check is patient":       {"", own, 1, "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pods := wanted(t, `, "command": ["etcd"]`)
 			container := newNamedContainer(pods[0].Pod.Spec.Containers[0].Name, criv1.ContainerState_CONTAINER_EXITED)
-			cri := &runtime{sandboxes: []*criv1.PodSandbox{tt.sandbox}, containers: []*criv1.Container{container}, exitCode: tt.code, exitReason: tt.reason}
+			cri := &runtime{sandboxes: tt.sandboxes, containers: []*criv1.Container{container}, exitCode: tt.code, exitReason: tt.reason}
 			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{})
 			err := n.Wait(t.Context(), DesiredState{Running: pods, FailsOnExit: tt.file, Timeout: time.Millisecond})
 			unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](err)

@@ -88,6 +88,7 @@ func (ins *installer) waitToWrite(ctx context.Context, in installation, change m
 	stop.KeepsLastServer = keepsLastServer(t.Kind, in.options)
 	stop.CannotGiveUp = ins.wouldRollbackStopAPIServer(t)
 	stop.SaveData = func(ctx context.Context) bool { return ins.etcd.TakeMissingSnapshot(ctx, t, *change.Old) }
+	stop.Drain = func(ctx context.Context) bool { return ins.drainServers(ctx, in, change) }
 	var err error
 	if t.Policy().WaitsBeforeWrite {
 		err = ins.gate.Wait(ctx, stop)

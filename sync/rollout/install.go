@@ -57,6 +57,7 @@ type installer struct {
 	starts     *startTester
 
 	clusterChecks *clusterchecks.Checker
+	lastDrain     drain
 }
 
 // installation describes a set of manifests to install, which is the target of a change or of its rollback.

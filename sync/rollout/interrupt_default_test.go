@@ -60,7 +60,7 @@ func runInterruption(t *testing.T, name string, edits []string, test func(*inter
 		h.pods = map[string]string{
 			"kube-apiserver.yaml": edit(h.runtime.APIServerYAML(fakes.HostFileFlag + ", '--etcd-servers=https://localhost:2379', --v=1")),
 			"etcd.yaml":           edit(pod("etcd", "etcd:3.6.11") + "    command: [etcd, '--listen-client-urls=https://0.0.0.0:2379', --max-txn-ops=1]\n"),
-			"events.yaml":         pod("events", "etcd:3.6.10") + "    command: [etcd, '--listen-client-urls=https://127.0.0.1:2479', --max-wals=1]\n",
+			"events.yaml":         edit(pod("events", "etcd:3.6.10") + "    command: [etcd, '--listen-client-urls=https://127.0.0.1:2479', --max-wals=1]\n"),
 			"web.yaml":            pod("web", "web:1") + "    args: [--port=1]\n",
 		}
 		h.setHostFile("{}", 2*time.Hour)

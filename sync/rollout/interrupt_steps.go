@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/manifestdir"
@@ -25,10 +24,6 @@ const (
 	interruptionTimeout = 30 * time.Second
 	// interruptionInterval is the time between two observations during an interruption.
 	interruptionInterval = 100 * time.Millisecond
-	// drainMargin is the time beyond its shutdown delay in which an API server gets its signal, and finishes its requests.
-	drainMargin = time.Second
-	// maxDrain leaves enough of the restart lock for other nodes to see that etcd has stopped.
-	maxDrain = 4 * time.Second
 )
 
 // interruption holds the API servers that are stopped right after a write.
@@ -39,28 +34,6 @@ type interruption struct {
 	killed render.Manifests
 	// drained lists the files of the replaced servers that have got their new Pods before the write.
 	drained []string
-}
-
-// drainServers lets the clients of the servers move to other nodes before etcd stops. A server leaves the endpoints of the
-// kubernetes Service only while its etcd works (Controller.Stop in pkg/controlplane/controller/kubernetesservice), and load
-// balancers remove it during its shutdown delay. Nodes without slots may rely on time slices, which leave no time for this.
-func (ins *installer) drainServers(ctx context.Context, in installation, planned *interruption) {
-	if in.IsRollingBack() || !in.options.Fleet.HasSlots() {
-		return
-	}
-	var longest time.Duration
-	for _, server := range planned.replaced {
-		component, _ := controlplane.Find(server.Pod, controlplane.APIServer)
-		// The interruption reports the error.
-		if delay := component.ShutdownDelay(); delay > 0 && ins.renewAttempt(in.Change, server) == nil {
-			in.HasInterruptedServer = true
-			planned.drained = append(planned.drained, server.File)
-			longest = max(longest, delay+drainMargin)
-		}
-	}
-	if longest > 0 {
-		ins.waiter.Sleep(ctx, min(longest, maxDrain))
-	}
 }
 
 // interrupt stops the servers. Failures only make the outage longer, so they do not fail the change.

@@ -169,39 +169,6 @@ func TestRollout_KeepsTheAPIServerDownUntilEtcdRuns(t *testing.T) {
 	}
 }
 
-func TestRollout_DrainsTheAPIServerBeforeItStopsEtcd(t *testing.T) {
-	for name, tt := range map[string]struct {
-		flag     string
-		hasSlots bool
-		want     time.Duration
-	}{
-		"for its shutdown delay":      {"--shutdown-delay-duration=2s", true, 3 * time.Second},
-		"but only for a few seconds":  {"--shutdown-delay-duration=70s", true, 4 * time.Second},
-		"not without such a delay":    {"--profiling=false", true, 0},
-		"not on a node without slots": {"--shutdown-delay-duration=2s", false, 0},
-	} {
-		runTimedInterruption(t, name, func(h *timedHost) {
-			if tt.hasSlots {
-				h.among()
-			}
-			writtenAt := map[string]time.Time{}
-			encode := h.Dir.Encode
-			h.Dir.Encode = func(m render.Manifest, attempt int) []byte {
-				if writtenAt[m.File].IsZero() && h.Store.State().InProgress != nil {
-					writtenAt[m.File] = time.Now()
-				}
-				defer h.runtime.NotifyChange()
-				return encode(m, attempt)
-			}
-			h.mustApply(h.tuneEtcd(), lifecycle.Confirmed)
-			if got := writtenAt["etcd.yaml"].Sub(writtenAt[serverFile]); got != tt.want {
-				h.t.Errorf("etcd was written %s after the API server, want %s", got, tt.want)
-			}
-			h.wantQuickOutage(1)
-		}, "--v=1", "--v=1, "+tt.flag)
-	}
-}
-
 func (h *timedHost) writeServer(text string) {
 	if err := os.WriteFile(filepath.Join(h.dir, serverFile), []byte(text), 0o600); err != nil {
 		h.t.Fatal(err)

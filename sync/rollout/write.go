@@ -47,11 +47,10 @@ func (ins *installer) applyBatch(ctx context.Context, in installation, batch []m
 	if !replacesPod(batch[0]) { // Only a replacement begins a longer batch.
 		return ins.writeChange(ctx, in.Change, batch[0], attempt, interruption{})
 	}
-	interrupted := ins.planInterruption(ctx, in, batch[0]) // A change of etcd is alone in its batch.
-	if ins.drainServers(ctx, in, &interrupted); len(interrupted.drained) > 0 && ctx.Err() != nil {
-		return context.Cause(ctx)
+	interrupted, err := ins.continueDrain(ctx, in, batch[0]) // A change of etcd is alone in its batch.
+	if err != nil {
+		return err
 	}
-	var err error
 	ins.waiter.RunBlocking(ctx, func() { err = ins.replacePods(ctx, in.Change, batch, attempt, interrupted) })
 	if err == nil {
 		ins.resumeServers(ctx, in.Change, *batch[0].New, interrupted.replaced)
@@ -90,21 +89,15 @@ func (ins *installer) replacePods(
 	return laterErr
 }
 
-// writeChange applies one change to the manifest directory. Nothing is written if the node was upgraded or repaired manually,
-// or the file now defines another Pod. That is checked just before the rename, because earlier steps may have taken minutes.
+// writeChange applies one change to the manifest directory. It checks the file just before the rename, because earlier steps
+// may have taken minutes.
 func (ins *installer) writeChange(
 	ctx context.Context, t *ledger.Change, change manifestdir.Change, attempt int, interrupted interruption,
 ) error {
 	if ins.edits.checkNoNewEdit(change) == nil {
 		ins.edits.saveBeforeWrite(change)
 	}
-	err := ins.dir.ApplyIf(change, attempt, func() error {
-		if upgrades := ins.repairer.FindConcurrentUpgrades(t); len(upgrades) > 0 {
-			return upgraderepair.NewConcurrentError(upgrades)
-		}
-		return cmp.Or(ins.edits.checkNoNewEdit(change), ins.checkFileAvailable(t, change))
-	})
-	if err != nil {
+	if err := ins.dir.ApplyIf(change, attempt, func() error { return ins.checkWritable(t, change) }); err != nil {
 		return err
 	}
 	if change.UID != "" {
@@ -117,6 +110,14 @@ func (ins *installer) writeChange(
 	ins.waiter.reportWrite(change, t.IsRollingBack())
 	ins.waiter.ReportProgress(actionMessages[change.Action] + " of " + change.Pod() + "; waiting until the node is healthy" + ins.timeoutSuffix())
 	return nil
+}
+
+// checkWritable returns an error if the node was upgraded or repaired manually, or the file now defines another Pod.
+func (ins *installer) checkWritable(t *ledger.Change, change manifestdir.Change) error {
+	if upgrades := ins.repairer.FindConcurrentUpgrades(t); len(upgrades) > 0 {
+		return upgraderepair.NewConcurrentError(upgrades)
+	}
+	return cmp.Or(ins.edits.checkNoNewEdit(change), ins.checkFileAvailable(t, change))
 }
 
 // checkFileAvailable returns an error if a file that the change adds now defines another Pod.

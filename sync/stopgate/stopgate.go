@@ -80,6 +80,9 @@ type Stop struct {
 	IsAlone func() bool
 	// SaveData, if not nil, is called once etcd can spare the member. It reports whether it had anything to do.
 	SaveData func(context.Context) bool
+	// Drain, if not nil, is called under the restart lock once all checks have passed. If it reports that it has spent time, they
+	// are repeated. It is not called if the node relies on its time slice, which leaves no time.
+	Drain func(context.Context) bool
 
 	// isRemedy selects the rules of WaitForRemedy.
 	isRemedy bool
@@ -159,7 +162,15 @@ func (w *waiter) try(ctx context.Context) (bool, error) {
 	if !usesTimeSlice && !w.canSkipTimeSlice(ctx) {
 		return false, context.Cause(ctx)
 	}
-	return w.recheck(ctx, lockErr == nil)
+	isOpen, err := w.recheck(ctx, lockErr == nil)
+	mayDrain := isOpen && err == nil && !usesTimeSlice && w.stop.Drain != nil
+	if !mayDrain || !w.stop.Drain(ctx) {
+		return isOpen, err
+	}
+	if !g.Peers.RenewLock(ctx, pods) {
+		return false, context.Cause(ctx)
+	}
+	return w.recheck(ctx, true)
 }
 
 // prepare runs the slow steps that precede a stop. After each of them, the peers and the quorum are checked again. If that

@@ -236,6 +236,46 @@ func TestGate_UsesTheRestartLock(t *testing.T) {
 	})
 }
 
+func TestGate_RepeatsItsChecksAfterADrain(t *testing.T) {
+	const drainTime = 4 * time.Second
+	newStop := func(c *cluster, duration time.Duration) stopgate.Stop {
+		hasDrained := false
+		return stopgate.Stop{Old: c.member, HasSlot: true, Drain: func(ctx context.Context) bool {
+			defer func() { hasDrained = true }()
+			return !hasDrained && wait.Sleep(ctx, duration)
+		}}
+	}
+	runCluster(t, "the next node waits for a whole lock after it", func(_ *testing.T, c *cluster) {
+		c.register(0, 1, 2)
+		c.wantOpenAfter(0, newStop(c, drainTime), drainTime)
+		c.wantOpenAfter(1, stopgate.Stop{Old: c.member, HasSlot: true}, drainTime+etcd.LockDuration)
+	})
+	runCluster(t, "a member that fails meanwhile is awaited", func(t *testing.T, c *cluster) {
+		c.register(0, 1, 2)
+		c.isMemberNeeded = between(time.Second, 40*time.Second)
+		if err := c.gates[0].Wait(t.Context(), newStop(c, drainTime)); err != nil || time.Since(c.start) < 40*time.Second {
+			t.Errorf("Wait() = %v after %s, want nil once the member is back", err, time.Since(c.start))
+		}
+	})
+	runCluster(t, "a lock that has expired meanwhile is not used", func(t *testing.T, c *cluster) {
+		c.register(0, 1, 2)
+		stop := newStop(c, etcd.LockDuration+time.Second)
+		drain := stop.Drain
+		stop.Drain = func(ctx context.Context) bool {
+			hasDrained := drain(ctx)
+			if hasDrained {
+				c.wantOpenAfter(1, stopgate.Stop{Old: c.member, HasSlot: true}, time.Since(c.start))
+			}
+			return hasDrained
+		}
+		c.wantOpenAfter(0, stop, 2*etcd.LockDuration+time.Second)
+	})
+	runCluster(t, "a time slice leaves no time for it", func(_ *testing.T, c *cluster) {
+		c.register(0, 1)
+		c.wantOpenAfter(0, newStop(c, drainTime), 0)
+	})
+}
+
 func TestGate_RenewsOnlyItsOwnLock(t *testing.T) {
 	runCluster(t, "a repeated stop does not wait, and the next node waits longer", func(_ *testing.T, c *cluster) {
 		const pause = 3 * time.Second

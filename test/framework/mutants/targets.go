@@ -76,7 +76,7 @@ var targets = []target{
 		// Kills and soaks
 		"rehearseInterruption", "replacesOnlyEtcd", "stopsOnlyEtcd", "canRestartAtOnce", "mayInterrupt", "isRepairPending",
 		"isOnlyEtcd", "isRestartable", "canReplaceServer", "findNewOnlyEtcd", "canBatchWithNext",
-		"needsItsPod", "canKubeletReplacePods", "wouldReturnAtOnce", "drainServers",
+		"needsItsPod", "canKubeletReplacePods", "wouldReturnAtOnce", "drainServers", "continueDrain",
 	}},
 	{dir: "sync/rollout/safeguard", testedBy: []string{"sync/rollout", "sync/agent"}, conditions: []string{"AppliesTo", "IsWaived"}},
 	{dir: "sync/rollout/ledger", testedBy: []string{"sync/rollout"}},

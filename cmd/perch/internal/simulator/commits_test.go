@@ -142,6 +142,9 @@ func manifestOf(name, version string) string {
 	}
 	if flag := map[string]string{"etcd": "--listen-client-urls", "kube-apiserver": "--etcd-servers"}[name]; flag != "" && strings.HasPrefix(version, withEtcdServers) {
 		command += `, "` + flag + `=http://localhost:2379"`
+		if name == "kube-apiserver" {
+			command += ", --shutdown-delay-duration=3s"
+		}
 	}
 	image := imageOf(name, version)
 	if tag != "" {

@@ -24,14 +24,10 @@ func (k kubelet) ProbeAPIServer(ctx context.Context, server render.Manifest) (ti
 	return startedAt, k.CheckReachable(ctx, nil) == nil && k.CheckHealth(server.File) == nil
 }
 
-// isInterruption reports whether a Pod is an unchanged API server, whose only etcd a change has replaced.
+// isInterruption reports whether a Pod is an unchanged API server, whose only etcd a change replaces.
 func (n *simNode) isInterruption(change state.Transaction, pod string) bool {
 	from, to := n.world.names(change.From.Commit).on(n.name)[pod], n.world.names(change.To.Commit).on(n.name)[pod]
-	if pod+".yaml" != apiServerFile || from != to || !strings.HasPrefix(to, withEtcdServers) {
-		return false
-	}
-	member, _ := n.kubelet.RunningManifest("etcd.yaml") // It need not be up.
-	return member.Stamp.Attempt > change.Attempt
+	return pod+".yaml" == apiServerFile && from == to && strings.HasPrefix(to, withEtcdServers) && n.changesEtcd(change)
 }
 
 func TestFleet_InterruptsAPIServersForTheirEtcd(t *testing.T) {
@@ -62,7 +58,11 @@ func playInterruption(t *testing.T, l *lab, seed uint64) (broken, story string) 
 	}
 	if accident := []string{"", "restart the agent", "cut the power", "shut down and boot"}[seed/2%4]; accident != "" {
 		time.Sleep(time.Duration(random.IntN(8000))*time.Millisecond + aside)
-		u.do(event{what: accident, node: n.index, a: random.IntN(1000)})
+		victim := n
+		if random.IntN(3) == 0 {
+			victim = u.pickNode()
+		}
+		u.do(event{what: accident, node: victim.index, a: random.IntN(1000)})
 	} else if time.Sleep(maxInterruption); n.kubelet.CheckHealth(apiServerFile) != nil {
 		u.fault("interruption: the API server of %s is still down after %s", n.name, maxInterruption)
 	}
