@@ -110,7 +110,7 @@ func TestAServerThatFails(t *testing.T) {
 		answer func(http.ResponseWriter, *http.Request)
 		warns  string
 	}{
-		"hangs":         {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, ""},
+		"hangs":         {neverRespond, ""},
 		"hangs up":      {cut(""), ""},
 		"says garbage":  {cut("SSH-2.0-OpenSSH\r\n"), ""},
 		"breaks off":    {cut("HTTP/1.1 500 Internal Server Error\r\nContent-Length: 100\r\n\r\n{"), ""},
@@ -180,7 +180,7 @@ func endless(w http.ResponseWriter, r *http.Request) {
 // Neither to report nor to stop waits for an API server that hangs, and would for an hour.
 func TestItKeepsTheAgentNeitherFromWorkNorFromStopping(t *testing.T) {
 	server := newServer(t)
-	server.answers(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	server.answers(neverRespond)
 	s := serve(t, server.kubeconfig(t, "token: t"))
 	s.timeouts.request = time.Hour
 	s.Report(standing("Degraded"))
