@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/perch-gitops/perch/internal/kubeapi"
 	"github.com/perch-gitops/perch/internal/testing/fakes"
 	"github.com/perch-gitops/perch/render"
@@ -86,6 +88,13 @@ func (h *drainingHost) joinCluster() {
 	h.rebuild()
 }
 
+func (h *drainingHost) allowUpdatesInPlace() {
+	node := h.Node.(timedNode)
+	node.uid = func(render.Manifest) (string, error) { return "u1", nil }
+	h.Node = node
+	h.rebuild()
+}
+
 func (h *drainingHost) wantDrain(want time.Duration) {
 	h.t.Helper()
 	if got := h.writtenAt["etcd.yaml"].Sub(h.writtenAt[serverFile]); got != want {
@@ -100,6 +109,7 @@ func TestRollout_DrainsTheAPIServerBeforeItStopsEtcd(t *testing.T) {
 		"--profiling=false":             0,
 	} {
 		runDrain(t, flag, flag, func(h *drainingHost) {
+			h.allowUpdatesInPlace()
 			h.mustApply(h.tuneEtcd(), lifecycle.Confirmed)
 			h.wantDrain(want)
 			if etcd, server := h.startOf("etcd.yaml"), h.startOf(serverFile); server < etcd {
@@ -109,11 +119,23 @@ func TestRollout_DrainsTheAPIServerBeforeItStopsEtcd(t *testing.T) {
 	}
 }
 
+func TestRollout_DrainsTheAPIServerForAnImageThatCannotBeUpdatedInPlace(t *testing.T) {
+	runDrain(t, "the kubelet would replace the Pod", "--shutdown-delay-duration=2s", func(h *drainingHost) {
+		h.mustApply(h.edit("3.6.11", "3.6.12"), lifecycle.Confirmed)
+		h.wantDrain(3 * time.Second)
+	})
+}
+
 func TestRollout_StopsNoEtcdOnOutdatedChecksAfterADrain(t *testing.T) {
 	const flag = "--shutdown-delay-duration=3s"
 	runDrain(t, "a peer fails during the drain", flag, func(h *drainingHost) {
 		h.onDrain = func() { h.peerDownUntil = time.Now().Add(time.Minute) }
+		var log strings.Builder
+		h.Log.(*logrus.Logger).SetOutput(&log)
 		h.mustApply(h.tuneEtcd(), lifecycle.Confirmed)
+		if drains := strings.Count(log.String(), "letting the clients leave"); drains != 1 {
+			h.t.Errorf("got %d drains, want one", drains)
+		}
 		if written := h.writtenAt["etcd.yaml"]; written.Before(h.peerDownUntil) {
 			h.t.Errorf("etcd was written %s before the peer was back", h.peerDownUntil.Sub(written))
 		}
@@ -131,10 +153,7 @@ func TestRollout_DrainsNoAPIServerWhoseEtcdIsNotReplaced(t *testing.T) {
 	for name, prepare := range map[string]func(*drainingHost) state.Revision{
 		"it is updated in place": func(h *drainingHost) state.Revision {
 			h.InterruptAPIServer = new(true)
-			node := h.Node.(timedNode)
-			node.uid = func(render.Manifest) (string, error) { return "u1", nil }
-			h.Node = node
-			h.rebuild()
+			h.allowUpdatesInPlace()
 			h.judge = unhealthyWith("none")
 			return h.edit("3.6.11", "3.6.12")
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	kubeletclient "github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 func (n interruptionNode) KubeletProcess() kubeletclient.Process {
@@ -88,6 +89,56 @@ func TestRollout_OnlyKillsAnAPIServerThatNeedsItsPod(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRollout_OnlyKillsAnAPIServerThatIsNotItsToWrite(t *testing.T) {
+	for name, obstacle := range map[string]func(*interruptionHost){
+		"it is held": func(h *interruptionHost) {
+			h.hold(func(holds *state.Holds) { holds.Pods = map[string]state.Hold{"kube-system/kube-apiserver": {}} })
+		},
+		"it was edited": func(h *interruptionHost) {
+			h.write(serverFile, strings.Replace(h.pods[serverFile], "--v=1", "--v=9", 1))
+		},
+	} {
+		runInterruption(t, name, nil, func(h *interruptionHost) {
+			h.alwaysInterrupt()
+			var before render.Stamp
+			h.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) { return false, write() }
+			h.beforeWrite(func(h *interruptionHost) {
+				obstacle(h)
+				before = h.read(serverFile).Stamp
+			})
+			h.Interrupt = func(context.Context, render.Manifest) error {
+				if h.kills++; h.read(serverFile).Stamp != before {
+					h.t.Error("the manifest of the API server was written")
+				}
+				return nil
+			}
+			if outcome, err := h.Apply(h.t.Context(), h.tuneEtcd()); h.kills == 0 {
+				h.t.Errorf("Apply() = %s, %v without a kill", outcome, err)
+			}
+		})
+	}
+}
+
+func TestRollout_ReplacesAnAPIServerThatDiffersBetweenTheRevisions(t *testing.T) {
+	runInterruption(t, "in the change and in its rollback", nil, func(h *interruptionHost) {
+		h.alwaysInterrupt()
+		h.judge = unhealthyWith("web:2")
+		previous := h.read(serverFile).Stamp
+		h.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
+			previous = h.read(serverFile).Stamp
+			return false, write()
+		}
+		h.Interrupt = func(context.Context, render.Manifest) error {
+			if h.kills++; h.read(serverFile).Stamp == previous {
+				h.t.Errorf("kill %d came without a new Pod", h.kills)
+			}
+			return nil
+		}
+		h.mustApply(h.tuneEtcd("--v=1", "--v=2", "web:1", "web:2"), lifecycle.RolledBack)
+		h.wantKills(h.edit(), 0, 2)
+	})
 }
 
 func TestRollout_DropsNoKeyOfAnAPIServerThatItNeverWrote(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/images"
 	"github.com/perch-gitops/perch/sync/lifecycle"
+	"github.com/perch-gitops/perch/sync/state"
 )
 
 // pullingNode lacks the image of one Pod until it has been pulled for a write.
@@ -84,5 +85,24 @@ func TestRollout_WritesBothClientsBeforeItWaitsForEither(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestRollout_UpdatesBothClientsInPlace(t *testing.T) {
+	m := newMachine(t)
+	m.updates()
+	newRevision := func(commit, tag string) state.Revision {
+		next := revision(commit)
+		for _, name := range []string{"kube-controller-manager", "kube-scheduler"} {
+			next.Manifests = append(next.Manifests, manifestOf(t, name+".yaml", pod(name, name+":"+tag)+"    command: ["+name+"]\n"))
+		}
+		return withPods(next)
+	}
+	m.mustApply(newRevision("c1", "v1.37.1"), lifecycle.Confirmed)
+	m.mustApply(newRevision("c2", "v1.37.2"), lifecycle.Confirmed)
+	for _, file := range []string{"kube-controller-manager.yaml", "kube-scheduler.yaml"} {
+		if m.read(file).Stamp.UID == "" {
+			t.Errorf("%s was not updated in place", file)
+		}
 	}
 }
