@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
 
@@ -110,7 +111,7 @@ func TestAServerThatFails(t *testing.T) {
 		answer func(http.ResponseWriter, *http.Request)
 		warns  string
 	}{
-		"hangs":         {neverRespond, ""},
+		"hangs":         {testutil.NeverRespond, ""},
 		"hangs up":      {cut(""), ""},
 		"says garbage":  {cut("SSH-2.0-OpenSSH\r\n"), ""},
 		"breaks off":    {cut("HTTP/1.1 500 Internal Server Error\r\nContent-Length: 100\r\n\r\n{"), ""},
@@ -180,7 +181,7 @@ func endless(w http.ResponseWriter, r *http.Request) {
 // Neither to report nor to stop waits for an API server that hangs, and would for an hour.
 func TestItKeepsTheAgentNeitherFromWorkNorFromStopping(t *testing.T) {
 	server := newServer(t)
-	server.answers(neverRespond)
+	server.answers(testutil.NeverRespond)
 	s := serve(t, server.kubeconfig(t, "token: t"))
 	s.timeouts.request = time.Hour
 	s.Report(standing("Degraded"))

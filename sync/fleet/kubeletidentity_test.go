@@ -20,6 +20,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/perch-gitops/perch/internal/testing/certtest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/fleet/apiclient"
 	"github.com/perch-gitops/perch/sync/fleet/rule"
 )
@@ -118,7 +119,7 @@ func TestKubeletIdentity_ImpersonatesOnlyTheAgent(t *testing.T) {
 func TestKubeletIdentity_FallsBack(t *testing.T) {
 	failures := map[string]func(*server){
 		"the local server is not listening": func(s *server) { s.Close() },
-		"the local server hangs":            func(s *server) { s.answers(neverRespond) },
+		"the local server hangs":            func(s *server) { s.answers(testutil.NeverRespond) },
 		"the local server has no etcd":      func(s *server) { s.answers(respond(http.StatusInternalServerError, "etcdserver: request timed out")) },
 		"the local server rejects the CA":   func(s *server) { s.answers(respond(http.StatusUnauthorized, "Unauthorized")) },
 	}
@@ -293,11 +294,4 @@ func TestIsReachable_NeedsNoKubeletCredential(t *testing.T) {
 	if apiclient.IsReachable(t.Context(), c.Access) {
 		t.Error("a load balancer without backends counts as reachable")
 	}
-}
-
-// neverRespond hangs until the client gives up. A handler that then returned would send a success, which the client may
-// still read while it closes the connection.
-func neverRespond(_ http.ResponseWriter, r *http.Request) {
-	<-r.Context().Done()
-	panic(http.ErrAbortHandler)
 }

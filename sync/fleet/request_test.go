@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 )
 
 func TestAPIClient_RepeatsAWriteOnlyAfterAWebhookFailure(t *testing.T) {
@@ -44,7 +46,7 @@ func TestAPIClient_RepeatsAWriteOnlyAfterAWebhookFailure(t *testing.T) {
 	t.Run("a server that hangs does not use up the time", func(t *testing.T) {
 		local, hung, working := newServer(t), newServer(t), newServer(t)
 		onWrite(local, webhookFailure)
-		hung.answers(neverRespond)
+		hung.answers(testutil.NeverRespond)
 		client := openClient(t, newKubeletConfig(t, local, "token: kubelet-token", hung.URL, working.URL))
 		start := time.Now()
 		if err := patchOwnNode(t, client); err != nil || time.Since(start) >= quick.request {

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/render"
 )
 
@@ -187,9 +188,9 @@ func TestARealAPIServerThatGoesAwayAndComesBack(t *testing.T) {
 func TestAnAPIServerThatHangsIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	var seen asked
-	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if seen.note(); len(seen.times()) > 1 {
-			<-r.Context().Done()
+			testutil.NeverRespond(w, r)
 		}
 	}))
 	defer server.Close()

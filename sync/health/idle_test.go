@@ -12,6 +12,7 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 	podsv1alpha1 "k8s.io/kubelet/pkg/apis/pods/v1alpha1"
 
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
@@ -70,7 +71,7 @@ func TestNode_ReportsNoProblemFromAnOutdatedWatch(t *testing.T) {
 
 func TestNode_ObservesAProbeThatHangs(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	server := httptest.NewServer(http.HandlerFunc(testutil.NeverRespond))
 	t.Cleanup(server.Close)
 	// The timeout is longer than one observation waits for a result.
 	manifests := wanted(t, fmt.Sprintf(`, "readinessProbe": {"timeoutSeconds": 7, "httpGet": {"host": "127.0.0.1", "port": %s}}`, path.Base(strings.ReplaceAll(server.URL, ":", "/"))))

@@ -15,6 +15,7 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/kubelettest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
 
@@ -48,7 +49,7 @@ func TestAnOlderKubelet(t *testing.T) {
 	pending.Status = corev1.PodStatus{Phase: corev1.PodPending}
 	sandbox := []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}
 	running := []*criv1.Container{{State: criv1.ContainerState_CONTAINER_RUNNING, Labels: map[string]string{kubelet.LabelContainerName: "etcd"}}}
-	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+	hang := testutil.NeverRespond
 	for _, c := range []struct {
 		name     string
 		pods     http.HandlerFunc // nil: no client certificate is configured

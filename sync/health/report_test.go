@@ -16,6 +16,7 @@ import (
 	criv1 "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/perch-gitops/perch/internal/testing/kubelettest"
+	"github.com/perch-gitops/perch/internal/testing/testutil"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/kubelet"
 )
@@ -30,7 +31,7 @@ func startedAt(sandbox *criv1.PodSandbox, at time.Time) *criv1.PodSandbox {
 // hung is a server that takes connections and never says anything.
 func hung(t *testing.T) string {
 	t.Helper()
-	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	server := httptest.NewTLSServer(http.HandlerFunc(testutil.NeverRespond))
 	t.Cleanup(server.Close)
 	return server.URL
 }
@@ -140,7 +141,7 @@ func TestWhatRunsNow(t *testing.T) {
 			want: with(func(p *PodReport) {
 				p.Ready, p.Known, p.Restarts, p.Evidence, p.Reason = false, false, 0, "", "has not sent its Pods yet"
 			})},
-		{name: "a /pods that hangs leaves the runtime its time", pods: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+		{name: "a /pods that hangs leaves the runtime its time", pods: testutil.NeverRespond,
 			runtime: runtime{sandboxes: []*criv1.PodSandbox{own}, containers: running}, want: with(func(p *PodReport) { p.Evidence, p.Restarts = kubelet.SourceRuntime.String(), 2 })},
 		{name: "a runtime that hangs", kubelet: &fakeKubelet{pods: []*corev1.Pod{ready}}, runtime: runtime{dead: true}, witnesses: "runtime",
 			want: with(func(p *PodReport) {

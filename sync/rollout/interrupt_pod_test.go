@@ -103,7 +103,6 @@ func TestRollout_OnlyKillsAnAPIServerThatIsNotItsToWrite(t *testing.T) {
 		runInterruption(t, name, nil, func(h *interruptionHost) {
 			h.alwaysInterrupt()
 			var before render.Stamp
-			h.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) { return false, write() }
 			h.beforeWrite(func(h *interruptionHost) {
 				obstacle(h)
 				before = h.read(serverFile).Stamp
