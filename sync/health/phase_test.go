@@ -78,3 +78,13 @@ func TestNode_FailsAtTheFirstCrashOfEtcd(t *testing.T) {
 		})
 	}
 }
+
+func TestNode_WaitsForTheFirstContainerOfEtcd(t *testing.T) {
+	t.Parallel()
+	cri := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, exitCode: 1}
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{})
+	want := DesiredState{Running: wanted(t, `, "command": ["etcd"]`), FailsOnExit: "etcd.yaml", Timeout: time.Millisecond}
+	if err := n.Wait(t.Context(), want); err == nil || strings.Contains(err.Error(), "has crashed") {
+		t.Errorf("Wait() = %v, want a timeout", err)
+	}
+}

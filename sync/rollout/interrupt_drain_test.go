@@ -18,6 +18,7 @@ import (
 	"github.com/perch-gitops/perch/sync/etcd"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/peers"
+	"github.com/perch-gitops/perch/sync/rollout/manifestset"
 	"github.com/perch-gitops/perch/sync/state"
 )
 
@@ -149,6 +150,21 @@ func TestRollout_StopsNoEtcdOnOutdatedChecksAfterADrain(t *testing.T) {
 	})
 }
 
+func TestRollout_DrainsNoAPIServerForAKubeletThatHasJustRestarted(t *testing.T) {
+	runDrain(t, "after it has answered", "--shutdown-delay-duration=3s", func(h *drainingHost) {
+		h.beforeWrite(func(h *interruptionHost) {
+			h.answers = func(context.Context) error {
+				h.kubeletStarts++
+				return nil
+			}
+		})
+		h.mustApply(h.tuneEtcd(), lifecycle.Confirmed)
+		if written := h.writtenAt[serverFile]; !written.IsZero() || h.kills > 0 {
+			h.t.Errorf("got %d kills, and a write of the API server at %s", h.kills, written)
+		}
+	})
+}
+
 func TestRollout_DrainsNoAPIServerWhoseEtcdIsNotReplaced(t *testing.T) {
 	for name, prepare := range map[string]func(*drainingHost) state.Revision{
 		"it is updated in place": func(h *drainingHost) state.Revision {
@@ -156,6 +172,11 @@ func TestRollout_DrainsNoAPIServerWhoseEtcdIsNotReplaced(t *testing.T) {
 			h.allowUpdatesInPlace()
 			h.judge = unhealthyWith("none")
 			return h.edit("3.6.11", "3.6.12")
+		},
+		"it is removed": func(h *drainingHost) state.Revision {
+			next := h.edit()
+			next.Manifests = manifestset.WithoutFiles(next.Manifests, []string{"etcd.yaml"})
+			return h.override(withPods(next))
 		},
 		"another tool has upgraded it": func(h *drainingHost) state.Revision {
 			h.ReadKubeletView = func(context.Context, render.Manifests) *kubeapi.KubeletView {

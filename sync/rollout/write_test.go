@@ -18,11 +18,16 @@ import (
 type pullingNode struct {
 	node
 	lacks *string
+	// err is returned in place of the missing image.
+	err error
 }
 
 func (n pullingNode) FindMissingImages(_ context.Context, set render.Manifests) ([]images.Missing, error) {
 	if set.Of(*n.lacks) == nil {
 		return nil, nil
+	}
+	if n.err != nil {
+		return nil, n.err
 	}
 	return []images.Missing{{}}, nil
 }
@@ -31,12 +36,17 @@ func TestRollout_WritesBothClientsBeforeItWaitsForEither(t *testing.T) {
 	const manager, scheduler = "kube-controller-manager", "kube-scheduler"
 	for name, tt := range map[string]struct {
 		lacks   string
+		err     error
 		isBad   bool
 		outcome lifecycle.Outcome
 		want    string
 	}{
 		"in a change":                    {outcome: lifecycle.Confirmed, want: "+manager +scheduler -scheduler -manager"},
 		"unless the second needs a pull": {lacks: scheduler + ".yaml", outcome: lifecycle.Confirmed, want: "+manager -manager pull +scheduler -scheduler"},
+		"unless its image is unknown": {
+			lacks: scheduler + ".yaml", err: errors.New("the runtime is down"), outcome: lifecycle.Confirmed,
+			want: "+manager -manager pull +scheduler -scheduler",
+		},
 		"but not in its rollback": {
 			isBad: true, outcome: lifecycle.RolledBack,
 			want: "+manager +scheduler -scheduler -manager +manager -manager +scheduler -scheduler",
@@ -47,7 +57,7 @@ func TestRollout_WritesBothClientsBeforeItWaitsForEither(t *testing.T) {
 			m.mustApply(newPacedRevision(t, "c1", []pacedPod{{name: manager}, {name: scheduler}}), lifecycle.Confirmed)
 			var steps []string
 			var lacks string
-			m.Node = pullingNode{node{of: m}, &lacks}
+			m.Node = pullingNode{node{of: m}, &lacks, tt.err}
 			m.rebuild()
 			m.Images = func(context.Context, render.Manifests) error {
 				if lacks != "" {
