@@ -206,7 +206,8 @@ func (in installation) findNewOnlyEtcd(running, installed render.Manifests) stri
 	for _, m := range running {
 		isReplaced := m.Stamp.Attempt > in.baseAttempt && m.Stamp.UID == "" && !manifestset.Contains(in.FromManifests, m)
 		wasHealthy := in.FromManifests.Of(m.File) != nil && in.Baseline[m.File] == ""
-		if isReplaced && wasHealthy && isOnlyEtcd(m, *server) && !in.IsIrreversible(m) {
+		hasSidecar := len(controlplane.LongRunningContainers(m.Pod.Spec)) > 1 // etcd may exit until that has written its files.
+		if isReplaced && wasHealthy && !hasSidecar && isOnlyEtcd(m, *server) && !in.IsIrreversible(m) {
 			return m.File
 		}
 	}

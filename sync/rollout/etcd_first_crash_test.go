@@ -1,0 +1,34 @@
+package rollout_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/perch-gitops/perch/sync/health"
+	"github.com/perch-gitops/perch/sync/lifecycle"
+)
+
+// checkNewEtcd applies a flag of etcd, and returns the last health check.
+func (h *interruptionHost) checkNewEtcd() (last health.DesiredState) {
+	h.t.Helper()
+	h.judge = func(_ context.Context, want health.DesiredState) error {
+		last = want
+		return nil
+	}
+	h.mustApply(h.tuneEtcd(), lifecycle.Confirmed)
+	return last
+}
+
+func TestRollout_ToleratesACrashOfAnEtcdThatMayNeedItsSidecar(t *testing.T) {
+	for name, tt := range map[string]struct{ helper, wantFile string }{
+		"a second container starts beside etcd": {helper: "  - {name: certificates, image: 'vault:1'}\n"},
+		"a sidecar may not have finished":       {helper: "  initContainers: [{name: certificates, image: 'vault:1', restartPolicy: Always}]\n"},
+		"an init container has finished":        {helper: "  initContainers: [{name: certificates, image: 'vault:1'}]\n", wantFile: "etcd.yaml"},
+	} {
+		runInterruption(t, name, []string{"ops=1]\n", "ops=1]\n" + tt.helper}, func(h *interruptionHost) {
+			if got := h.checkNewEtcd().FailsOnExit; got != tt.wantFile {
+				h.t.Errorf("FailsOnExit = %q, want %q", got, tt.wantFile)
+			}
+		})
+	}
+}
