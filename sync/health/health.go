@@ -42,6 +42,8 @@ type DesiredState struct {
 	ShortSoak time.Duration
 	// FailsOnExit is the file of an etcd whose first crash ends the check. It may be empty.
 	FailsOnExit string
+	// Kubelet, if not the zero value, limits FailsOnExit to the lifetime of that process.
+	Kubelet kubelet.Process
 
 	// TerminationTimeout is how long old Pods may take to terminate. It is added to the deadline.
 	TerminationTimeout time.Duration
@@ -315,7 +317,7 @@ func (n *Node) observe(ctx context.Context, desired DesiredState, o *observer) (
 	}
 	healthy, problem := n.checkPods(ctx, o, desired.Running)
 	if critical := desired.Running.Of(desired.FailsOnExit); critical != nil && o.healthy.Of(critical.File) == nil {
-		problem = cmp.Or(n.findEtcdCrash(ctx, *critical), problem)
+		problem = cmp.Or(n.findEtcdCrash(ctx, *critical, desired.Kubelet), problem)
 	}
 	o.heartbeat()
 	// List the sandboxes after the Pods, so that they are at least as recent as the Pod status.

@@ -62,7 +62,7 @@ func (n *Node) ReadPhase(ctx context.Context, manifest render.Manifest) PodPhase
 
 // findEtcdCrash returns a permanent error if the etcd that runs from a manifest has crashed. Errors are ignored,
 // because the next observation asks again.
-func (n *Node) findEtcdCrash(ctx context.Context, manifest render.Manifest) error {
+func (n *Node) findEtcdCrash(ctx context.Context, manifest render.Manifest, firstKubelet kubelet.Process) error {
 	n.config.Heartbeat()
 	member, _ := controlplane.Find(manifest.Pod, controlplane.Etcd)
 	name := member.Container.Name
@@ -74,6 +74,10 @@ func (n *Node) findEtcdCrash(ctx context.Context, manifest render.Manifest) erro
 	}
 	containers, _ := n.client.LatestContainers(ctx, &criv1.ContainerFilter{PodSandboxId: sandboxes[0].Id})
 	if containers[name].GetState() != criv1.ContainerState_CONTAINER_EXITED {
+		return nil
+	}
+	// The exit from such a start outlasts the predecessor, because the kubelet delays the next attempt.
+	if firstKubelet.PID != 0 && n.KubeletProcess() != firstKubelet {
 		return nil
 	}
 	exit, _ := n.client.ContainerExit(ctx, containers[name].Id)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 )
@@ -31,4 +32,22 @@ func TestRollout_ToleratesACrashOfAnEtcdThatMayNeedItsSidecar(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRollout_FailsAtTheFirstCrashOfEtcdOnlyUnderTheFirstKubelet(t *testing.T) {
+	runInterruption(t, "the kubelet restarts during the change", nil, func(h *interruptionHost) {
+		h.Ending = func(_ context.Context, _ render.Manifest, write func() error) (bool, error) {
+			h.kubeletStarts++
+			return false, write()
+		}
+		if got := h.checkNewEtcd(); got.FailsOnExit == "" || got.Kubelet.PID != 1 {
+			h.t.Errorf("got FailsOnExit %q for the kubelet %d, want etcd's file for the first one", got.FailsOnExit, got.Kubelet.PID)
+		}
+	})
+	runInterruption(t, "the kubelet is down when the change begins", nil, func(h *interruptionHost) {
+		h.beforeWrite(func(h *interruptionHost) { h.kubeletStarts = 0 })
+		if got := h.checkNewEtcd().FailsOnExit; got != "" {
+			h.t.Errorf("FailsOnExit = %q, want none", got)
+		}
+	})
 }

@@ -263,6 +263,7 @@ func (c *healthChecker) checkInstalledPods(ctx context.Context, want health.Desi
 		want.KubeletView = c.in.KubeletView
 		want.EarlyProbes = c.early // A write that follows too early must be reversible.
 		want.FailsOnExit = c.in.findNewOnlyEtcd(want.Running, scan.Pods())
+		want.Kubelet = c.in.firstKubelet
 	}
 	if c.isLastCheck && !c.in.IsRollingBack() {
 		want.CheckCluster = combineChecks(c.watchClients(want.Running), c.watchLeaders(want.Running, cmp.Or(want.Timeout, c.timeout)))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/guard"
+	"github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/manifestdir"
 	"github.com/perch-gitops/perch/sync/rollout/clusterchecks"
 	"github.com/perch-gitops/perch/sync/rollout/etcddata"
@@ -79,6 +80,8 @@ type installation struct {
 	exemptFiles []string
 	// unobservableErr is the reason why health cannot be checked between writes, or nil.
 	unobservableErr error
+	// firstKubelet is the kubelet's process before the first write of a change. It is the zero value if that is unknown.
+	firstKubelet kubelet.Process
 }
 
 // install writes a set of manifests one at a time, in wave order, and returns nil once all Pods are healthy. It is
@@ -231,6 +234,7 @@ func (ins *installer) installTarget(ctx context.Context, t *ledger.Change, o Opt
 		hasTimedOut:      t.IsStuck(),
 		mayBeTerminating: t.IsResumed || t.ReplacesActiveChange,
 		exemptFiles:      findExemptFiles(t),
+		firstKubelet:     ins.node.KubeletProcess(),
 	}
 	in.unobservableErr = ins.checkNewKubelet(ctx, in)
 	return ins.encryption.checkDroppedKeys(ctx, t, ins.installWithStandIns(ctx, in))

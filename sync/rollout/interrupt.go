@@ -198,9 +198,10 @@ func (ins *installer) wouldReturnAtOnce(
 // findNewOnlyEtcd returns the file of a member that a commit has just replaced, and without which the node's API server cannot
 // serve. Its first exit fails the change: etcd depends on no other Pod, and the kubelet may need 34 seconds for each restart.
 // After a crash of the agent, the exit may be that of a reboot, and a version that may have migrated the data has no way back.
+// A kubelet that was down at first may start the member beside its predecessor.
 func (in installation) findNewOnlyEtcd(running, installed render.Manifests) string {
 	server := manifestset.FindAPIServer(installed)
-	if server == nil || in.IsResumed || in.Kind != state.KindUpdate {
+	if server == nil || in.IsResumed || in.Kind != state.KindUpdate || in.firstKubelet.PID == 0 {
 		return ""
 	}
 	for _, m := range running {
