@@ -16,9 +16,6 @@ type StartTestCopy struct {
 
 // deriveDelays sets the delays of a state that 0.11.0 has written. They are due at once.
 func (s *State) deriveDelays() {
-	if len(s.Delays) > 0 {
-		return
-	}
 	add := func(delay Delay) {
 		delay.RetryAt = delay.Time
 		s.Delays = s.Delays.Replace(delay.Check, &delay)
