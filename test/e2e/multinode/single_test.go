@@ -36,10 +36,9 @@ func newSingleNode(ctx context.Context, t *testing.T) (*keyCluster, *cluster.Mem
 		t.Fatal(err)
 	}
 	a.await(time.Minute, "admin.conf is authorized", func() bool { return a.Apply(ctx, []byte(adminBinding)) == nil })
-	a.await(time.Minute, "the node is ready", func() bool {
-		isReady, _ := a.NodeReady(ctx, m.Name)
-		return isReady
-	})
+	if err := a.MarkControlPlanesOf(ctx, m); err != nil {
+		t.Fatal(err)
+	}
 	return adoptWithKey(ctx, t, a, a.Nodes[:1]), m
 }
 

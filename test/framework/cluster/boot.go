@@ -39,7 +39,12 @@ func (c *Cluster) AwaitWell(ctx context.Context) error {
 
 // MarkControlPlanes gives each Node the label that kubeadm gives it, and waits for the Nodes to be there and ready.
 func (c *Cluster) MarkControlPlanes(ctx context.Context) error {
-	for _, m := range c.Nodes {
+	return c.MarkControlPlanesOf(ctx, c.Nodes[:]...)
+}
+
+// MarkControlPlanesOf is like MarkControlPlanes, for some of the nodes.
+func (c *Cluster) MarkControlPlanesOf(ctx context.Context, members ...*Member) error {
+	for _, m := range members {
 		patch := map[string]any{"metadata": map[string]any{"labels": map[string]string{"node-role.kubernetes.io/control-plane": ""}}}
 		err := until(ctx, func() error {
 			if err := c.Do(ctx, "PATCH", "/api/v1/nodes/"+m.Name, patch, nil); err != nil {
