@@ -44,7 +44,7 @@ type crashingState struct {
 	exits                                int32
 	sandbox                              time.Time
 	isDown, hasUnknownExits, isUnwatched bool
-	isEtcdDown                           bool
+	isEtcdDown, lacksServer              bool
 	etcdLatency                          time.Duration
 	reads                                int
 	isPaused, isClusterDown              bool
@@ -64,6 +64,7 @@ func (s *crashingSite) ObservePods(_ context.Context, installed render.Manifests
 		return nil, errors.New("the kubelet does not respond")
 	}
 	server := health.PodObservation{Manifest: *installed.Of(serverFile), StartedAt: s.sandbox, Restarts: s.exits, ServerExits: new(s.exits)}
+	server.LacksServer = s.lacksServer
 	if s.isDown {
 		server.Problem = "it is not ready"
 	}
@@ -476,6 +477,40 @@ func TestAgent_OnlyALaterCommitFixesAFailedLateRollback(t *testing.T) {
 				}
 				if !strings.Contains(s.file(serverFile), want) {
 					t.Errorf("the API server lacks %s:\n%s", want, s.log.String())
+				}
+			})
+		})
+	}
+}
+
+func TestAgent_BlamesACommitThatFollowsAnOutage(t *testing.T) {
+	for name, tt := range map[string]struct {
+		lacksServer bool
+		ownCrashes  int
+		want        string
+	}{
+		"the server has only waited for its etcd": {lacksServer: true, want: "--v=2"},
+		"it was down for a reason of its own":     {want: "--v=3"},
+		"it has kept crashing after the outage":   {lacksServer: true, ownCrashes: 4, want: "--v=3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newCrashingSite(t, "Change the API server")
+				s.set(func(c *crashingState) { c.isDown, c.lacksServer = true, tt.lacksServer })
+				sleepAndSettle(4 * time.Minute)
+				s.set(func(c *crashingState) { c.lacksServer = false })
+				s.crash(tt.ownCrashes)
+				s.set(func(c *crashingState) { c.isDown = false })
+				sleepAndSettle(30 * time.Second)
+
+				s.pushServer("3", "Change the API server again")
+				sleepAndSettle(time.Minute)
+				if !strings.Contains(s.file(serverFile), "--v=3") {
+					t.Fatalf("the commit was not applied:\n%s", s.log.String())
+				}
+				s.crash(3)
+				if !strings.Contains(s.file(serverFile), tt.want) {
+					t.Errorf("the node does not run %s:\n%s", tt.want, s.log.String())
 				}
 			})
 		})

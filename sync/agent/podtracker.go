@@ -194,6 +194,7 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 		case history == nil: // The Pod's state is unknown.
 		case history.isDisturbed:
 			pod.ReadySince = time.Time{}
+			pod.IsExplained = pod.IsExplained && !history.keepsCrashing()
 			if history.last.WasOOMKilled {
 				pod.OOMKilledAt = state.Timestamp(now)
 				pod.Digest = history.last.Manifest.Digest

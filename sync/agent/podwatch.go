@@ -118,6 +118,9 @@ func (p *podWatch) check(ctx context.Context) bool {
 		}
 	}
 	for _, failure := range p.tracker.findNewFailures(next.Failing, installed, time.Now()) {
+		if current := stored.CurrentUpdate(); current != nil {
+			failure.IsExplained = failure.isExplained(current.ConfirmedAt)
+		}
 		failure.Update = suspicion.findUpdate(failure, func(update state.Update) bool { return p.isInSoak(ctx, failure, update) })
 		next.Failing = append(next.Failing, failure.FailingPod)
 	}

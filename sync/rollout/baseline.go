@@ -42,8 +42,11 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 		r.log.WithError(err).Warn("failed to check the health of the node before the change")
 		return nil
 	}
-	for _, pod := range r.store.LastSync().Pods.Failing { // A Pod that keeps crashing may be ready at this moment.
-		if installed := inPlace.Of(pod.File); installed != nil && installed.Digest == pod.Digest && unhealthy[pod.File] == "" {
+	// A Pod that keeps crashing may be ready at this moment. One that has only waited for a server is healthy once it is ready.
+	for _, pod := range r.store.LastSync().Pods.Failing {
+		installed := inPlace.Of(pod.File)
+		mayFailAgain := installed != nil && installed.Digest == pod.Digest && !pod.IsExplained
+		if mayFailAgain && unhealthy[pod.File] == "" {
 			if unhealthy == nil {
 				unhealthy = map[string]string{}
 			}

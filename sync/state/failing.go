@@ -39,6 +39,8 @@ type FailingPod struct {
 	ReadySince time.Time `json:"readySince,omitzero"`
 	// OOMKilledAt is when the Pod was last found to have run out of memory, or zero.
 	OOMKilledAt time.Time `json:"oomKilledAt,omitzero"`
+	// IsExplained is true if the Pod has only been unready for want of a server, or after a boot.
+	IsExplained bool `json:"explained,omitempty"`
 	// Update is the tick of the Update that the failure counts against, or zero.
 	Update Tick `json:"update,omitempty"`
 	// LastSeen is the clock of the node's facts when the Pod last had a problem.
