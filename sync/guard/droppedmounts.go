@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/perch-gitops/perch/internal/controlplane"
 	"github.com/perch-gitops/perch/render"
 )
@@ -17,9 +19,9 @@ func checkDroppedMounts(before, after render.Manifests) (objections []Objection)
 	for _, m := range after {
 		for _, next := range controlplane.Detect(m.Pod) {
 			current := findPredecessor(before, after, m, next.Name)
-			for flag, file := range next.UnmountedFiles() {
-				mount := controlplane.FindMount(current.Container, file)
-				if mount != nil && slices.Contains(current.Values(flag), file) && readsFile(next, flag, file) {
+			for flag, value := range next.UnmountedFiles() {
+				mount := findLostMount(current.Container, next.Container, value)
+				if mount != nil && slices.Contains(current.Values(flag), value) && readsFile(next, flag, value) {
 					objection := DroppedMount.Object(reason, m, mount.MountPath)
 					objections = appendUnique(objections, objection.attribute(m.String(), harm{component: next.Name, detail: mount.MountPath}))
 				}
@@ -27,6 +29,16 @@ func checkDroppedMounts(before, after render.Manifests) (objections []Objection)
 		}
 	}
 	return objections
+}
+
+// findLostMount returns the earlier mount of a file that is no longer mounted, or nil. The value of a flag may name several files.
+func findLostMount(current, next corev1.Container, value string) *corev1.VolumeMount {
+	for _, file := range controlplane.ListPaths(value) {
+		if mount := controlplane.FindMount(current, file); mount != nil && !controlplane.IsMounted(next, file) {
+			return mount
+		}
+	}
+	return nil
 }
 
 // findPredecessor returns a component of the earlier Pod with the same name or, after a rename, of a Pod that is gone. It

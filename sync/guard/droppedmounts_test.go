@@ -44,6 +44,29 @@ func TestCheckHarm_RefusesTheLossOfAMountOnlyForAFileThatIsRead(t *testing.T) {
 	}
 }
 
+func TestCheckHarm_JudgesEachFileOfAFlagOnItsOwn(t *testing.T) {
+	const flags = "--tls-sni-cert-key=/pki/a.crt,/pki/a.key:example.com"
+	for name, tt := range map[string]struct {
+		mounts    []string
+		isRefused bool
+	}{
+		"both files get their own mount": {[]string{"/pki/a.crt", "/pki/a.key"}, false},
+		"the first file is left out":     {[]string{"/pki/a.key"}, true},
+		"the second file is left out":    {[]string{"/pki/a.crt"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			after := withoutMount(apiServerWithFlags(t, flags), "/pki")
+			container := &after[0].Pod.Spec.Containers[0]
+			for _, path := range tt.mounts {
+				container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{Name: "pki", MountPath: path})
+			}
+			if objections := CheckHarm(Change{Before: apiServerWithFlags(t, flags), After: after}); (len(objections) > 0) != tt.isRefused {
+				t.Errorf("objections = %v, want one: %t", objections, tt.isRefused)
+			}
+		})
+	}
+}
+
 func TestCheckHarm_ComparesTheMountsOfAPodWithItsOwnPredecessor(t *testing.T) {
 	mounted := func(name string) render.Manifests {
 		return render.Manifests{podWithFlags(t, name, scheduler, "v1.37.2", "--leader-elect=false --client-ca-file=/pki/a")}
