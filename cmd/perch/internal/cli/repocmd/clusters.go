@@ -67,17 +67,23 @@ func findClusters(ctx context.Context, before *review.Revision, after review.Rev
 	return clusters, describeRemovedClusters(removed, clusters), err
 }
 
-// findNestedClusters is like review.FindNestedClusters, but describes the removed fleet files. An inventory file selects the
-// cluster at the root, so the others are then only named.
-func findNestedClusters(ctx context.Context, before *review.Revision, after review.Revision, inventory inventoryFlags) ([]review.Cluster, []review.Finding, error) {
+// findNestedClusters is like review.FindNestedClusters, but describes the removed fleet files. An inventory file or the name
+// of a node selects the cluster at the root, so the others are then only named.
+func findNestedClusters(ctx context.Context, before *review.Revision, after review.Revision, flags validateFlags) ([]review.Cluster, []review.Finding, error) {
 	clusters, removed, err := review.FindNestedClusters(ctx, before, after)
 	warnings := describeRemovedClusters(removed, clusters)
-	if inventory.path == "" {
+	var selection string
+	switch {
+	case flags.inventory.path != "":
+		selection = "--nodes lists the nodes"
+	case flags.node != review.PlaceholderNodeName:
+		selection = "--node names a node"
+	default:
 		return clusters, warnings, err
 	}
 	for _, cluster := range clusters {
 		dir := cluster.After.Dir()
-		message := "is not checked, because --nodes lists the nodes of the cluster at the root; pass " + dir + " as DIR"
+		message := "is not checked, because " + selection + " of the cluster at the root; pass " + dir + " as DIR"
 		warnings = append(warnings, review.Finding{File: clusterdir.FleetFile(dir), Nodes: []string{}, Message: message})
 	}
 	return nil, warnings, err

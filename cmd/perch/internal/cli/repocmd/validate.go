@@ -165,7 +165,7 @@ func runValidate(cmd *cobra.Command, dir string, flags validateFlags) (validatio
 	if err != nil {
 		return nil, err
 	}
-	nested, nestedWarnings, err := findNestedClusters(cmd.Context(), before, after, flags.inventory)
+	nested, nestedWarnings, err := findNestedClusters(cmd.Context(), before, after, flags)
 	if err != nil {
 		return nil, err
 	}
