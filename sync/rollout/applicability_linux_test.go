@@ -20,7 +20,11 @@ import (
 // This file observes which checks act on which changes. It provokes each check in every situation, and compares the
 // results with a golden table. A commit that changes that table must say why.
 
-const applicabilityFile = "testdata/applicability.golden"
+const (
+	applicabilityFile = "testdata/applicability.golden"
+	// kindSection is the first section of the table. It has the kind of each change, instead of a check.
+	kindSection = "Kind"
+)
 
 var update = flag.Bool("update", false, "rewrite "+applicabilityFile)
 
@@ -59,52 +63,55 @@ var circumstances = []circumstance{
 	{"alone", func(n *probedNode) { n.IsAlone = alwaysAlone }},
 }
 
+// Each section of the table has a subtest that can run alone, which `make mutants` relies on.
 func TestPreflight_AppliesEachCheckToItsChanges(t *testing.T) {
-	var table strings.Builder
-	table.WriteString("Kind\n")
-	for _, c := range circumstances {
-		var kinds []string
-		for _, s := range situations {
-			runProbe(t, checkProbe{name: "Kind"}, s, c, func(n *probedNode, _ bool) {
-				if n.kind != "" {
-					kinds = append(kinds, fmt.Sprintf("%s=%s", s.name, n.kind))
-				}
-			})
-		}
-		writeApplicability(&table, c, kinds)
-	}
-	for _, probe := range checkProbes {
-		fmt.Fprintf(&table, "\n%s\n", probe.name)
-		for _, c := range circumstances {
-			var names []string
-			for _, s := range situations {
-				runProbe(t, probe, s, c, func(_ *probedNode, hasActed bool) {
-					if hasActed {
-						names = append(names, s.name)
-					}
-				})
-			}
-			writeApplicability(&table, c, names)
-		}
-	}
-	if *update {
-		requireNoError(t, os.WriteFile(applicabilityFile, []byte(table.String()), 0o600))
-	}
-	want, err := os.ReadFile(applicabilityFile)
+	golden, err := os.ReadFile(applicabilityFile)
 	requireNoError(t, err)
-	if diff := udiff.Unified(applicabilityFile, "observed", string(want), table.String()); diff != "" {
-		t.Errorf("other checks act than the table says; if that is deliberate, run this test with -update:\n%s", diff)
+	wanted := strings.Split(strings.TrimSpace(string(golden)), "\n\n")
+	probes := append([]checkProbe{{name: kindSection}}, checkProbes...)
+	if !*update && len(wanted) != len(probes) {
+		t.Fatalf("the table has %d sections, want %d; if that is deliberate, run this test with -update", len(wanted), len(probes))
+	}
+	var sections []string
+	for i, probe := range probes {
+		t.Run(probe.name, func(t *testing.T) {
+			section := observeSection(t, probe)
+			sections = append(sections, section)
+			if !*update && section != wanted[i] {
+				diff := udiff.Unified(applicabilityFile, "observed", wanted[i]+"\n", section+"\n")
+				t.Errorf("other checks act than the table says; if that is deliberate, run this test with -update:\n%s", diff)
+			}
+		})
+	}
+	if *update && len(sections) == len(probes) {
+		requireNoError(t, os.WriteFile(applicabilityFile, []byte(strings.Join(sections, "\n\n")+"\n"), 0o600))
 	}
 }
 
-func writeApplicability(table *strings.Builder, c circumstance, names []string) {
-	fmt.Fprintln(table, strings.TrimRight(fmt.Sprintf("  %-20s%s", c.name+":", strings.Join(names, " ")), " "))
+// observeSection returns the situations in which a probe's check acts, with a line for each circumstance.
+func observeSection(t *testing.T, probe checkProbe) string {
+	lines := []string{probe.name}
+	for _, c := range circumstances {
+		var names []string
+		for _, s := range situations {
+			runProbe(t, probe, s, c, func(n *probedNode, hasActed bool) {
+				switch isKind := probe.name == kindSection; {
+				case isKind && n.kind != "":
+					names = append(names, fmt.Sprintf("%s=%s", s.name, n.kind))
+				case !isKind && hasActed:
+					names = append(names, s.name)
+				}
+			})
+		}
+		lines = append(lines, strings.TrimRight(fmt.Sprintf("  %-20s%s", c.name+":", strings.Join(names, " ")), " "))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // runProbe attempts one change on a new node, and reports whether the probe's check has acted on it.
 func runProbe(t *testing.T, probe checkProbe, s situation, c circumstance, report func(n *probedNode, hasActed bool)) {
 	t.Helper()
-	runInBubble(t, probe.name+"/"+c.name+"/"+s.name, func(t *testing.T) {
+	runInBubble(t, c.name+"/"+s.name, func(t *testing.T) {
 		n := newProbedNode(t)
 		before, after := n.newRevisions(probe.pods)
 		s.arrange(n, before, after)

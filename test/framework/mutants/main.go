@@ -23,7 +23,8 @@ func main() {
 	onlyList := flag.Bool("list", false, "print the names of the mutants, and run no test")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Stdout, project{root: *root, targets: targets, equivalents: equivalents}, *pattern, *onlyList)
+	p := project{root: *root, targets: targets, equivalents: equivalents, dividedTests: dividedTests}
+	err := run(ctx, os.Stdout, p, *pattern, *onlyList)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
@@ -55,7 +56,7 @@ func run(ctx context.Context, out io.Writer, p project, pattern string, onlyList
 		return err
 	}
 	defer os.RemoveAll(dir)
-	r := &runner{root: p.root, dir: dir, out: out, hints: readHints(p.root)}
+	r := &runner{root: p.root, dir: dir, dividedTests: p.dividedTests, out: out, hints: readHints(p.root)}
 	if err := r.prepare(ctx, all, selected); err != nil {
 		return err
 	}

@@ -71,3 +71,30 @@ func TestRun_FailsUnlessEveryMutantIsAccountedFor(t *testing.T) {
 		})
 	}
 }
+
+func TestRun_TriesTheSubtestsOfADividedTestOneByOne(t *testing.T) {
+	const tests = `package gate
+import "testing"
+func TestSkip(t *testing.T) {
+	t.Run("an old worker", func(t *testing.T) { if canSkip(false, true) { t.Fail() } })
+	t.Run("a new server", func(t *testing.T) { if canSkip(true, false) { t.Fail() } })
+}`
+	p := project{root: t.TempDir(), targets: []target{{dir: "gate", conditions: []string{"canSkip"}}}, dividedTests: []string{"TestSkip"}}
+	err := os.CopyFS(p.root, fstest.MapFS{
+		"go.mod":            {Data: []byte("module github.com/perch-gitops/perch\ngo 1.27\n")},
+		"gate/gate.go":      {Data: []byte("package gate\nfunc canSkip(isNew, isWorker bool) bool { return isNew && isWorker }\n")},
+		"gate/gate_test.go": {Data: []byte(tests)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := run(t.Context(), &out, p, "", false); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"isNew is true, by TestSkip/an_old_worker\n", "isWorker is true, by TestSkip/a_new_server\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the output lacks %q:\n%s", want, &out)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,10 +31,14 @@ const (
 	timeoutFactor = 10
 )
 
-// failedTest matches the name of a test that has failed, or that was running at the timeout.
-var failedTest = regexp.MustCompile(`(?:--- FAIL: |running tests:\s+)(Test\w+)`)
+var (
+	// failedTest matches the name of a test that has failed, or that was running at the timeout.
+	failedTest = regexp.MustCompile(`(?m)(?:--- FAIL: |^\t\t)(Test\S+) \(`)
+	// startedSubtest matches the name of a subtest on the first level.
+	startedSubtest = regexp.MustCompile(`(?m)^=== RUN +(Test\w+/[^/\s]+)$`)
+)
 
-// test is a top-level test.
+// test is a top-level test, or a subtest of one of the dividedTests.
 type test struct {
 	dir, name string
 	duration  time.Duration
@@ -46,8 +51,9 @@ type test struct {
 // runner runs the tests with and without mutants.
 type runner struct {
 	// root is the repository, and dir holds the temporary files.
-	root, dir string
-	tests     []*test
+	root, dir    string
+	dividedTests []string
+	tests        []*test
 
 	mutex sync.Mutex // It protects out, hints, and the kills of the tests.
 	out   io.Writer
@@ -70,11 +76,11 @@ func (r *runner) prepare(ctx context.Context, all, selected []*mutant) error {
 		if output, err := build.CombinedOutput(); err != nil {
 			return fmt.Errorf("compile the mutants for %s: %w\n%s", dir, err, output)
 		}
-		names, err := exec.CommandContext(ctx, r.binary(dir), "-test.list=^Test").Output()
+		names, err := r.listTests(ctx, dir)
 		if err != nil {
 			return fmt.Errorf("list the tests of %s: %w", dir, err)
 		}
-		for name := range strings.FieldsSeq(string(names)) {
+		for _, name := range names {
 			r.tests = append(r.tests, &test{dir: dir, name: name, kills: map[string]int{}})
 		}
 	}
@@ -82,12 +88,42 @@ func (r *runner) prepare(ctx context.Context, all, selected []*mutant) error {
 	return runConcurrently(ctx, r.tests, r.runBaseline)
 }
 
+// listTests returns the names of the tests of a package.
+func (r *runner) listTests(ctx context.Context, dir string) (names []string, err error) {
+	list, err := r.newCommand(ctx, dir, "-test.list=^Test").Output()
+	if err != nil {
+		return nil, err
+	}
+	for name := range strings.FieldsSeq(string(list)) {
+		if !slices.Contains(r.dividedTests, name) {
+			names = append(names, name)
+			continue
+		}
+		// The subtests may fail without their own subtests, but the log still names them.
+		output, _ := r.newCommand(ctx, dir, "-test.v", "-test.run=^"+name+"$/./^$").Output()
+		subtests := startedSubtest.FindAllSubmatch(output, -1)
+		if len(subtests) == 0 {
+			return nil, fmt.Errorf("%s has no subtests:\n%s", name, output)
+		}
+		for _, match := range subtests {
+			names = append(names, string(match[1]))
+		}
+	}
+	return names, nil
+}
+
+func (r *runner) newCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, r.binary(dir), args...)
+	cmd.Dir = filepath.Join(r.root, dir)
+	return cmd
+}
+
 func (r *runner) binary(dir string) string {
 	return filepath.Join(r.dir, strings.ReplaceAll(dir, "/", "-")+".test")
 }
 
 func (r *runner) runBaseline(ctx context.Context, t *test) error {
-	log := r.binary(t.dir) + "." + t.name
+	log := r.binary(t.dir) + "." + url.PathEscape(t.name)
 	if err := os.WriteFile(log, nil, 0o600); err != nil {
 		return err
 	}
@@ -125,7 +161,8 @@ func (r *runner) tryMutant(ctx context.Context, m *mutant) error {
 	return nil
 }
 
-// selectTests returns the tests of a package that reach a mutant. Those that have killed it or its neighbors come first, then fast ones.
+// selectTests returns the tests of a package that reach a mutant. The one that has last killed it comes first. Then follow a
+// subtest that the mutant's name mentions, the killers of its neighbors, and fast tests.
 func (r *runner) selectTests(m *mutant, dir string) []*test {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -135,23 +172,28 @@ func (r *runner) selectTests(m *mutant, dir string) []*test {
 	slices.SortFunc(tests, func(a, b *test) int {
 		return cmp.Or(cmp.Compare(b.kills[m.scope], a.kills[m.scope]), cmp.Compare(a.duration, b.duration))
 	})
-	if i := slices.IndexFunc(tests, func(t *test) bool { return t.name == r.hints[m.name] }); i > 0 {
-		return slices.Concat(tests[i:i+1], tests[:i], tests[i+1:])
-	}
-	return tests
+	tests = moveToFront(tests, func(t *test) bool {
+		_, subtest, isSubtest := strings.Cut(t.name, "/")
+		return isSubtest && strings.Contains(m.name, subtest)
+	})
+	return moveToFront(tests, func(t *test) bool { return t.name == r.hints[m.name] })
+}
+
+func moveToFront(tests []*test, isPreferred func(*test) bool) []*test {
+	others := slices.DeleteFunc(slices.Clone(tests), isPreferred)
+	return append(slices.DeleteFunc(tests, func(t *test) bool { return !isPreferred(t) }), others...)
 }
 
 func (r *runner) recordKill(m *mutant, batch []*test, output []byte) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	m.killedBy = "a crashing test"
-	if match := failedTest.FindSubmatch(output); match != nil {
-		m.killedBy = string(match[1])
-	}
-	for _, t := range batch {
-		if t.name == m.killedBy {
-			t.kills[m.scope]++
-			r.hints[m.name] = t.name
+	for _, match := range failedTest.FindAllSubmatch(output, -1) {
+		if i := slices.IndexFunc(batch, func(t *test) bool { return t.name == string(match[1]) }); i >= 0 {
+			m.killedBy = batch[i].name
+			batch[i].kills[m.scope]++
+			r.hints[m.name] = m.killedBy
+			break
 		}
 	}
 	fmt.Fprintf(r.out, "killed: %s, by %s\n", m.name, m.killedBy)
@@ -159,13 +201,11 @@ func (r *runner) recordKill(m *mutant, batch []*test, output []byte) {
 
 // runTests runs tests of one package in one process, with an additional environment variable.
 func (r *runner) runTests(ctx context.Context, tests []*test, timeout time.Duration, variable string) ([]byte, error) {
-	var names []string
+	var patterns []string
 	for _, t := range tests {
-		names = append(names, t.name)
+		patterns = append(patterns, "^"+strings.ReplaceAll(regexp.QuoteMeta(t.name), "/", "$/^")+"$")
 	}
-	dir := tests[0].dir
-	cmd := exec.CommandContext(ctx, r.binary(dir), "-test.failfast", "-test.timeout="+timeout.String(), "-test.run=^("+strings.Join(names, "|")+")$")
-	cmd.Dir = filepath.Join(r.root, dir)
+	cmd := r.newCommand(ctx, tests[0].dir, "-test.failfast", "-test.timeout="+timeout.String(), "-test.run="+strings.Join(patterns, "|"))
 	cmd.Env = append(cmd.Environ(), variable)
 	return cmd.CombinedOutput()
 }

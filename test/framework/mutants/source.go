@@ -26,9 +26,10 @@ var mutationSource string
 
 // project describes the code to mutate.
 type project struct {
-	root        string
-	targets     []target
-	equivalents map[string]string
+	root         string
+	targets      []target
+	equivalents  map[string]string
+	dividedTests []string
 }
 
 // sourceFile is a file of the product.

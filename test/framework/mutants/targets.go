@@ -20,6 +20,9 @@ func (t *target) listTestedDirs() []string {
 // earlyChecks lists the rows of package safeguard that apply before a change has a kind, so that only their waivers are read.
 var earlyChecks = []string{"Barrier", "WaitingCommit"}
 
+// dividedTests lists slow tests whose subtests run one by one, so that a mutant needs only one of them.
+var dividedTests = []string{"TestPreflight_AppliesEachCheckToItsChanges"}
+
 var targets = []target{
 	{dir: "sync/rollout", conditions: []string{
 		// Slots
