@@ -145,6 +145,7 @@ func TestRollout_WaitsForAnAdmissionBackend(t *testing.T) {
 	})
 	runWithRefusedBackend(t, "an inconclusive attempt does not end the wait", func(h *policyHost, next state.Revision, _ error) {
 		h.Rehearser.(*rehearsal.Rehearser).MaxPods = 1
+		h.HasConfirmingPeer = true // Otherwise the commit would wait for a finished rehearsal anyway.
 		time.Sleep(time.Hour)
 		_ = h.apply(next, lifecycle.Held)
 	})

@@ -74,12 +74,12 @@ func stopsOnlyEtcd(change manifestdir.Change, server render.Manifest) bool {
 
 func isOnlyEtcd(etcd, manifest render.Manifest) bool {
 	server, _ := controlplane.Find(manifest.Pod, controlplane.APIServer)
-	if !manifestset.RunsEtcd(etcd) || len(server.EtcdServers()) != 1 {
+	if len(server.EtcdServers()) != 1 {
 		return false
 	}
 	target, _ := controlplane.ParseEndpoint(server.EtcdServers()[0]) // No listener has the zero value.
 	member, _ := controlplane.Find(etcd.Pod, controlplane.Etcd)
-	listeners, _ := member.Listeners()
+	listeners, _ := member.Listeners() // A Pod without etcd has none.
 	return slices.ContainsFunc(listeners, func(l controlplane.Listener) bool {
 		return l.Endpoint == target || (target.IsLoopback() && l.MayAccept(target))
 	})
@@ -185,11 +185,13 @@ func (ins *installer) mayInterrupt(in installation, member, server render.Manife
 func (ins *installer) wouldReturnAtOnce(
 	ctx context.Context, in installation, change manifestdir.Change, server render.Manifest, getsNewPod bool,
 ) bool {
-	if in.IsRollingBack() && (!in.HasInterruptedServer || !getsNewPod) {
-		return false
-	}
-	if in.IsRollingBack() && ins.waiter.hasJustSeenUnhealthy(render.Manifests{*change.Old, server}) {
-		return isRestartable(ctx, ins.node, server) // The server has nothing to lose, and a new Pod ends its crash backoff.
+	if in.IsRollingBack() {
+		if !in.HasInterruptedServer || !getsNewPod {
+			return false
+		}
+		if ins.waiter.hasJustSeenUnhealthy(render.Manifests{*change.Old, server}) {
+			return isRestartable(ctx, ins.node, server) // The server has nothing to lose, and a new Pod ends its crash backoff.
+		}
 	}
 	_, canRestart := canRestartAtOnce(ctx, ins.node, server, getsNewPod)
 	return canRestart

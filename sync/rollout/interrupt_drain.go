@@ -23,6 +23,8 @@ const (
 
 // drain is an interruption that has begun before the write of etcd.
 type drain struct {
+	// file is the manifest of that etcd.
+	file    string
 	planned interruption
 	endedAt time.Time
 }
@@ -54,7 +56,7 @@ func (ins *installer) drainServers(ctx context.Context, in installation, change 
 	}
 	ins.log.Info("letting the clients leave the API server before etcd stops")
 	ins.waiter.Sleep(ctx, min(longest, maxDrain))
-	ins.lastDrain = drain{planned: planned, endedAt: time.Now()}
+	ins.lastDrain = drain{file: change.File, planned: planned, endedAt: time.Now()}
 	return true
 }
 
@@ -62,7 +64,7 @@ func (ins *installer) drainServers(ctx context.Context, in installation, change 
 func (ins *installer) continueDrain(ctx context.Context, in installation, change manifestdir.Change) (interruption, error) {
 	last := ins.lastDrain
 	ins.lastDrain = drain{}
-	if in.IsRollingBack() || !isEtcdChange(change) || time.Since(last.endedAt) > maxDrainAge {
+	if last.file != change.File || time.Since(last.endedAt) > maxDrainAge {
 		return ins.planInterruption(ctx, in, change), nil
 	}
 	if ins.node.KubeletProcess() != in.Kubelet { // Without its API server, it could not terminate the old member.

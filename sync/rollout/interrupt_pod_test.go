@@ -2,6 +2,7 @@ package rollout_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -140,21 +141,54 @@ func TestRollout_ReplacesAnAPIServerThatDiffersBetweenTheRevisions(t *testing.T)
 	})
 }
 
+// failWithText returns a health check in which a Pod crashes if its manifest contains a text.
+func failWithText(file, text string) func(context.Context, health.DesiredState) error {
+	return func(_ context.Context, want health.DesiredState) error {
+		if m := want.Running.Of(file); m != nil && strings.Contains(string(m.Data), text) {
+			return &health.UnhealthyError{Reason: m.Name + " has crashed", IsPermanent: true}
+		}
+		return nil
+	}
+}
+
 func TestRollout_DropsNoKeyOfAnAPIServerThatItNeverWrote(t *testing.T) {
 	for name, interrupts := range map[string]bool{"with an interruption": true, "without one": false} {
 		runInterruption(t, name, nil, func(h *interruptionHost) {
 			h.InterruptAPIServer = &interrupts
 			h.rebuild()
-			h.judge = func(_ context.Context, want health.DesiredState) error {
-				if etcd := want.Running.Of("etcd.yaml"); etcd != nil && strings.Contains(string(etcd.Data), "ops=2") {
-					return &health.UnhealthyError{Reason: "etcd has crashed", IsPermanent: true}
-				}
-				return nil
-			}
+			h.judge = failWithText("etcd.yaml", "ops=2")
 			outcome, err := h.Apply(h.t.Context(), h.tuneEtcd("--v=1", "--v=1, --encryption-provider-config=/host/config"))
 			if outcome != lifecycle.RolledBack || strings.Contains(err.Error(), unclearedNote) {
 				h.t.Errorf("Apply() = %s, %v", outcome, err)
 			}
 		})
 	}
+}
+
+func TestRollout_AsksForTheKeysOfAnInterruptedAPIServerThatItHasWritten(t *testing.T) {
+	const encrypts = "--v=1, --encryption-provider-config=/host/config"
+	runInterruption(t, "in the same change", nil, func(h *interruptionHost) {
+		h.alwaysInterrupt()
+		h.judge = failWithText(serverFile, "--encryption")
+		h.mustApply(h.tuneEtcd("--v=1", encrypts), lifecycle.RolledBack, unclearedNote)
+	})
+	runInterruption(t, "in a replaced change of an earlier release", nil, func(h *interruptionHost) {
+		ctx, cancel := context.WithCancel(h.t.Context())
+		defer cancel()
+		h.judge = func(context.Context, health.DesiredState) error {
+			cancel()
+			return ctx.Err()
+		}
+		if outcome, err := h.Apply(ctx, h.edit("--v=1", encrypts)); outcome != lifecycle.Interrupted {
+			h.t.Fatalf("Apply() = %s, %v", outcome, err)
+		}
+		stored := h.Store.State()
+		stored.InProgress.HasChangedEncryption = false
+		requireNoError(h.t, h.Store.Save(stored))
+		h.alwaysInterrupt()
+		h.judge = func(ctx context.Context, want health.DesiredState) error {
+			return errors.Join(failWithText("etcd.yaml", "ops=2")(ctx, want), failWithText(serverFile, "--encryption")(ctx, want))
+		}
+		h.mustApply(h.tuneEtcd("--v=1", encrypts), lifecycle.RolledBack, unclearedNote)
+	})
 }

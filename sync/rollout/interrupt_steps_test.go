@@ -319,6 +319,25 @@ func TestRollout_FailsOnlySomeChangesAtTheFirstExitOfEtcd(t *testing.T) {
 			}
 			return h.tuneEtcd()
 		}},
+		"a member that the commit adds": {
+			edits: []string{"localhost:2379", "localhost:2579"},
+			prepare: func(h *interruptionHost) state.Revision {
+				h.pods["new.yaml"] = pod("new", "etcd:3.6.11") + "    command: [etcd, '--listen-client-urls=https://0.0.0.0:2579']\n"
+				return h.edit("web:1", "web:2")
+			},
+		},
+		"a member that returns after a manual edit": {prepare: func(h *interruptionHost) state.Revision {
+			h.beforeWrite(func(h *interruptionHost) {
+				h.write("etcd.yaml", strings.Replace(h.pods["etcd.yaml"], "ops=1", "ops=9", 1))
+			})
+			return h.edit("web:1", "web:2")
+		}},
+		"a member that an operator has just changed in the same way": {prepare: func(h *interruptionHost) state.Revision {
+			h.beforeWrite(func(h *interruptionHost) {
+				h.write("etcd.yaml", strings.Replace(h.pods["etcd.yaml"], "ops=1", "ops=2", 1))
+			})
+			return h.tuneEtcd("web:1", "web:2")
+		}},
 		"an operator's rollback": {prepare: func(h *interruptionHost) state.Revision {
 			next := h.tuneEtcd()
 			next.Source = state.SourceOperator

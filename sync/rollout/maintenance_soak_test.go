@@ -91,6 +91,7 @@ func TestCheckRecovered_SoaksBrieflyOnlyAfterAProvenKubelet(t *testing.T) {
 			u.m.t.Error("the node has recovered although its soak has failed")
 		}
 	}
+	recoverOnce := func(u *kubeletUpgrade) { requireNoError(u.m.t, u.checkRecovered()) }
 	short, whole, both := []string{"short"}, []string{"whole"}, []string{"short", "whole"}
 	for name, test := range map[string]struct {
 		steps []step
@@ -110,6 +111,7 @@ func TestCheckRecovered_SoaksBrieflyOnlyAfterAProvenKubelet(t *testing.T) {
 		"the runtime did not respond at the hold":    {[]step{failRuntime, hold, repairRuntime, upgrade}, whole},
 		"the runtime does not respond at the end":    {[]step{hold, upgrade, failRuntime}, whole},
 		"the runtime shows no container of the Pods": {[]step{hideContainers, hold, upgrade}, whole},
+		"an earlier soak has passed":                 {[]step{hold, upgrade, recoverOnce}, []string{"short", "short"}},
 		"an earlier soak has failed":                 {[]step{hold, upgrade, failSoak, repairRuntime}, both},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -93,6 +93,19 @@ func TestRollout_RehearsesEarlyOnlyBehindASoak(t *testing.T) {
 	}
 }
 
+func TestRollout_TakesNoSlotAfterAHoldDuringItsEarlyPoll(t *testing.T) {
+	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
+		fleet := m.queueBehindSoak()
+		m.IsHolderSoaking = func([]string) bool {
+			m.holdNode()
+			fleet.asked = nil
+			return true
+		}
+		m.mustApply(checkedWeb(t, "c2", ""), lifecycle.Held)
+		fleet.were(t, "")
+	})
+}
+
 func TestRollout_KeepsItsPlaceInTheQueueWhileGitHangs(t *testing.T) {
 	testWithRehearsals(t, func(t *testing.T, m rehearsingMachine) {
 		m.queueBehindSoak()

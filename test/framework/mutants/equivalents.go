@@ -41,6 +41,8 @@ var equivalents = map[string]string{
 		"so the condition only saves requests.",
 	"sync/rollout drainServers: !isEtcdChange(change) is false": "Only a change of etcd plans an interruption, " +
 		"so the condition only saves requests.",
+	"sync/rollout takeEarlyAttempt: pf.early.serverStart != nil is true": "A forgotten start of the API server is " +
+		"rehearsed again, so the condition only saves time.",
 	"sync/rollout beginCheck: !w.isLimited is false": "A server that a check includes without a budget gets none later " +
 		"in that change, so the condition only saves requests.",
 	"sync/rollout/clusterchecks resolveAfterFailure: err == nil is true": "A failed lookup returns no addresses, " +
