@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -47,6 +48,9 @@ type fakeKubelet struct {
 	pods   []*corev1.Pod                     // announced by the watch
 	events chan *podsv1alpha1.WatchPodsEvent // and after them; a nil one breaks the watch
 	hidden []*corev1.Pod                     // only listed, as a Pod that waits for its predecessor
+
+	// modified maps the UID of a Pod to the content of its last event.
+	modified sync.Map
 }
 
 func (k *fakeKubelet) encode(pods ...*corev1.Pod) ([][]byte, error) {
@@ -91,6 +95,10 @@ func (k *fakeKubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1a
 			if event == nil {
 				return status.Error(codes.Unavailable, "the kubelet restarts")
 			}
+			pod := &corev1.Pod{}
+			if event.Type == podsv1alpha1.EventType_MODIFIED && pod.Unmarshal(event.Pod) == nil {
+				k.modified.Store(pod.UID, pod)
+			}
 			if err := stream.Send(event); err != nil {
 				return err
 			}
@@ -99,7 +107,13 @@ func (k *fakeKubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1a
 }
 
 func (k *fakeKubelet) ListPods(context.Context, *podsv1alpha1.ListPodsRequest) (*podsv1alpha1.ListPodsResponse, error) {
-	pods, err := k.encode(slices.Concat(k.pods, k.hidden)...)
+	current := slices.Concat(k.pods, k.hidden)
+	for i, pod := range current {
+		if modified, exists := k.modified.Load(pod.UID); exists {
+			current[i] = modified.(*corev1.Pod)
+		}
+	}
+	pods, err := k.encode(current...)
 	return &podsv1alpha1.ListPodsResponse{Pods: pods}, err
 }
 

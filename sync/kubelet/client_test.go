@@ -22,9 +22,22 @@ import (
 type fakeKubelet struct {
 	podsv1alpha1.UnimplementedPodsServer
 	pods []*corev1.Pod
+	// events, if not nil, keeps the watch open, and provides the Pods of its further events.
+	events chan *corev1.Pod
+	// onList, if not nil, is called for each request of a list, and may fail it.
+	onList func() error
 }
 
 func (k *fakeKubelet) ListPods(context.Context, *podsv1alpha1.ListPodsRequest) (*podsv1alpha1.ListPodsResponse, error) {
+	if k.onList != nil {
+		if err := k.onList(); err != nil {
+			return nil, err
+		}
+	}
+	return k.encodePods()
+}
+
+func (k *fakeKubelet) encodePods() (*podsv1alpha1.ListPodsResponse, error) {
 	response := &podsv1alpha1.ListPodsResponse{}
 	for _, pod := range k.pods {
 		data, err := pod.Marshal()
@@ -37,7 +50,7 @@ func (k *fakeKubelet) ListPods(context.Context, *podsv1alpha1.ListPodsRequest) (
 }
 
 func (k *fakeKubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1alpha1.Pods_WatchPodsServer) error {
-	response, err := k.ListPods(stream.Context(), nil)
+	response, err := k.encodePods()
 	if err != nil {
 		return err
 	}
@@ -48,6 +61,9 @@ func (k *fakeKubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1a
 	}
 	if err := stream.Send(&podsv1alpha1.WatchPodsEvent{Type: podsv1alpha1.EventType_INITIAL_SYNC_COMPLETE}); err != nil {
 		return err
+	}
+	if k.events != nil {
+		return k.sendEvents(stream)
 	}
 	return status.Error(codes.Unavailable, "the kubelet restarts")
 }

@@ -22,11 +22,15 @@ import (
 type PodWatch struct {
 	// changed is signaled after each update. It has a buffer of one.
 	changed chan struct{}
-	stop    func()
+	// received is signaled after each event that follows the first list of a stream. It has a buffer of one.
+	received chan struct{}
+	stop     func()
 
 	// mutex guards the fields below.
 	mutex sync.Mutex
 	pods  map[types.UID]*corev1.Pod
+	// events counts the events of all streams.
+	events int
 	// synced is true while the cache contains all Pods.
 	synced bool
 	// polledAt is when the cache was last filled from /pods.
@@ -43,18 +47,15 @@ type PodWatch struct {
 	shutdownErr error
 }
 
-// Stop stops the watch and waits for its goroutine to exit.
+// Stop stops the watch and waits for its goroutines to exit.
 func (w *PodWatch) Stop() { w.stop() }
 
 // WatchPods starts a watch that reconnects until it is stopped or the context is canceled.
 func (c *Client) WatchPods(ctx context.Context) *PodWatch {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	watch := &PodWatch{changed: make(chan struct{}, 1), pods: map[types.UID]*corev1.Pod{}}
-	watch.stop = func() { cancel(); <-done }
+	watch := &PodWatch{changed: make(chan struct{}, 1), received: make(chan struct{}, 1), pods: map[types.UID]*corev1.Pod{}}
 	client := podsv1alpha1.NewPodsClient(c.pods)
-	go func() {
-		defer close(done)
+	watch.stop = wait.Go(ctx, func(ctx context.Context) {
+		defer wait.Go(ctx, func(ctx context.Context) { c.refreshAfterEvents(ctx, watch) })()
 		for ctx.Err() == nil {
 			err := watch.consumeStream(ctx, client)
 			if c.isPodsAPIUnsupported(ctx, err) {
@@ -64,8 +65,50 @@ func (c *Client) WatchPods(ctx context.Context) *PodWatch {
 			}
 			wait.Sleep(ctx, PollInterval/2)
 		}
-	}()
+	})
 	return watch
+}
+
+// refreshAfterEvents lists the Pods after each burst of events. The kubelet sends an event only after it has unlocked the status
+// (SetPodStatus and SetContainerReadiness in pkg/kubelet/status/status_manager.go), so the last event of a Pod may be outdated.
+func (c *Client) refreshAfterEvents(ctx context.Context, watch *PodWatch) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-watch.received:
+		}
+		for wait.Sleep(ctx, PollInterval) {
+			events, isStreaming := watch.countEvents()
+			if !isStreaming {
+				break // The next stream begins with a list.
+			}
+			if pods, err := c.requestPods(ctx); err == nil && watch.refreshPods(pods, events) {
+				break
+			}
+		}
+	}
+}
+
+func (w *PodWatch) countEvents() (events int, isStreaming bool) {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	return w.events, w.source == SourcePodsAPI
+}
+
+// refreshPods replaces the cached Pods that a list contains. It returns false if an event may be newer than the list.
+func (w *PodWatch) refreshPods(pods []*corev1.Pod, eventsBeforeList int) bool {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	if w.events != eventsBeforeList {
+		return false
+	}
+	for _, pod := range pods {
+		if w.pods[pod.UID] != nil { // The list also has the Pods that wait for their predecessors.
+			w.pods[pod.UID] = pod
+		}
+	}
+	return true
 }
 
 // pollInto fills the cache once from /pods. If the request fails, the source falls back to the container runtime.
@@ -103,6 +146,9 @@ func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool)
 	if isFirst {
 		w.pods = map[types.UID]*corev1.Pod{}
 		w.synced = false
+	}
+	if w.events++; w.synced {
+		wait.Wake(w.received)
 	}
 	w.err = nil
 	w.source = SourcePodsAPI
