@@ -17,12 +17,12 @@ func TestNode_ToleratesACrashOfEtcdAfterARestartOfTheKubelet(t *testing.T) {
 			pods := wanted(t, `, "command": ["etcd"]`)
 			container := newNamedContainer(pods[0].Pod.Spec.Containers[0].Name, criv1.ContainerState_CONTAINER_EXITED)
 			cri := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, containers: []*criv1.Container{container}, exitCode: 1}
-			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{})
+			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{Deadline: time.Nanosecond})
 			first := n.KubeletProcess()
 			if hasRestarted {
 				first.StartTime--
 			}
-			err := n.Wait(t.Context(), DesiredState{Running: pods, FailsOnExit: pods[0].File, Kubelet: first, Timeout: time.Millisecond})
+			err := n.Wait(t.Context(), DesiredState{Running: pods, FailsOnExit: pods[0].File, Kubelet: first})
 			if unhealthy, ok := errors.AsType[*UnhealthyError](err); !ok || unhealthy.IsPermanent == hasRestarted {
 				t.Errorf("Wait() = %v, want a permanent failure: %t", err, !hasRestarted)
 			}

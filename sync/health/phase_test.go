@@ -68,8 +68,8 @@ func TestNode_FailsAtTheFirstCrashOfEtcd(t *testing.T) {
 			pods := wanted(t, `, "command": ["etcd"]`)
 			container := newNamedContainer(pods[0].Pod.Spec.Containers[0].Name, criv1.ContainerState_CONTAINER_EXITED)
 			cri := &runtime{sandboxes: tt.sandboxes, containers: []*criv1.Container{container}, exitCode: tt.code, exitReason: tt.reason}
-			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{})
-			err := n.Wait(t.Context(), DesiredState{Running: pods, FailsOnExit: tt.file, Timeout: time.Millisecond})
+			n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{Deadline: time.Nanosecond})
+			err := n.Wait(t.Context(), DesiredState{Running: pods, FailsOnExit: tt.file})
 			unhealthy, isUnhealthy := errors.AsType[*UnhealthyError](err)
 			hasCrashed := isUnhealthy && unhealthy.IsPermanent && strings.Contains(unhealthy.Reason, "has crashed")
 			if err == nil || hasCrashed != tt.want {
@@ -82,8 +82,8 @@ func TestNode_FailsAtTheFirstCrashOfEtcd(t *testing.T) {
 func TestNode_WaitsForTheFirstContainerOfEtcd(t *testing.T) {
 	t.Parallel()
 	cri := &runtime{sandboxes: []*criv1.PodSandbox{sandboxOf("u2", "d2", "2")}, exitCode: 1}
-	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{})
-	want := DesiredState{Running: wanted(t, `, "command": ["etcd"]`), FailsOnExit: "etcd.yaml", Timeout: time.Millisecond}
+	n := newTestNode(t, &fakeKubelet{pods: []*corev1.Pod{podOf("u2", "d2", "2", false)}}, cri, Config{Deadline: time.Nanosecond})
+	want := DesiredState{Running: wanted(t, `, "command": ["etcd"]`), FailsOnExit: "etcd.yaml"}
 	if err := n.Wait(t.Context(), want); err == nil || strings.Contains(err.Error(), "has crashed") {
 		t.Errorf("Wait() = %v, want a timeout", err)
 	}
