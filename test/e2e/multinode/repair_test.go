@@ -30,8 +30,10 @@ func TestRepair_SurvivesOnThreeNodes(t *testing.T) {
 	for _, m := range c.Nodes {
 		c.runOnNode(ctx, m, "echo 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None}]' > "+auditPolicy)
 	}
+	// Without the barrier, the nodes would roll this commit back before anyone could repair them.
 	c.runInClone(ctx, `sed -i 's|^    - kube-apiserver$|&\n    - --audit-log-path=-\n    - --audit-policy-file=`+auditPolicy+
-		`\n    - --shutdown-watch-termination-grace-period=2s|' base/kube-apiserver.yaml; git commit -qam 'Audit requests'; git push -q; perch fleet wait`)
+		`\n    - --shutdown-watch-termination-grace-period=2s|' base/kube-apiserver.yaml
+git commit -qam 'Audit requests' -m 'Barrier: true'; git push -q; perch fleet wait`)
 
 	c.run("the API servers stop", func(t *testing.T) {
 		for _, m := range c.Nodes {
