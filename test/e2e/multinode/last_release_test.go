@@ -23,7 +23,7 @@ import (
 // pollsTime is long enough for each agent to poll Git, and to ask the cluster, several times.
 const pollsTime = 15 * time.Second
 
-// mixedFleet is a fleet in which one node runs the last release. Its commits change only the scheduler, which restarts quickly.
+// mixedFleet is a fleet in which one node runs the last release. Most of its commits change the scheduler, which restarts quickly.
 type mixedFleet struct {
 	*world
 	// verbosity is the scheduler's log level in the newest commit.
@@ -41,6 +41,7 @@ func TestFleet_WorksBesideTheLastRelease(t *testing.T) {
 	f.run("the last release waits at a barrier", func(t *testing.T) { f.holdBarrier(t, current) })
 	f.run("the last release obeys a block", func(t *testing.T) { f.stopBadCommit(t, current) })
 	f.run("the last release blocks a bad commit", func(t *testing.T) { f.stopBadCommit(t, older) })
+	f.run("both releases keep the quorum in a change of etcd and its rollback", f.allGoBack)
 	f.run("the upgrade restarts no Pod", func(t *testing.T) { f.switchAgent(t, older, perch) })
 }
 
