@@ -126,13 +126,19 @@ func readAdoptionCommands(t *testing.T) (blocks []string) {
 	return manual.Blocks(t, "README.md", "Adopt a kubeadm cluster", "sh")
 }
 
-// adminBinding is the binding with which kubeadm init authorizes admin.conf.
-const adminBinding = `
+// kubeadmBindings holds the bindings with which kubeadm init authorizes admin.conf, and the API server's requests to kubelets.
+const kubeadmBindings = `
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "kubeadm:cluster-admins"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "kubeadm:cluster-admins"}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "kubeadm:apiserver-kubelet-client"}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:kubelet-api-admin"}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: kube-apiserver-kubelet-client}]
 `
 
 func newAdoption(ctx context.Context, t *testing.T) *adoption {
@@ -153,7 +159,7 @@ func newAdoptionWith(ctx context.Context, t *testing.T, options cluster.Options)
 	if err := a.MarkControlPlanes(ctx); err != nil {
 		t.Fatal(err)
 	}
-	a.await(time.Minute, "admin.conf is authorized", func() bool { return a.Apply(ctx, []byte(adminBinding)) == nil })
+	a.await(time.Minute, "admin.conf is authorized", func() bool { return a.Apply(ctx, []byte(kubeadmBindings)) == nil })
 	return a
 }
 

@@ -35,7 +35,7 @@ func newSingleNode(ctx context.Context, t *testing.T) (*keyCluster, *cluster.Mem
 	if err := m.AwaitWell(ctx); err != nil {
 		t.Fatal(err)
 	}
-	a.await(time.Minute, "admin.conf is authorized", func() bool { return a.Apply(ctx, []byte(adminBinding)) == nil })
+	a.await(time.Minute, "admin.conf is authorized", func() bool { return a.Apply(ctx, []byte(kubeadmBindings)) == nil })
 	if err := a.MarkControlPlanesOf(ctx, m); err != nil {
 		t.Fatal(err)
 	}
