@@ -134,6 +134,13 @@ func TestVerdict_AsksTheCluster(t *testing.T) {
 		for _, m := range c.Nodes {
 			c.runOnNode(ctx, m, "mv /etc/kubernetes/kube-scheduler.yaml /etc/kubernetes/manifests; systemctl restart perch")
 		}
+		for _, m := range c.Nodes {
+			// The kill may have ended a restore drill, whose warning stays until its advice is followed.
+			status := c.runOnNode(ctx, m, "perch sync --wait || true; perch status | cat || true")
+			if strings.Contains(status, "drill was inconclusive") {
+				c.runOnNode(ctx, m, "perch etcd backup; perch etcd verify; perch sync --wait")
+			}
+		}
 		awaitVerdict("Well:")
 	})
 	c.run("etcd is full", func(t *testing.T) {
