@@ -2,10 +2,13 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/perch-gitops/perch/test/framework/suites"
 )
 
 func TestProject_FindsEveryKindOfSafeguard(t *testing.T) {
@@ -31,6 +34,27 @@ func TestProject_FindsEveryKindOfSafeguard(t *testing.T) {
 	} {
 		if !slices.ContainsFunc(mutants, func(m *mutant) bool { return m.name == want }) {
 			t.Errorf("there is no mutant %q", want)
+		}
+	}
+}
+
+func TestProject_HasEachMutantInOneShard(t *testing.T) {
+	mutants, err := project{root: "../../..", targets: targets, equivalents: equivalents}.findMutants()
+	if err != nil {
+		t.Fatal(err)
+	}
+	shards := map[*mutant]int{}
+	for _, pattern := range suites.MutantPatterns {
+		filter := regexp.MustCompile(pattern)
+		for _, m := range mutants {
+			if filter.MatchString(m.name) {
+				shards[m]++
+			}
+		}
+	}
+	for _, m := range mutants {
+		if shards[m] != 1 {
+			t.Errorf("%d shards have the mutant %q, want one", shards[m], m.name)
 		}
 	}
 }
