@@ -104,7 +104,8 @@ func (w *PodWatch) refreshPods(pods []*corev1.Pod, eventsBeforeList int) bool {
 		return false
 	}
 	for _, pod := range pods {
-		if w.pods[pod.UID] != nil { // The list also has the Pods that wait for their predecessors.
+		if old := w.pods[pod.UID]; old != nil { // The list also has the Pods that wait for their predecessors.
+			restoreLostStatus(pod, old)
 			w.pods[pod.UID] = pod
 		}
 	}
@@ -169,9 +170,7 @@ func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool)
 	return nil
 }
 
-// replacePods replaces the contents of the cache, which counts as an interruption of any previous stream. A ready Pod whose
-// status the kubelet has lost keeps its previous status, because switching to perch's own probes would restart the
-// soak. Any other Pod needs those probes, or it would stay unready until the kubelet syncs it again.
+// replacePods replaces the contents of the cache, which counts as an interruption of any previous stream.
 func (w *PodWatch) replacePods(pods []*corev1.Pod) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
@@ -186,11 +185,17 @@ func (w *PodWatch) replacePods(pods []*corev1.Pod) {
 	w.err = nil
 	w.polledAt = time.Now()
 	for _, pod := range pods {
-		if old := previous[pod.UID]; old != nil && isReady(old) && IsStatusMissing(pod) {
-			pod.Status = old.Status
-		}
+		restoreLostStatus(pod, previous[pod.UID])
 		w.pods[pod.UID] = pod
 		w.shutdownErr = cmp.Or(CheckNodeShutdown(pod), w.shutdownErr)
+	}
+}
+
+// restoreLostStatus gives a ready Pod whose status the kubelet has lost its previous status, because switching to perch's own
+// probes would restart the soak. Any other Pod needs those probes, or it would stay unready until the kubelet syncs it again.
+func restoreLostStatus(pod, old *corev1.Pod) {
+	if old != nil && isReady(old) && IsStatusMissing(pod) {
+		pod.Status = old.Status
 	}
 }
 

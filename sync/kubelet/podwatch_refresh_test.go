@@ -74,3 +74,15 @@ func TestPodWatch_TakesOnlyCurrentAndKnownPodsFromAList(t *testing.T) {
 		t.Errorf("the cache has %v, want only the listed version of its own Pod", watch.pods)
 	}
 }
+
+func TestPodWatch_KeepsAReadyStatusThatAListHasLost(t *testing.T) {
+	for _, wasReady := range []bool{true, false} {
+		watch := &PodWatch{pods: map[types.UID]*corev1.Pod{"u1": podOf("u1", "d1", "1", wasReady)}}
+		lost := podOf("u1", "d1", "1", false)
+		lost.Status = corev1.PodStatus{Phase: corev1.PodPending}
+		watch.refreshPods([]*corev1.Pod{lost}, 0)
+		if got := watch.pods["u1"]; IsStatusMissing(got) == wasReady {
+			t.Errorf("a Pod that was ready (%t) has the status %+v", wasReady, got.Status)
+		}
+	}
+}
