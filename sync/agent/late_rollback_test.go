@@ -487,11 +487,13 @@ func TestAgent_BlamesACommitThatFollowsAnOutage(t *testing.T) {
 	for name, tt := range map[string]struct {
 		lacksServer bool
 		ownCrashes  int
+		relapses    bool
 		want        string
 	}{
 		"the server has only waited for its etcd": {lacksServer: true, want: "--v=2"},
 		"it was down for a reason of its own":     {want: "--v=3"},
 		"it has kept crashing after the outage":   {lacksServer: true, ownCrashes: 4, want: "--v=3"},
+		"it has been unready again since then":    {lacksServer: true, relapses: true, want: "--v=3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -502,6 +504,12 @@ func TestAgent_BlamesACommitThatFollowsAnOutage(t *testing.T) {
 				s.crash(tt.ownCrashes)
 				s.set(func(c *crashingState) { c.isDown = false })
 				sleepAndSettle(30 * time.Second)
+				if tt.relapses {
+					s.set(func(c *crashingState) { c.isDown = true })
+					sleepAndSettle(time.Minute)
+					s.set(func(c *crashingState) { c.isDown = false })
+					sleepAndSettle(30 * time.Second)
+				}
 
 				s.pushServer("3", "Change the API server again")
 				sleepAndSettle(time.Minute)

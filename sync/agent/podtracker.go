@@ -193,8 +193,9 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 			continue
 		case history == nil: // The Pod's state is unknown.
 		case history.isDisturbed:
+			hasRelapsed := !pod.ReadySince.IsZero() && history.hasBeenReady && !history.hasLackedServer && !history.wasServerDown
+			pod.IsExplained = pod.IsExplained && !hasRelapsed && !history.keepsCrashing()
 			pod.ReadySince = time.Time{}
-			pod.IsExplained = pod.IsExplained && !history.keepsCrashing()
 			if history.last.WasOOMKilled {
 				pod.OOMKilledAt = state.Timestamp(now)
 				pod.Digest = history.last.Manifest.Digest

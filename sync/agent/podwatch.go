@@ -118,9 +118,11 @@ func (p *podWatch) check(ctx context.Context) bool {
 		}
 	}
 	for _, failure := range p.tracker.findNewFailures(next.Failing, installed, time.Now()) {
+		confirmedAt := time.Now() // Without an update, a boot explains nothing.
 		if current := stored.CurrentUpdate(); current != nil {
-			failure.IsExplained = failure.isExplained(current.ConfirmedAt)
+			confirmedAt = current.ConfirmedAt
 		}
+		failure.IsExplained = failure.isExplained(confirmedAt)
 		failure.Update = suspicion.findUpdate(failure, func(update state.Update) bool { return p.isInSoak(ctx, failure, update) })
 		next.Failing = append(next.Failing, failure.FailingPod)
 	}
