@@ -112,7 +112,7 @@ func checkWayBack(stored state.State, pod state.FailingPod) error {
 	case update.WayBack.WasServerUnhealthy:
 		return errors.New("the API server was unhealthy before the commit too")
 	case update.WayBack.HasBarrier:
-		return errors.New("a barrier is involved, so other nodes may depend on the commit")
+		return errors.New("a barrier may be involved, so other nodes may depend on the commit")
 	}
 	return nil
 }

@@ -240,7 +240,7 @@ func (f *crashingFleet) crashAgentsToo() {
 }
 
 func (f *crashingFleet) crashNearBarrier() {
-	f.forbid("a barrier is involved")
+	f.forbid("a barrier may be involved")
 	if f.random.IntN(2) == 0 {
 		f.confirmLimit("Limit the memory" + barrierTrailer)
 	} else {
