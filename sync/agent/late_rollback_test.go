@@ -486,18 +486,24 @@ func TestAgent_OnlyALaterCommitFixesAFailedLateRollback(t *testing.T) {
 func TestAgent_BlamesACommitThatFollowsAnOutage(t *testing.T) {
 	for name, tt := range map[string]struct {
 		lacksServer bool
-		ownCrashes  int
-		relapses    bool
-		want        string
+		// earlyExits are seen before the outage is.
+		earlyExits int32
+		ownCrashes int
+		relapses   bool
+		want       string
 	}{
-		"the server has only waited for its etcd": {lacksServer: true, want: "--v=2"},
-		"it was down for a reason of its own":     {want: "--v=3"},
-		"it has kept crashing after the outage":   {lacksServer: true, ownCrashes: 4, want: "--v=3"},
-		"it has been unready again since then":    {lacksServer: true, relapses: true, want: "--v=3"},
+		"the server has only waited for its etcd":          {lacksServer: true, want: "--v=2"},
+		"it has also exited as the outage began and ended": {lacksServer: true, earlyExits: 2, ownCrashes: 2, want: "--v=2"},
+		"it was down for a reason of its own":              {want: "--v=3"},
+		"it has kept crashing after the outage":            {lacksServer: true, ownCrashes: 4, want: "--v=3"},
+		"it has been unready again since then":             {lacksServer: true, relapses: true, want: "--v=3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newCrashingSite(t, "Change the API server")
+				sleepAndSettle(time.Minute)
+				s.set(func(c *crashingState) { c.exits = tt.earlyExits })
+				sleepAndSettle(time.Minute)
 				s.set(func(c *crashingState) { c.isDown, c.lacksServer = true, tt.lacksServer })
 				sleepAndSettle(4 * time.Minute)
 				s.set(func(c *crashingState) { c.lacksServer = false })

@@ -56,8 +56,11 @@ type podHistory struct {
 	steadySince time.Time
 }
 
-func (h *podHistory) keepsCrashing() bool {
-	return len(h.crashes) >= maxCrashes || !h.oomKilledAt.IsZero()
+func (h *podHistory) keepsCrashing() bool { return h.keepsCrashingSince(time.Time{}) }
+
+func (h *podHistory) keepsCrashingSince(since time.Time) bool {
+	hasEnoughCrashes := len(h.crashes) >= maxCrashes && h.crashes[len(h.crashes)-maxCrashes].After(since)
+	return hasEnoughCrashes || h.oomKilledAt.After(since)
 }
 
 // newFailure is a Pod that has just begun to count as failing.
@@ -194,7 +197,7 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 		case history == nil: // The Pod's state is unknown.
 		case history.isDisturbed:
 			hasRelapsed := !pod.ReadySince.IsZero() && history.hasBeenReady && !history.hasLackedServer && !history.wasServerDown
-			pod.IsExplained = pod.IsExplained && !hasRelapsed && !history.keepsCrashing()
+			pod.IsExplained = pod.IsExplained && !hasRelapsed && !history.keepsCrashingSince(pod.ReportedAt)
 			pod.ReadySince = time.Time{}
 			if history.last.WasOOMKilled {
 				pod.OOMKilledAt = state.Timestamp(now)
