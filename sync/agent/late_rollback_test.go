@@ -493,9 +493,9 @@ func TestAgent_BlamesACommitThatFollowsAnOutage(t *testing.T) {
 		want       string
 	}{
 		"the server has only waited for its etcd":          {lacksServer: true, want: "--v=2"},
-		"it has also exited as the outage began and ended": {lacksServer: true, earlyExits: 2, ownCrashes: 2, want: "--v=2"},
+		"it has also exited as the outage began and ended": {lacksServer: true, earlyExits: 2, ownCrashes: 3, want: "--v=2"},
 		"it was down for a reason of its own":              {want: "--v=3"},
-		"it has kept crashing after the outage":            {lacksServer: true, ownCrashes: 4, want: "--v=3"},
+		"it has kept crashing after the outage":            {lacksServer: true, ownCrashes: 5, want: "--v=3"},
 		"it has been unready again since then":             {lacksServer: true, relapses: true, want: "--v=3"},
 	} {
 		t.Run(name, func(t *testing.T) {

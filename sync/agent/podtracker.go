@@ -46,6 +46,9 @@ type podHistory struct {
 	hasLackedServer bool
 	// wasServerDown is true if one of them was down in the last observation.
 	wasServerDown bool
+	// mayAwaitRestart is true if the Pod has neither restarted nor been ready since one of them was down. Its last exit may then
+	// belong to that outage, because the kubelet counts an exit only at the next start.
+	mayAwaitRestart bool
 	// isDisturbed is true if the Pod was unready in the last observation, or had restarted since the one before.
 	isDisturbed bool
 	// crashes holds when each crash within crashWindow was noticed.
@@ -87,9 +90,15 @@ func (t *podTracker) observe(installed render.Manifests, observations []health.P
 	for i, observation := range observations {
 		history := t.histories[observation.Manifest.File]
 		isServerDown := observation.LacksServer || t.isLocalServerDisturbed(observation.Manifest)
-		if !isServerDown && !history.wasServerDown {
-			history.crashes = append(history.crashes, slices.Repeat([]time.Time{now}, min(restarts[i], maxCrashes))...)
+		crashes := restarts[i]
+		if history.mayAwaitRestart && crashes > 0 {
+			crashes--
 		}
+		if !isServerDown && !history.wasServerDown {
+			history.crashes = append(history.crashes, slices.Repeat([]time.Time{now}, min(crashes, maxCrashes))...)
+		}
+		isStillWaiting := history.mayAwaitRestart && restarts[i] == 0
+		history.mayAwaitRestart = observation.Problem != "" && (isServerDown || isStillWaiting)
 		history.crashes = slices.DeleteFunc(history.crashes, func(crash time.Time) bool { return now.Sub(crash) > crashWindow })
 		if observation.WasOOMKilled {
 			history.oomKilledAt = now

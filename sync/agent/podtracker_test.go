@@ -129,6 +129,22 @@ func TestPodTracker_ExcusesAPodOnlyForAServerThatItNeeds(t *testing.T) {
 	}
 }
 
+func TestPodTracker_ExcusesTheRestartThatEndsAnOutage(t *testing.T) {
+	for name, tt := range map[string]struct{ server, scheduler, want string }{
+		"it follows the kubelet's backoff":   {"...uu", ".ccuuuuuc.", ".........."},
+		"the next one counts":                {"...uu", ".ccuuuuucc", ".........R"},
+		"there was no outage":                {"", ".ccuuuuuc.", "........RR"},
+		"the Pod was ready after the outage": {"...uu", ".ccuuu.uc.", "........RR"},
+		"the Pod was ready during it":        {"...uu", ".cc..uuuc.", "........RR"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := playPods(t, tt.server, tt.scheduler); got != tt.want {
+				t.Errorf("got %s, want %s", got, tt.want)
+			}
+		})
+	}
+}
+
 func TestPodTracker_ForgetsTheFailureOfAReplacedManifest(t *testing.T) {
 	var tracker podTracker
 	at := time.Unix(1_700_000_000, 0)
