@@ -48,9 +48,14 @@ type fakeKubelet struct {
 	pods   []*corev1.Pod                     // announced by the watch
 	events chan *podsv1alpha1.WatchPodsEvent // and after them; a nil one breaks the watch
 	hidden []*corev1.Pod                     // only listed, as a Pod that waits for its predecessor
+}
 
-	// modified maps the UID of a Pod to the content of its last event.
-	modified sync.Map
+// modifiedPods maps a servedPod to the content of its last event. It is no field, because tests copy and share their kubelets.
+var modifiedPods sync.Map
+
+type servedPod struct {
+	kubelet *fakeKubelet
+	uid     types.UID
 }
 
 func (k *fakeKubelet) encode(pods ...*corev1.Pod) ([][]byte, error) {
@@ -97,7 +102,7 @@ func (k *fakeKubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1a
 			}
 			pod := &corev1.Pod{}
 			if event.Type == podsv1alpha1.EventType_MODIFIED && pod.Unmarshal(event.Pod) == nil {
-				k.modified.Store(pod.UID, pod)
+				modifiedPods.Store(servedPod{k, pod.UID}, pod)
 			}
 			if err := stream.Send(event); err != nil {
 				return err
@@ -109,7 +114,7 @@ func (k *fakeKubelet) WatchPods(_ *podsv1alpha1.WatchPodsRequest, stream podsv1a
 func (k *fakeKubelet) ListPods(context.Context, *podsv1alpha1.ListPodsRequest) (*podsv1alpha1.ListPodsResponse, error) {
 	current := slices.Concat(k.pods, k.hidden)
 	for i, pod := range current {
-		if modified, exists := k.modified.Load(pod.UID); exists {
+		if modified, exists := modifiedPods.Load(servedPod{k, pod.UID}); exists {
 			current[i] = modified.(*corev1.Pod)
 		}
 	}
