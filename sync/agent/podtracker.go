@@ -46,8 +46,8 @@ type podHistory struct {
 	hasLackedServer bool
 	// wasServerDown is true if one of them was down in the last observation.
 	wasServerDown bool
-	// mayAwaitRestart is true if the Pod has neither restarted nor been ready since one of them was down. Its last exit may then
-	// belong to that outage, because the kubelet counts an exit only at the next start.
+	// mayAwaitRestart is true if the Pod has neither restarted nor been ready since a server that it needs was down. Its
+	// last exit may then belong to that outage, because the kubelet counts an exit only at the next start.
 	mayAwaitRestart bool
 	// isDisturbed is true if the Pod was unready in the last observation, or had restarted since the one before.
 	isDisturbed bool

@@ -76,7 +76,7 @@ func (n *Node) findEtcdCrash(ctx context.Context, manifest render.Manifest, firs
 	if containers[name].GetState() != criv1.ContainerState_CONTAINER_EXITED {
 		return nil
 	}
-	// The exit from such a start outlasts the predecessor, because the kubelet delays the next attempt.
+	// A member that has exited beside its predecessor stays exited after that has ended, because the kubelet delays its restart.
 	if firstKubelet.PID != 0 && n.KubeletProcess() != firstKubelet {
 		return nil
 	}
