@@ -205,7 +205,8 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 			continue
 		case history == nil: // The Pod's state is unknown.
 		case history.isDisturbed:
-			hasRelapsed := !pod.ReadySince.IsZero() && history.hasBeenReady && !history.hasLackedServer && !history.wasServerDown
+			mayBeReturning := pod.ReadySince.IsZero() && history.last.Problem == "" // A Pod returns from an outage with a restart.
+			hasRelapsed := !mayBeReturning && history.hasBeenReady && !history.hasLackedServer && !history.wasServerDown
 			pod.IsExplained = pod.IsExplained && !hasRelapsed && !history.keepsCrashingSince(pod.ReportedAt)
 			pod.ReadySince = time.Time{}
 			if history.last.WasOOMKilled {

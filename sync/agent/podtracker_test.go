@@ -145,6 +145,44 @@ func TestPodTracker_ExcusesTheRestartThatEndsAnOutage(t *testing.T) {
 	}
 }
 
+func TestPodTracker_EndsAnExplanationWithARelapse(t *testing.T) {
+	// A script continues an outage. "." is ready, "u" is unready, "c" is ready after a restart, and "l" lacks a server.
+	for name, tt := range map[string]struct {
+		script      string
+		isExplained bool
+	}{
+		"the Pod waits for its restart":  {script: "uuuu", isExplained: true},
+		"it returns":                     {script: "uuc..", isExplained: true},
+		"it loses its server again":      {script: "uucluu", isExplained: true},
+		"it is unready again later":      {script: "uuc.u"},
+		"it is ready for only one check": {script: "uucu"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			installed := render.Manifests{newProgramManifest(t, "kube-scheduler")}
+			now := time.Unix(1_700_000_000, 0)
+			failing := []state.FailingPod{{File: installed[0].File, Digest: installed[0].Digest, ReportedAt: now, IsExplained: true}}
+			observation := health.PodObservation{Manifest: installed[0]}
+			var tracker podTracker
+			for _, step := range "l" + tt.script {
+				now = now.Add(podCheckInterval)
+				observation.LacksServer = step == 'l'
+				observation.Problem = ""
+				switch step {
+				case 'u', 'l':
+					observation.Problem = "not ready"
+				case 'c':
+					observation.Restarts++
+				}
+				tracker.observe(installed, []health.PodObservation{observation}, now)
+				failing = tracker.dropRecovered(failing, installed, now)
+			}
+			if got := failing[0].IsExplained; got != tt.isExplained {
+				t.Errorf("the failure is explained: %t, want %t", got, tt.isExplained)
+			}
+		})
+	}
+}
+
 func TestPodTracker_ForgetsTheFailureOfAReplacedManifest(t *testing.T) {
 	var tracker podTracker
 	at := time.Unix(1_700_000_000, 0)
