@@ -204,6 +204,8 @@ func (t *podTracker) dropRecovered(failing []state.FailingPod, installed render.
 		case installed.Of(pod.File) == nil:
 			continue
 		case history == nil: // The Pod's state is unknown.
+		case pod.IsExplained && history.last.WasOOMKilled && history.last.Manifest.Digest != pod.Digest:
+			continue // This is a new failure, which may count against the commit that has changed the Pod.
 		case history.isDisturbed:
 			mayBeReturning := pod.ReadySince.IsZero() && history.last.Problem == "" // A Pod returns from an outage with a restart.
 			hasRelapsed := !mayBeReturning && history.hasBeenReady && !history.hasLackedServer && !history.wasServerDown

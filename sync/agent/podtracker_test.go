@@ -183,6 +183,31 @@ func TestPodTracker_EndsAnExplanationWithARelapse(t *testing.T) {
 	}
 }
 
+func TestPodTracker_ReportsALackOfMemoryOfAManifestThatFollowsAnOutage(t *testing.T) {
+	for name, tt := range map[string]struct{ isExplained, isReplaced, wasOOMKilled, isNew bool }{
+		"the new manifest runs out of memory": {isExplained: true, isReplaced: true, wasOOMKilled: true, isNew: true},
+		"it is only unready":                  {isExplained: true, isReplaced: true},
+		"the manifest is the same":            {isExplained: true, wasOOMKilled: true},
+		"there was no outage":                 {isReplaced: true, wasOOMKilled: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			at := time.Unix(1_700_000_000, 0)
+			installed := render.Manifests{newProgramManifest(t, "kube-apiserver")}
+			failing := []state.FailingPod{{File: installed[0].File, Digest: installed[0].Digest, IsExplained: tt.isExplained}}
+			if tt.isReplaced {
+				installed[0].Digest = "next"
+			}
+			var tracker podTracker
+			tracker.observe(installed, []health.PodObservation{{Manifest: installed[0], Problem: "not ready", WasOOMKilled: tt.wasOOMKilled}}, at)
+			failing = tracker.dropRecovered(failing, installed, at)
+			failures := tracker.findNewFailures(failing, installed, at)
+			if len(failing)+len(failures) != 1 || (len(failures) == 1) != tt.isNew {
+				t.Errorf("the known failures are %+v, and the new ones %+v", failing, failures)
+			}
+		})
+	}
+}
+
 func TestPodTracker_ForgetsTheFailureOfAReplacedManifest(t *testing.T) {
 	var tracker podTracker
 	at := time.Unix(1_700_000_000, 0)
