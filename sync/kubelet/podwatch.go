@@ -22,14 +22,14 @@ import (
 type PodWatch struct {
 	// changed is signaled after each update. It has a buffer of one.
 	changed chan struct{}
-	// received is signaled after each event that follows the first list of a stream. It has a buffer of one.
+	// received is signaled after each counted event that follows the first list of a stream. It has a buffer of one.
 	received chan struct{}
 	stop     func()
 
 	// mutex guards the fields below.
 	mutex sync.Mutex
 	pods  map[types.UID]*corev1.Pod
-	// events counts the events of all streams.
+	// events counts the events of all streams, except those of regular Pods, which never pause on a busy worker.
 	events int
 	// synced is true while the cache contains all Pods.
 	synced bool
@@ -96,7 +96,7 @@ func (w *PodWatch) countEvents() (events int, isStreaming bool) {
 	return w.events, w.source == SourcePodsAPI
 }
 
-// refreshPods replaces the cached Pods that a list contains. It returns false if an event may be newer than the list.
+// refreshPods replaces the cached static Pods that a list contains. It returns false if an event may be newer than the list.
 func (w *PodWatch) refreshPods(pods []*corev1.Pod, eventsBeforeList int) bool {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
@@ -104,7 +104,8 @@ func (w *PodWatch) refreshPods(pods []*corev1.Pod, eventsBeforeList int) bool {
 		return false
 	}
 	for _, pod := range pods {
-		if old := w.pods[pod.UID]; old != nil { // The list also has the Pods that wait for their predecessors.
+		// The list also has the Pods that wait for their predecessors.
+		if old := w.pods[pod.UID]; old != nil && !isRegular(pod) {
 			restoreLostStatus(pod, old)
 			w.pods[pod.UID] = pod
 		}
@@ -148,18 +149,21 @@ func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool)
 		w.pods = map[types.UID]*corev1.Pod{}
 		w.synced = false
 	}
-	if w.events++; w.synced {
-		wait.Wake(w.received)
-	}
 	w.err = nil
 	w.source = SourcePodsAPI
 	if event.GetType() == podsv1alpha1.EventType_INITIAL_SYNC_COMPLETE {
+		w.events++
 		w.synced = true
 		return nil
 	}
 	pod := &corev1.Pod{}
 	if err := pod.Unmarshal(event.GetPod()); err != nil {
 		return fmt.Errorf("decode a Pod: %w", err)
+	}
+	if !isRegular(pod) {
+		if w.events++; w.synced {
+			wait.Wake(w.received)
+		}
 	}
 	if event.GetType() == podsv1alpha1.EventType_DELETED {
 		delete(w.pods, pod.UID)
@@ -168,6 +172,11 @@ func (w *PodWatch) handleEvent(event *podsv1alpha1.WatchPodsEvent, isFirst bool)
 	w.pods[pod.UID] = pod
 	w.shutdownErr = cmp.Or(CheckNodeShutdown(pod), w.shutdownErr)
 	return nil
+}
+
+// isRegular reports whether the kubelet has a Pod from the API server.
+func isRegular(pod *corev1.Pod) bool {
+	return pod.Annotations[AnnotationConfigSource] == ConfigSourceAPI
 }
 
 // replacePods replaces the contents of the cache, which counts as an interruption of any previous stream.

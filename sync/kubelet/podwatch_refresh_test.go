@@ -75,6 +75,34 @@ func TestPodWatch_TakesOnlyCurrentAndKnownPodsFromAList(t *testing.T) {
 	}
 }
 
+func TestPodWatch_ListsOnlyAfterEventsOfStaticPods(t *testing.T) {
+	for source, isStatic := range map[string]bool{ConfigSourceFile: true, ConfigSourceURL: true, ConfigSourceAPI: false} {
+		t.Run(source, func(t *testing.T) {
+			watch := &PodWatch{pods: map[types.UID]*corev1.Pod{}, received: make(chan struct{}, 1), synced: true}
+			sent, listed := podOf("u1", "d1", "1", true), podOf("u1", "d1", "1", false)
+			sent.Annotations[AnnotationConfigSource] = source
+			listed.Annotations[AnnotationConfigSource] = source
+			data, err := sent.Marshal()
+			if err != nil {
+				t.Fatal(err)
+			}
+			event := &podsv1alpha1.WatchPodsEvent{Type: podsv1alpha1.EventType_MODIFIED, Pod: data}
+			if err := watch.handleEvent(event, false); err != nil {
+				t.Fatal(err)
+			}
+			if wantsList := len(watch.received) > 0; wantsList != isStatic {
+				t.Errorf("the event asks for a list: %t, want %t", wantsList, isStatic)
+			}
+			if isOutdated := !watch.refreshPods([]*corev1.Pod{listed}, 0); isOutdated != isStatic {
+				t.Errorf("the event outdates an earlier list: %t, want %t", isOutdated, isStatic)
+			}
+			if !isReady(watch.pods["u1"]) {
+				t.Error("a list from before the event has replaced the Pod")
+			}
+		})
+	}
+}
+
 func TestPodWatch_KeepsAReadyStatusThatAListHasLost(t *testing.T) {
 	for _, wasReady := range []bool{true, false} {
 		watch := &PodWatch{pods: map[types.UID]*corev1.Pod{"u1": podOf("u1", "d1", "1", wasReady)}}

@@ -29,7 +29,7 @@ func WrapShutdownError(err error) error {
 func CheckNodeShutdown(pod *corev1.Pod) error {
 	hasShutdownReason := pod.Status.Reason == reasonTerminated || pod.Status.Reason == reasonNodeShutdown
 	failedForShutdown := pod.Status.Phase == corev1.PodFailed && hasShutdownReason
-	if !failedForShutdown || pod.Annotations[AnnotationConfigSource] == ConfigSourceAPI {
+	if !failedForShutdown || isRegular(pod) {
 		return nil
 	}
 	return fmt.Errorf("the kubelet terminated Pod %s/%s for a node shutdown; if the node stays up, restart the kubelet to start the Pod again "+
