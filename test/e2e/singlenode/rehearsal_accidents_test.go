@@ -268,7 +268,8 @@ var similarChanges = []goodChange{
 func addSecondScheduler(r *rig) {
 	r.put("base/binpack.yaml", r.manifests()["kube-scheduler.yaml"])
 	r.edit("base/kustomization.yaml", "resources:\n", "resources:\n- binpack.yaml\n")
-	configures("binpack", "--config", schedulerConfig("leaderElection: {leaderElect: false}\nprofiles: [{schedulerName: binpack}]"))(r)
+	configures("binpack", "--config", schedulerConfig("profiles: [{schedulerName: binpack}]"))(r)
+	r.appendFlags("binpack", "--leader-elect=false") // kubeadm's flag would override a setting in the file.
 	r.editPod("binpack", func(pod *corev1.Pod, c *corev1.Container) {
 		pod.Name = "binpack"
 		*c = corev1.Container{Name: c.Name, Image: c.Image, Command: append(c.Command, "--secure-port=0"), VolumeMounts: c.VolumeMounts}
