@@ -42,8 +42,11 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 		r.log.WithError(err).Warn("failed to check the health of the node before the change")
 		return nil
 	}
-	isServerDown := slices.ContainsFunc(inPlace, func(m render.Manifest) bool { return manifestset.RunsServer(m) && unhealthy[m.File] != "" })
-	// A Pod that keeps crashing may be ready at this moment. One that has only waited for a server is healthy once both are ready.
+	isServerDown := slices.ContainsFunc(inPlace, func(m render.Manifest) bool {
+		return manifestset.RunsServer(m) && unhealthy[m.File] != ""
+	})
+	// A Pod that keeps crashing may be ready at this moment. One that has only waited for a server is healthy once it
+	// and the server are ready.
 	for _, pod := range r.store.LastSync().Pods.Failing {
 		installed := inPlace.Of(pod.File)
 		mayFailAgain := installed != nil && installed.Digest == pod.Digest && (!pod.IsExplained || isServerDown)
