@@ -58,6 +58,8 @@ for arch in ${ARCHES:-amd64 arm64}; do
   GOOS=linux GOARCH=$arch packaging/notices.sh >"$stage/$arch/THIRD-PARTY-NOTICES"
   cd "$stage/$arch"
   "$sbom" bin -json -noserial -notimestamp -version "$described" -output sbom.cdx.json perch
+  # nfpm ignores SOURCE_DATE_EPOCH for the files of a tree (addTree in its files/files.go).
+  find . -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
   for kind in deb rpm; do
     ARCH=$arch "$nfpm" package -f nfpm.yaml -p "$kind" -t "$dist/"
   done
