@@ -245,7 +245,8 @@ func (s *stage) testApply(r *rig) {
 	}
 }
 
-// testFullNode checks that no temporary Pod starts on a node that is at its limit, where it would evict another Pod.
+// testFullNode checks that a commit waits on a node that is at its limit, where a temporary Pod would evict another
+// Pod, and that it is applied once the operator has followed the advice.
 func (s *stage) testFullNode(r *rig) {
 	config, err := os.ReadFile(r.n.KubeletConfig)
 	if err != nil {
@@ -254,12 +255,26 @@ func (s *stage) testFullNode(r *rig) {
 	r.restartsWith(string(config) + "maxPods: 5\n")
 	r.allReady()
 	r.startAgent()
+	checkUndisturbed := s.watchControlPlane(r)
 	r.appendFlags("kube-scheduler", "--v=2")
-	s.confirm(r, "Raise the scheduler's log level again")
-	if _, status := r.perch("status"); !strings.Contains(status, "the node is full") {
-		r.Errorf("perch status does not report a full node:\n%s", status)
+	commit := r.pushed("Raise the scheduler's log level again")
+	if code, out := r.perch("sync", "--wait"); code != 4 || !strings.Contains(out, "run `perch retry`") {
+		r.Fatalf("perch sync --wait exited with %d, want 4 and the advice to retry:\n%s", code, out)
 	}
-	r.until(time.Minute, "the warning is sent", func() bool { return strings.Contains(s.sentNotifications(), "the node is full") })
+	if _, status := r.perch("status"); !strings.Contains(status, "the node is full") || r.rejected(commit) {
+		r.Errorf("perch status does not report a wait on a full node:\n%s", status)
+	}
+	checkUndisturbed()
+
+	r.restartsWith(string(config))
+	r.allReady()
+	r.until(time.Minute, "a retry succeeds after the agent has noticed the new limit", func() bool {
+		code, _ := r.perch("retry", "--wait")
+		return code == 0
+	})
+	if !r.confirmed(commit) || !strings.Contains(r.manifests()["kube-scheduler.yaml"], "--v=2") {
+		r.Errorf("status = %+v, want the commit applied and confirmed", r.status())
+	}
 }
 
 // useTyphoonSettings runs the API server as Typhoon does: unprivileged, with the Pod's address, and without anonymous
