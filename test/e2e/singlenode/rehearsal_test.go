@@ -264,6 +264,7 @@ func (s *stage) testFullNode(r *rig) {
 	if _, status := r.perch("status"); !strings.Contains(status, "the node is full") || r.rejected(commit) {
 		r.Errorf("perch status does not report a wait on a full node:\n%s", status)
 	}
+	r.until(time.Minute, "the warning is sent", func() bool { return strings.Contains(s.sentNotifications(), "the node is full") })
 	checkUndisturbed()
 
 	r.restartsWith(string(config))
