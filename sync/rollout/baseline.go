@@ -45,12 +45,19 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 	isServerDown := slices.ContainsFunc(inPlace, func(m render.Manifest) bool {
 		return manifestset.RunsServer(m) && unhealthy[m.File] != ""
 	})
+	changesServer := slices.ContainsFunc(inPlace, func(m render.Manifest) bool {
+		return manifestset.RunsServer(m) && !manifestset.Contains(p.set, m)
+	})
 	// A Pod that keeps crashing may be ready at this moment. One that has only waited for a server is healthy once it
-	// and the server are ready.
+	// and the server are ready. The outage may still go on unseen, so an unrelated change is not judged by that Pod.
 	for _, pod := range r.store.LastSync().Pods.Failing {
 		installed := inPlace.Of(pod.File)
-		mayFailAgain := installed != nil && installed.Digest == pod.Digest && (!pod.IsExplained || isServerDown)
-		if mayFailAgain && unhealthy[pod.File] == "" {
+		if installed == nil || installed.Digest != pod.Digest {
+			continue
+		}
+		isAffected := changesServer || !manifestset.Contains(p.set, *installed)
+		countsAsHealthy := pod.IsExplained && !isServerDown && isAffected
+		if !countsAsHealthy && unhealthy[pod.File] == "" {
 			if unhealthy == nil {
 				unhealthy = map[string]string{}
 			}
