@@ -53,6 +53,13 @@ var equivalents = map[string]string{
 	"sync/temppod needsMoreTime: w.patience > 0 is true": "Without patience, the time ends no later than Timeout " +
 		"after the start, and no caller of Await waits for less.",
 
+	"sync/agent observe: k.observed == revision.Commit is false": "A commit has the same settings in each poll, " +
+		"so the condition only saves work.",
+	"sync/agent observe: !k.record.InProgress.BelongsTo(&change.To) is false": "The settings of an abandoned change " +
+		"are used only if the node confirms their commit, and are right in that case.",
+	"sync/agent observe: id != k.record.InProgress.ID is false": "Settings are looked up by their ID, " +
+		"so the condition only frees memory before the change ends.",
+
 	"cmd/perch/internal/node/restore installFiles: err == nil is true": "After an error, the contents name no node, so they are not this node's.",
 
 	"sync/guard findReadOnlyEtcdData: !controlplane.HasComponent(m.Pod, etcd) is false": "Without a member, " +

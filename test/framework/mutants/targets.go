@@ -147,14 +147,14 @@ var targets = []target{
 	{dir: "sync/health", conditions: []string{"HasJoined", "ProbeAPIServer", "IsContainerDown", "markStarting", "findEtcdCrash", "isCrash"}},
 	{dir: "cmd/perch/internal/node/maintenance", conditions: []string{"selectRemoval", "disarmResolvedAlarms"}},
 	{dir: "cmd/perch/internal/node/restore", conditions: []string{"locateData", "buildData", "runDrill", "installFiles", "newUndoJournal"}},
-	{dir: "sync/agent", conditions: []string{
+	{dir: "sync/agent", testedBy: []string{"sync/agent", "cmd/perch/internal/daemon/assembly"}, conditions: []string{
 		// Slots
 		"exemptFromSlot", "canSkipSlot", "hasContact", "canFix", "noteFix", "rolloutOptions", "restartOptions",
 		// Blame
 		"findUpdate", "canAffect", "mayUseLoadBalancer", "isUnreadinessExplained", "isLocalServerDisturbed", "isInSoak",
 		// Rollbacks after the confirmation
 		"checkConditions", "isWorking", "readPause", "countExits", "collectEvidence", "containsBarrier",
-		// Both outageWatch and podTracker have this method.
+		// outageWatch, podTracker and settingsKeeper have this method.
 		"observe",
 	}},
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -117,10 +118,15 @@ func (f *settingsFixture) loadPort() string {
 	return strings.TrimPrefix(f.load().Metrics.Listen, f.host+":")
 }
 
+// push commits a Pod and the port for the metrics. Without a port, the commit has no settings.
 func (f *settingsFixture) push(image, port string) (commit string) {
+	var agents string
+	if port != "" {
+		agents = `agents: [{nodeSelector: {}, metrics: {listen: "` + f.host + ":" + port + "\"}}]\n"
+	}
 	f.repo.Write("perch.yaml", "apiVersion: perch/v1alpha1\nkind: Fleet\noverlays: [{path: ., nodeSelector: {}}]\n"+
 		"rollout: {groups: [{name: canary, nodeNames: [other]}, {name: own, nodeNames: [cp-1]}, {name: later, nodeSelector: {}}]}\n"+
-		`agents: [{nodeSelector: {}, metrics: {listen: "`+f.host+":"+port+"\"}}]\n")
+		agents)
 	f.repo.Write("pod.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {name: a, namespace: kube-system}\n"+
 		`spec: {containers: [{name: a, image: "`+image+"\"}]}\n")
 	return f.repo.CommitAll(image + " " + port)
@@ -136,6 +142,16 @@ func (f *settingsFixture) want(port string, want state.SettingsState, reason str
 	}
 	if stored := f.loadPort(); stored != port {
 		f.Fatalf("metrics.listen = %q, want %q", stored, port)
+	}
+}
+
+// wantNoSettings syncs the node, and checks that it has confirmed a commit without settings.
+func (f *settingsFixture) wantNoSettings() {
+	f.Helper()
+	_, err := f.node.Agent.Sync(f.Context())
+	f.check(err)
+	if got := f.node.Agent.Status(); got.Confirmed == nil || got.Settings != nil {
+		f.Fatalf("the node has confirmed %+v with the settings %+v, want a commit without any", got.Confirmed, got.Settings)
 	}
 }
 
@@ -201,9 +217,15 @@ func TestSettings_WaitForAnUnfinishedRollback(t *testing.T) {
 }
 
 func TestSettings_OfAStuckChangeOutlastALaterPoll(t *testing.T) {
-	for name, c := range map[string]struct{ image, port, want string }{
-		"the later commit is rolled back": {"a:bad", "9002", "9001"},
-		"the later commit is confirmed":   {"a:2", "9002", "9002"},
+	for name, c := range map[string]struct {
+		image string
+		ports []string
+		want  string
+	}{
+		"the later commit is rolled back": {"a:bad", []string{"9002"}, "9001"},
+		"the later commit is confirmed":   {"a:2", []string{"9002"}, "9002"},
+		"the later commit has none":       {"a:2", []string{""}, ""},
+		"two later commits are bad":       {"a:bad", []string{"9002", "9003"}, "9001"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newEmptySettingsFixture(t)
@@ -218,13 +240,31 @@ func TestSettings_OfAStuckChangeOutlastALaterPoll(t *testing.T) {
 			f.push("a:1", "9001")
 			wantStuck()
 			f.check(os.WriteFile(f.load().HoldFile, []byte("repair"), 0o600))
-			f.push(c.image, c.port)
-			wantStuck()
+			for _, port := range c.ports {
+				f.push(c.image, port)
+				wantStuck()
+			}
 
 			f.brokenImages["a:1"] = false
 			f.check(os.Remove(f.load().HoldFile))
-			f.want(c.want, state.SettingsApplied, "")
+			if c.want == "" {
+				f.wantNoSettings()
+			} else {
+				f.want(c.want, state.SettingsApplied, "")
+			}
 		})
+	}
+}
+
+func TestSettings_NameAnOverrideThatACommitAdds(t *testing.T) {
+	f := newEmptySettingsFixture(t, `metrics: {listen: "127.0.0.1:0"}`)
+	own := f.loadPort()
+	f.push("a:1", "")
+	f.wantNoSettings()
+	f.push("a:1", "9001")
+	f.want(own, state.SettingsApplied, "")
+	if got := f.node.Agent.Status().Settings.Overridden; !slices.Equal(got, []string{"metrics.listen"}) {
+		t.Errorf("overridden = %q, want metrics.listen", got)
 	}
 }
 
