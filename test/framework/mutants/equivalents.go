@@ -50,6 +50,8 @@ var equivalents = map[string]string{
 	"sync/rehearsal judgeTimeouts: slow == nil is false": "Without a timeout, the comparison has no Pods and no " +
 		"results, so the condition only saves an empty run.",
 	"sync/fleet HasConfirmingPeer: err == nil is true": "An agent lists the Nodes in one page, so an error leaves none.",
+	"sync/state ListFollowedPlainHTTP: err != nil is false": "After an error the state is empty, " +
+		"so the other condition returns the same error.",
 	"sync/temppod needsMoreTime: w.patience > 0 is true": "Without patience, the time ends no later than Timeout " +
 		"after the start, and no caller of Await waits for less.",
 
