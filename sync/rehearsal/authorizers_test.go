@@ -17,6 +17,7 @@ const (
 	deniesStrangers   = "a webhook denies strangers"
 	dropsRead         = "a read gets no response"
 	failsBinding      = "the RoleBinding times out"
+	losesBinding      = "the RoleBinding cannot be stored"
 	deniesBinding     = "admission denies the RoleBinding"
 )
 
@@ -26,7 +27,8 @@ func (c *scriptedCluster) authorize(fault, path string) int {
 	c.hasBinding = c.hasBinding || (isBinding && fault == failsOpen)
 	isConfigMap := strings.HasSuffix(path, "/configmaps/extension-apiserver-authentication")
 	switch {
-	case fault == failsClosed && path == "/api", fault == failsInNamespaces && isConfigMap:
+	case fault == failsClosed && path == "/api", fault == failsInNamespaces && isConfigMap,
+		fault == losesBinding && isBinding:
 		return http.StatusInternalServerError
 	case fault == failsOpen && (strings.HasSuffix(path, "/secrets") || (isConfigMap && !c.hasBinding)):
 		return http.StatusInternalServerError
@@ -52,6 +54,7 @@ func TestRehearser_ComparesAuthorizers(t *testing.T) {
 
 		verdict                  temppod.Verdict
 		message                  string
+		shortage                 temppod.Shortage
 		wantWorking, wantFailure bool
 	}{
 		{name: "both reads are allowed", verdict: temppod.Passed, wantWorking: true},
@@ -77,10 +80,16 @@ func TestRehearser_ComparesAuthorizers(t *testing.T) {
 		{
 			name: failsBinding, faults: []string{failsBinding, "", failsBinding},
 			verdict: temppod.Inconclusive, message: "authorizers, because create a RoleBinding: 504",
+			shortage: temppod.LacksTime,
+		},
+		{
+			name: losesBinding, faults: []string{losesBinding, "", losesBinding},
+			verdict: temppod.Inconclusive, message: "authorizers, because create a RoleBinding: 500",
 		},
 		{
 			name: dropsRead, faults: []string{dropsRead, "", dropsRead},
 			verdict: temppod.Inconclusive, message: "authorizers, because an ordinary user got no response",
+			shortage: temppod.LacksTime,
 		},
 		{name: deniesBinding, faults: []string{deniesBinding}, verdict: temppod.Passed, message: "skipped authorizers"},
 	} {
@@ -96,6 +105,9 @@ func TestRehearser_ComparesAuthorizers(t *testing.T) {
 			change.OverriddenChecks = []string{CheckNewTokens} // It also reads /api.
 			result := runChecks(t, r, change)
 			wantResult(t, result, tt.verdict, tt.message)
+			if result.Shortage != tt.shortage {
+				t.Errorf("shortage = %b, want %b", result.Shortage, tt.shortage)
+			}
 			if result.HasWorkingAuthorizers != tt.wantWorking || (result.AuthorizerFailure != "") != tt.wantFailure {
 				t.Errorf("result = %+v, want working authorizers: %t, and a failure: %t", result, tt.wantWorking, tt.wantFailure)
 			}
