@@ -150,6 +150,32 @@ func TestRollout_StopsNoEtcdOnOutdatedChecksAfterADrain(t *testing.T) {
 	})
 }
 
+func TestRollout_UsesADrainOnlyForTheWriteThatFollowsIt(t *testing.T) {
+	const flag = "--shutdown-delay-duration=3s"
+	runDrain(t, "the API server may no longer return after a wait for a peer", flag, func(h *drainingHost) {
+		h.onDrain = func() {
+			h.peerDownUntil = time.Now().Add(time.Minute)
+			h.isUnhealthy = true
+		}
+		h.mustApply(h.tuneEtcd(), lifecycle.Confirmed)
+		if h.kills > 0 {
+			h.t.Errorf("the API server was killed %d times", h.kills)
+		}
+	})
+	runDrain(t, "a commit for another Pod replaces the change", flag, func(h *drainingHost) {
+		ctx, cancel := context.WithCancel(h.t.Context())
+		defer cancel()
+		h.onDrain = cancel
+		if outcome, err := h.Apply(ctx, h.tuneEtcd()); outcome != lifecycle.Interrupted {
+			h.t.Fatalf("Apply() = %s, %v; want an interruption", outcome, err)
+		}
+		h.mustApply(h.edit("--port=1", "--port=2"), lifecycle.Confirmed)
+		if h.kills > 0 {
+			h.t.Errorf("the API server was killed %d times", h.kills)
+		}
+	})
+}
+
 func TestRollout_DrainsNoAPIServerForAKubeletThatHasJustRestarted(t *testing.T) {
 	runDrain(t, "after it has answered", "--shutdown-delay-duration=3s", func(h *drainingHost) {
 		h.beforeWrite(func(h *interruptionHost) {

@@ -375,6 +375,15 @@ func TestStartBudget_AppliesOnlyToAServerThatACommitReplaces(t *testing.T) {
 		n.mustApply(n.withEarlyScheduler(n.newStuckRevision()), lifecycle.Degraded,
 			"Reason for the rollback: not healthy in time")
 	})
+	runStartingNode(t, "a person has installed the server since its rehearsal", func(t *testing.T, n *startingNode) {
+		bad := withPods(n.newStuckRevision(), "web=web:1")
+		stored := n.Store.State()
+		stored.Rehearsal = &state.Rehearsal{Digest: bad.Digest, Time: state.Now(), ServerStart: n.rehearsedStart}
+		requireNoError(t, n.Store.Save(stored))
+		n.write(serverFile, string(bad.Manifests.Of(serverFile).Data))
+		n.mustApply(bad, lifecycle.RolledBack, "not healthy in time")
+		n.wantWait(startDeadline)
+	})
 	runEmptyStartingNode(t, "the rollback has restored the server", func(_ *testing.T, n *startingNode) {
 		confirmStuckRevision(n)
 		n.mustApply(n.newStuckRevision("config.yaml]", "config.yaml, --v=2]"), lifecycle.Degraded,

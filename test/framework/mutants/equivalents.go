@@ -45,6 +45,8 @@ var equivalents = map[string]string{
 		"rehearsed again, so the condition only saves time.",
 	"sync/rollout beginCheck: !w.isLimited is false": "A server that a check includes without a budget gets none later " +
 		"in that change, so the condition only saves requests.",
+	"sync/rollout beginCheck: canRollBack is true": "Only a server that differs from the one in the rollback target has " +
+		"a budget. A rollback, and a change that cannot be rolled back, install no such server.",
 	"sync/rollout/clusterchecks resolveAfterFailure: err == nil is true": "A failed lookup returns no addresses, " +
 		"so it would add none.",
 	"sync/rehearsal judgeTimeouts: slow == nil is false": "Without a timeout, the comparison has no Pods and no " +
