@@ -14,6 +14,7 @@ import (
 	"github.com/perch-gitops/perch/internal/wait"
 	"github.com/perch-gitops/perch/render"
 	"github.com/perch-gitops/perch/sync/health"
+	kubeletclient "github.com/perch-gitops/perch/sync/kubelet"
 	"github.com/perch-gitops/perch/sync/lifecycle"
 	"github.com/perch-gitops/perch/sync/rehearsal"
 	"github.com/perch-gitops/perch/sync/rollout"
@@ -397,6 +398,34 @@ func TestStartBudget_AppliesOnlyToAServerThatACommitReplaces(t *testing.T) {
 		n.onceInPlace("web:bad", func() { node.dir = "/var/lib/kubelet" })
 		bad := withPods(n.newRevision("config.yaml]", "config.yaml, --v=2]"), "web=web:bad")
 		n.mustApply(bad, lifecycle.Degraded, "kube-system/kube-apiserver was left unchanged")
+	})
+}
+
+// knownKubelet is a node that can tell the kubelet's process, so that an interruption gives the API server a new Pod.
+type knownKubelet struct{ rollout.Node }
+
+func (knownKubelet) KubeletProcess() kubeletclient.Process { return kubeletclient.Process{PID: 1} }
+
+func TestStartBudget_DoesNotApplyToAnInterruptedServer(t *testing.T) {
+	runEmptyStartingNode(t, "a commit replaces its etcd", func(t *testing.T, n *startingNode) {
+		n.Node = knownKubelet{n.Node}
+		n.InterruptAPIServer = new(true)
+		n.Interrupt = func(context.Context, render.Manifest) error { return nil }
+		n.rebuild()
+		withEtcd := func(flag string) state.Revision {
+			r := n.newStuckRevision("config.yaml]", "config.yaml, '--etcd-servers=https://127.0.0.1:2379']")
+			command := "    command: [etcd, '--listen-client-urls=https://127.0.0.1:2379', " + flag + "]\n"
+			*r.Manifests.Of("etcd.yaml") = manifestOf(t, "etcd.yaml", pod("etcd", "etcd:3.6.1")+command)
+			return withPods(r)
+		}
+		n.judge = unhealthyWith("")
+		n.mustApply(withEtcd("--max-wals=1"), lifecycle.Confirmed)
+		before := n.read(serverFile).Stamp
+		n.judge = n.checkHealth // The server becomes unready only during the next change.
+		n.mustApply(withEtcd("--max-wals=2"), lifecycle.Degraded, "Reason for the rollback: not healthy in time")
+		if n.read(serverFile).Stamp == before {
+			t.Error("the API server was not interrupted")
+		}
 	})
 }
 
