@@ -298,12 +298,16 @@ func TestRollout_RehearsesTheInterruptionEarly(t *testing.T) {
 		"the turn follows the soak":  {func(*interruptionHost) { time.Sleep(time.Minute) }, 0, 1},
 		"the result has expired":     {func(*interruptionHost) { time.Sleep(3 * time.Minute) }, 1, 1},
 		"an older file was restored": {func(h *interruptionHost) { h.setHostFile(" {}", 3*time.Hour) }, 1, 1},
+		"the rollout was paused": {func(h *interruptionHost) {
+			h.among().answer = notNow
+			h.mustApply(h.tuneEtcd(), lifecycle.Held)
+		}, 1, 1},
 	} {
 		runInterruption(t, name, nil, func(h *interruptionHost) {
-			fleet := h.queueBehindSoak()
+			h.queueBehindSoak()
 			h.wantOnlySlotWait(h.tuneEtcd())
 			tt.meanwhile(h)
-			fleet.answer = nil
+			h.among()
 			h.wantKills(h.tuneEtcd(), tt.rehearsals, tt.kills)
 		})
 	}
