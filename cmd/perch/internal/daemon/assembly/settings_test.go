@@ -256,6 +256,26 @@ func TestSettings_OfAStuckChangeOutlastALaterPoll(t *testing.T) {
 	}
 }
 
+func TestSettings_OfAStuckChangeEndWithARetriedCommit(t *testing.T) {
+	f := newEmptySettingsFixture(t)
+	f.brokenImages["a:1"] = true // A first commit cannot be rolled back.
+	f.brokenImages["a:2"] = true
+	f.push("a:1", "9001")
+	_, _ = f.node.Agent.Sync(t.Context()) // The later checks show the results of these syncs.
+	f.check(os.WriteFile(f.load().HoldFile, []byte("repair"), 0o600))
+	f.push("a:2", "")
+	_, _ = f.node.Agent.Sync(t.Context())
+
+	f.brokenImages["a:1"] = false
+	f.check(os.Remove(f.load().HoldFile))
+	f.want("9001", state.SettingsApplied, "")
+
+	f.brokenImages["a:2"] = false
+	_, err := f.node.Agent.Rollout.Retry([]string{f.node.Agent.Status().Rejected[0].Digest})
+	f.check(err)
+	f.wantNoSettings()
+}
+
 func TestSettings_NameAnOverrideThatACommitAdds(t *testing.T) {
 	f := newEmptySettingsFixture(t, `metrics: {listen: "127.0.0.1:0"}`)
 	own := f.loadPort()
