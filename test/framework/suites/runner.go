@@ -140,7 +140,7 @@ func (r Runner) readResultsSince(ctx context.Context) ([]result, error) {
 	return results, errors.Join(commitsErr, pageErr, logErr)
 }
 
-// canStart reports whether a job fits beside the running ones: up to maxNodes nodes, and one CPU-bound job.
+// canStart reports whether a job fits beside the running ones: nodes up to its limit, and one CPU-bound job.
 func canStart(j job, running []job) bool {
 	nodes := j.variant.nodes
 	for _, other := range running {
@@ -150,7 +150,7 @@ func canStart(j job, running []job) bool {
 		}
 		nodes += other.variant.nodes
 	}
-	return nodes <= maxNodes
+	return nodes <= j.nodeLimit()
 }
 
 func (r Runner) runJob(ctx context.Context, j job) error {

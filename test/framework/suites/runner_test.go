@@ -129,12 +129,18 @@ func TestRunner_SharesTheMachine(t *testing.T) {
 	cpuBound := job{}
 	node := job{variant: variant{nodes: 1}}
 	cluster := job{variant: variant{nodes: maxNodes}}
+	pair := job{variant: variant{nodes: 2}}
+	quickPair := job{variant: variant{nodes: 2}, size: Quick}
+	quickNode := job{variant: variant{nodes: 1}, size: Quick}
 	measurement := job{variant: variant{nodes: 1, exclusive: true}}
 	for name, test := range map[string]struct {
 		next, running job
 		want          bool
 	}{
 		"two nodes":                  {node, node, true},
+		"four nodes":                 {pair, pair, true},
+		"three nodes at quick size":  {quickNode, quickPair, true},
+		"four nodes at quick size":   {quickPair, quickPair, false},
 		"a CPU-bound job and nodes":  {cpuBound, cluster, true},
 		"two CPU-bound jobs":         {cpuBound, cpuBound, false},
 		"a node beside a cluster":    {node, cluster, false},

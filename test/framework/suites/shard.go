@@ -90,6 +90,14 @@ type job struct {
 	skip    []string
 }
 
+// nodeLimit returns the number of real nodes that may run at once while a job starts, including its own.
+func (j job) nodeLimit() int {
+	if j.size == Quick {
+		return maxQuickNodes
+	}
+	return maxNodes
+}
+
 // newJob returns the job for a shard of the table. The shard must have the given size.
 func newJob(table []Shard, shard Shard, size Size) job {
 	j := job{Shard: shard, size: size, variant: shard.full}

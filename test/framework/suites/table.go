@@ -5,6 +5,10 @@ import "slices"
 // maxNodes is the number of real nodes that two cores can run at once. A cluster of three counts as all of them.
 const maxNodes = 5
 
+// maxQuickNodes replaces maxNodes at quick size. Those shards run beside the other jobs of .ci/run, and most of them start
+// with a rehearsal, which doubles a control plane. With five nodes, rehearsals time out, and their repetitions add more load.
+const maxQuickNodes = 3
+
 const buildComponents = "test/framework/components/build.sh"
 
 // Table returns all shards in the order in which they start.

@@ -21,7 +21,7 @@ func fleetShards() []Shard {
 		Shard{
 			Name: "fleet-rollout", tests: []string{"TestAFleet"},
 			full:  variant{nodes: maxNodes},
-			quick: &quickSize{nodes: maxNodes, tests: subtests("TestAFleet", "one_push_upgrades_all")},
+			quick: &quickSize{nodes: maxQuickNodes, tests: subtests("TestAFleet", "one_push_upgrades_all")},
 		},
 		shard("fleet-last-release", "TestFleet_WorksBesideTheLastRelease"),
 		shard("fleet-late-failures", "TestLateFailure_KeepsAControllerManagerThatCanLead", "TestLateFailure_StopsTheNextGroup"),

@@ -163,7 +163,7 @@ func TestTable_ShardsCanStart(t *testing.T) {
 			}
 			seen[j.Name] = true
 			if !canStart(j, nil) {
-				t.Errorf("%s needs more than %d nodes", j.id(), maxNodes)
+				t.Errorf("%s needs more than %d nodes", j.id(), j.nodeLimit())
 			}
 		}
 	}
