@@ -125,8 +125,10 @@ func (p *podWatch) check(ctx context.Context) bool {
 		failure.IsExplained = failure.isExplained(confirmedAt)
 		failure.Update = suspicion.findUpdate(failure, func(update state.Update) bool { return p.isInSoak(ctx, failure, update) })
 		// A failure that replaces the one from an outage says nothing about the updates from before that outage.
-		hasFailedSinceUpdate := func(pod state.FailingPod) bool { return pod.File == failure.File && pod.LastSeen >= failure.Update }
-		if slices.ContainsFunc(previous.Failing, hasFailedSinceUpdate) {
+		hadOutageSinceUpdate := func(pod state.FailingPod) bool {
+			return pod.IsExplained && pod.File == failure.File && pod.LastSeen >= failure.Update
+		}
+		if slices.ContainsFunc(previous.Failing, hadOutageSinceUpdate) {
 			failure.Update = 0
 		}
 		next.Failing = append(next.Failing, failure.FailingPod)
