@@ -42,15 +42,17 @@ func (r *Rollout) takeBaseline(ctx context.Context, p *plan) state.UnhealthyPods
 		r.log.WithError(err).Warn("failed to check the health of the node before the change")
 		return nil
 	}
+	failing := r.store.LastSync().Pods.Failing
 	isServerDown := slices.ContainsFunc(inPlace, func(m render.Manifest) bool {
-		return manifestset.RunsServer(m) && unhealthy[m.File] != ""
+		failsByItself := func(pod state.FailingPod) bool { return pod.Digest == m.Digest && !pod.IsExplained }
+		return manifestset.RunsServer(m) && (unhealthy[m.File] != "" || slices.ContainsFunc(failing, failsByItself))
 	})
 	changesServer := slices.ContainsFunc(inPlace, func(m render.Manifest) bool {
 		return manifestset.RunsServer(m) && !manifestset.Contains(p.set, m)
 	})
 	// A Pod that keeps crashing may be ready at this moment. One that has only waited for a server is healthy once it
 	// and the server are ready. The outage may still go on unseen, so an unrelated change is not judged by that Pod.
-	for _, pod := range r.store.LastSync().Pods.Failing {
+	for _, pod := range failing {
 		installed := inPlace.Of(pod.File)
 		if installed == nil || installed.Digest != pod.Digest {
 			continue
