@@ -74,7 +74,8 @@ func report(out io.Writer, mutants []*mutant) error {
 		switch {
 		case m.killedBy != "" && m.isEquivalent:
 			killed++
-			errs = append(errs, fmt.Errorf("%s: listed as equivalent, but %s fails: %s", m.location, m.killedBy, m.name))
+			errs = append(errs, fmt.Errorf("%s: listed as equivalent, but %s fails: %s\n%s",
+				m.location, m.killedBy, m.name, m.killOutput))
 		case m.killedBy != "":
 			killed++
 		case m.isEquivalent:

@@ -187,7 +187,7 @@ func moveToFront(tests []*test, isPreferred func(*test) bool) []*test {
 func (r *runner) recordKill(m *mutant, batch []*test, output []byte) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	m.killedBy = "a crashing test"
+	m.killedBy, m.killOutput = "a crashing test", output
 	for _, match := range failedTest.FindAllSubmatch(output, -1) {
 		if i := slices.IndexFunc(batch, func(t *test) bool { return t.name == string(match[1]) }); i >= 0 {
 			m.killedBy = batch[i].name

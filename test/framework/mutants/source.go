@@ -59,6 +59,8 @@ type mutant struct {
 
 	isEquivalent bool
 	killedBy     string
+	// killOutput is the output of the tests that have failed with the mutant.
+	killOutput []byte
 }
 
 // findMutants returns all mutants. It fails if the lists name a function or a mutant that no longer exists.
