@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -56,7 +57,10 @@ func run(ctx context.Context, out io.Writer, p project, pattern string, onlyList
 		return err
 	}
 	defer os.RemoveAll(dir)
-	r := &runner{root: p.root, dir: dir, dividedTests: p.dividedTests, out: out, hints: readHints(p.root)}
+	r := &runner{
+		root: p.root, dir: dir, dividedTests: p.dividedTests, minTimeout: cmp.Or(p.minTimeout, defaultMinTimeout),
+		out: out, hints: readHints(p.root),
+	}
 	if err := r.prepare(ctx, all, selected); err != nil {
 		return err
 	}

@@ -4,9 +4,11 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/perch-gitops/perch/test/framework/suites"
 )
@@ -120,5 +122,33 @@ func TestSkip(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, &out)
 		}
+	}
+}
+
+func TestRun_CountsOnlyATimeoutThatRecurs(t *testing.T) {
+	const tests = `package gate
+import ("os"; "testing"; "time")
+func TestSkip(t *testing.T) {
+	isFirstTime := func() bool { return os.Mkdir("stalled", 0o700) == nil }
+	if canSkip(true) && (isFirstTime() || RECURS) { time.Sleep(time.Hour) }
+}`
+	for name, recurs := range map[string]bool{"the machine stalls once": false, "the mutant hangs": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := project{root: t.TempDir(), targets: []target{{dir: "gate", conditions: []string{"canSkip"}}}, minTimeout: 3 * time.Second}
+			err := os.CopyFS(p.root, fstest.MapFS{
+				"go.mod":            {Data: []byte("module github.com/perch-gitops/perch\ngo 1.27\n")},
+				"gate/gate.go":      {Data: []byte("package gate\nvar isWorker bool\nfunc canSkip(isNew bool) bool { return isNew && isWorker }\n")},
+				"gate/gate_test.go": {Data: []byte(strings.Replace(tests, "RECURS", strconv.FormatBool(recurs), 1))},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = run(t.Context(), t.Output(), p, "isWorker is true", false)
+			hasSurvived := err != nil && strings.Contains(err.Error(), "survived")
+			if (recurs && err != nil) || (!recurs && !hasSurvived) {
+				t.Errorf("run() = %v, want a survivor: %t", err, !recurs)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -26,9 +27,9 @@ import (
 const (
 	// baselineTimeout limits a test without a mutant.
 	baselineTimeout = 10 * time.Minute
-	// With a mutant, tests count as hanging after minTimeout plus timeoutFactor times their normal duration.
-	minTimeout    = 30 * time.Second
-	timeoutFactor = 10
+	// With a mutant, tests time out after project.minTimeout plus timeoutFactor times their normal duration.
+	defaultMinTimeout = 30 * time.Second
+	timeoutFactor     = 10
 )
 
 var (
@@ -53,6 +54,7 @@ type runner struct {
 	// root is the repository, and dir holds the temporary files.
 	root, dir    string
 	dividedTests []string
+	minTimeout   time.Duration
 	tests        []*test
 
 	mutex sync.Mutex // It protects out, hints, and the kills of the tests.
@@ -144,11 +146,7 @@ func (r *runner) tryMutant(ctx context.Context, m *mutant) error {
 		for size := 1; len(remaining) > 0; size *= 3 {
 			batch := remaining[:min(size, len(remaining))]
 			remaining = remaining[len(batch):]
-			timeout := minTimeout
-			for _, t := range batch {
-				timeout += timeoutFactor * t.duration
-			}
-			output, err := r.runTests(ctx, batch, timeout, fmt.Sprintf("%s=%d", mutation.ActiveVariable, m.number))
+			output, err := r.runWithMutant(ctx, m, batch)
 			if exit, hasRun := errors.AsType[*exec.ExitError](err); hasRun && exit.Exited() {
 				r.recordKill(m, batch, output)
 				return nil
@@ -159,6 +157,26 @@ func (r *runner) tryMutant(ctx context.Context, m *mutant) error {
 		}
 	}
 	return nil
+}
+
+// runWithMutant runs tests with a mutant. The load may have grown since their baseline, so a timeout counts only if it recurs
+// with a limit that is measured anew.
+func (r *runner) runWithMutant(ctx context.Context, m *mutant, batch []*test) ([]byte, error) {
+	run := func(normal time.Duration) ([]byte, error) {
+		return r.runTests(ctx, batch, r.minTimeout+timeoutFactor*normal, fmt.Sprintf("%s=%d", mutation.ActiveVariable, m.number))
+	}
+	var normal time.Duration
+	for _, t := range batch {
+		normal += t.duration
+	}
+	if output, err := run(normal); !bytes.Contains(output, []byte("panic: test timed out")) {
+		return output, err
+	}
+	start := time.Now()
+	if output, err := r.runTests(ctx, batch, baselineTimeout+timeoutFactor*normal, mutation.ActiveVariable+"="); err != nil {
+		return nil, fmt.Errorf("its tests also fail without it: %s\n%s", err.Error(), output) // A wrapped exit would count as a kill.
+	}
+	return run(max(normal, time.Since(start)))
 }
 
 // selectTests returns the tests of a package that reach a mutant. The one that has last killed it comes first. Then follow a

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The overlay adds package mutation to the product's module at this place.
@@ -30,6 +31,8 @@ type project struct {
 	targets      []target
 	equivalents  map[string]string
 	dividedTests []string
+	// minTimeout replaces defaultMinTimeout, unless it is zero.
+	minTimeout time.Duration
 }
 
 // sourceFile is a file of the product.
