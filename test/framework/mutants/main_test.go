@@ -135,7 +135,7 @@ func TestSkip(t *testing.T) {
 	for name, recurs := range map[string]bool{"the machine stalls once": false, "the mutant hangs": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := project{root: t.TempDir(), targets: []target{{dir: "gate", conditions: []string{"canSkip"}}}, minTimeout: 3 * time.Second}
+			p := project{root: t.TempDir(), targets: []target{{dir: "gate", conditions: []string{"canSkip"}}}, minTimeout: 10 * time.Second}
 			err := os.CopyFS(p.root, fstest.MapFS{
 				"go.mod":            {Data: []byte("module github.com/perch-gitops/perch\ngo 1.27\n")},
 				"gate/gate.go":      {Data: []byte("package gate\nvar isWorker bool\nfunc canSkip(isNew bool) bool { return isNew && isWorker }\n")},

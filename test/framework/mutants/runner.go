@@ -160,7 +160,7 @@ func (r *runner) tryMutant(ctx context.Context, m *mutant) error {
 }
 
 // runWithMutant runs tests with a mutant. The load may have grown since their baseline, so a timeout counts only if it recurs
-// with a limit that is measured anew.
+// after the tests have been timed again without the mutant.
 func (r *runner) runWithMutant(ctx context.Context, m *mutant, batch []*test) ([]byte, error) {
 	run := func(normal time.Duration) ([]byte, error) {
 		return r.runTests(ctx, batch, r.minTimeout+timeoutFactor*normal, fmt.Sprintf("%s=%d", mutation.ActiveVariable, m.number))
